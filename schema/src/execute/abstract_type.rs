@@ -6,7 +6,9 @@ use crate::plan::bound::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
 use crate::query::Page;
 use crate::query::read::merge::{Combination, Merged};
+use crate::query::read::ranked::Rank;
 use crate::query::read::sort::SortKeys;
+use crate::search::Correction;
 use crate::view::Record;
 
 /// What was read for a connection over an abstract type.
@@ -18,6 +20,10 @@ pub(crate) struct AbstractTypeLevel {
     pub(crate) order: Vec<(usize, usize)>,
     /// Their sort keys.
     pub(crate) keys: SortKeys,
+    /// Their ranks in a search, and otherwise none.
+    pub(crate) ranks: Vec<Rank>,
+    /// Those of each page.
+    pub(crate) corrections: Vec<Vec<Correction>>,
     /// The part of `order` that each parent has, or a single one.
     pub(crate) pages: Vec<Page>,
     /// The nested results, for each view and each member.
@@ -51,7 +57,8 @@ impl Resolver<'_> {
         distinct.dedup();
         let merged = self.reader.read_merged_related(&bound.lists, &bound.window, &distinct, combination).await?;
         let mut level = self.below_merged(plan, merged).await?;
-        level.pages = parents.iter().map(|it| level.pages[distinct.partition_point(|id| *id < it.id)]).collect();
+        let places = parents.iter().map(|it| distinct.partition_point(|id| *id < it.id));
+        (level.pages, level.corrections) = places.map(|at| (level.pages[at], level.corrections[at].clone())).unzip();
         self.reader.record_step(plan, level.order.len(), began);
         Ok(level)
     }
@@ -65,6 +72,8 @@ impl Resolver<'_> {
             AbstractTypeLevel { records: vec![Vec::new(); plan.members.len()], ..AbstractTypeLevel::default() };
         for merged in pages {
             level.pages.push(Page { start: level.order.len(), ..merged.page });
+            level.ranks.extend(merged.ranks);
+            level.corrections.push(merged.corrections);
             for (key, member, record) in merged.rows {
                 level.order.push((member, level.records[member].len()));
                 level.keys.push(key);

@@ -377,9 +377,13 @@ impl JsonWriter<'_> {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
                     EdgeField::Distance => out.edge_distance(plan, level, at),
-                    EdgeField::Score => out.score(level, at),
+                    EdgeField::Score => out.score(&level.records[at], level.ranks.get(at)),
                     EdgeField::Depth => out.depth(level, at),
-                    EdgeField::Highlights { slot, fields } => out.highlights((plan, level, at), *slot, fields),
+                    EdgeField::Highlights { slot, fields } => out.highlights(
+                        (out.bound.list(plan.slot), &level.records[at], level.ranks.get(at)),
+                        *slot,
+                        fields,
+                    ),
                     EdgeField::Node { view } => {
                         out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
                     }
@@ -389,7 +393,7 @@ impl JsonWriter<'_> {
                 out.page_info(fields, &out.bound.list(plan.slot).order, &level.keys, page)
             }
             ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
-            ConnectionField::Corrections(fields) => out.corrections(level, parent, fields),
+            ConnectionField::Corrections(fields) => out.corrections(level.corrections.get(parent), fields),
             ConnectionField::Aggregate { aggregate, fields } => {
                 out.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
@@ -402,7 +406,8 @@ impl JsonWriter<'_> {
 
     /// Writes a page of records of several collections.
     fn abstract_type(&mut self, plan: &AbstractTypePlan, level: &AbstractTypeLevel, parent: usize) -> Written {
-        let order = &self.bound.abstract_type(plan.slot).lists[0].order;
+        let lists = &self.bound.abstract_type(plan.slot).lists;
+        let order = &lists[0].order;
         let page = level.pages[parent];
         let all = page.start..page.start + page.count;
         let node = |out: &mut Self, view: usize, at: usize| {
@@ -414,18 +419,24 @@ impl JsonWriter<'_> {
             ConnectionField::Typename(name) => out.raw(name),
             ConnectionField::Nodes { view } => out.list(all.clone(), |out, at| node(out, *view, at)),
             ConnectionField::Edges(fields) => out.list(all.clone(), |out, at| {
+                out.check_size()?;
+                let (member, place) = level.order[at];
+                let (record, rank) = (&level.records[member][place], level.ranks.get(at));
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(order, &level.keys[at]),
                     EdgeField::Distance => out.distance(order, &level.keys[at]),
-                    EdgeField::Score | EdgeField::Depth => out.null(),
-                    EdgeField::Highlights { .. } => unreachable!("a family is not searched"),
+                    EdgeField::Score => out.score(record, rank),
+                    EdgeField::Depth => out.null(),
+                    EdgeField::Highlights { slot, fields } => {
+                        out.highlights((&lists[member], record, rank), *slot, fields)
+                    }
                     EdgeField::Node { view } => node(out, *view, at),
                 })
             }),
             ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, page),
             ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
-            ConnectionField::Corrections(_) => unreachable!("a family's connection has no corrections"),
+            ConnectionField::Corrections(fields) => out.corrections(level.corrections.get(parent), fields),
             ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } | ConnectionField::GroupCount { .. } => {
                 unreachable!("a family's records are not folded")
             }

@@ -4,19 +4,21 @@ use super::json::{JsonWriter, Written};
 use super::level::ConnectionLevel;
 use crate::catalog::Scalar;
 use crate::plan::tree::{ConnectionPlan, CorrectionField, HighlightField, PartField, Selected};
+use crate::query::SelectPlan;
+use crate::query::read::ranked::Rank;
 use crate::scalar;
-use crate::search::Part;
+use crate::search::{Correction, Part};
+use crate::view::Record;
 use vivarium_storage::ValueRef;
 use vivarium_storage::engine::Quoted;
 
 impl JsonWriter<'_> {
     pub(super) fn corrections(
         &mut self,
-        level: &ConnectionLevel,
-        parent: usize,
+        corrections: Option<&Vec<Correction>>,
         fields: &[Selected<CorrectionField>],
     ) -> Written {
-        let corrections = level.corrections.get(parent).map_or(&[][..], Vec::as_slice);
+        let corrections = corrections.map_or(&[][..], Vec::as_slice);
         self.list(corrections.iter(), |out, correction| {
             // The word is that of a record, which need not be on the page.
             out.quoted = Quoted::Any;
@@ -28,10 +30,10 @@ impl JsonWriter<'_> {
         })
     }
 
-    pub(super) fn score(&mut self, level: &ConnectionLevel, at: usize) -> Written {
-        let Some(rank) = level.ranks.get(at) else { return self.null() };
+    pub(super) fn score(&mut self, record: &Record, rank: Option<&Rank>) -> Written {
+        let Some(rank) = rank else { return self.null() };
         // A boosted score tells a value of its record.
-        self.quoted.add(level.records[at].id);
+        self.quoted.add(record.id);
         scalar::write_json(Scalar::Float, ValueRef::Float(rank.score), &mut self.answer.data);
         Ok(())
     }
@@ -48,19 +50,18 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    /// Writes the highlights of the record at `at`. `slot` has their most words.
+    /// Writes the highlights of a record of a list. `slot` has their most words.
     pub(super) fn highlights(
         &mut self,
-        (plan, level, at): (&ConnectionPlan, &ConnectionLevel, usize),
+        (list, record, rank): (&SelectPlan, &Record, Option<&Rank>),
         slot: usize,
         fields: &[Selected<HighlightField>],
     ) -> Written {
-        let (bound, record) = (self.bound, &level.records[at]);
-        let Some((plan, rank)) = bound.list(plan.slot).search.as_ref().zip(level.ranks.get(at)) else {
+        let Some((plan, rank)) = list.search.as_ref().zip(rank) else {
             return self.raw(b"[]");
         };
         self.quoted.add(record.id);
-        let highlights = plan.search.highlights(&rank.vocabulary, record.document(), bound.words(slot));
+        let highlights = plan.search.highlights(&rank.vocabulary, record.document(), self.bound.words(slot));
         self.list(highlights.iter(), |out, highlight| {
             out.object(fields, |out, _, field| match &field.kind {
                 HighlightField::Typename(name) => out.raw(name),

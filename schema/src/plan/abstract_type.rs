@@ -71,6 +71,7 @@ impl<'d> Builder<'d> {
                     ConnectionField::Edges(self.abstract_type_edges(field, abstract_type, members, &mut plan)?)
                 }
                 "pageInfo" => ConnectionField::PageInfo(self.page_info(field, &mut plan.outputs)?),
+                "corrections" => self.corrections(field)?,
                 "totalCount" => {
                     plan.outputs.total = true;
                     ConnectionField::TotalCount
@@ -103,6 +104,7 @@ impl<'d> Builder<'d> {
                 "cursor" => EdgeField::Cursor,
                 "distance" => EdgeField::Distance,
                 "score" => EdgeField::Score,
+                "highlights" => self.highlights(field)?,
                 "node" => EdgeField::Node { view: self.view(field, members, plan)? },
                 _ => return Err(unplanned(field.field())),
             };

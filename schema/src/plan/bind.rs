@@ -7,13 +7,13 @@ use super::groups::GroupBinder;
 use super::template::Template;
 use super::tree::{Action, BulkWriteSlot, ListSlot, Plan, Root, Selected, Slot};
 use super::variables::Variables;
+use super::warnings::warn_of_cut;
 use super::{Limits, cardinality, order_by, paging};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
 use crate::catalog::{Catalog, Collection};
 use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
-use crate::query::order::OrderLeaf;
 use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
@@ -150,11 +150,12 @@ impl Binder<'_> {
 
     /// A connection is one select, its `aggregate` and `groups` fields included.
     fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
-        let predicate = self.predicate(slot)?;
-        let mut select = match self.value(slot.search.as_ref()) {
-            Some(search) => self.search(slot, &search, predicate)?,
-            None => self.select(slot, self.order(slot)?, predicate)?,
+        let predicate = self.predicate(slot, warnings)?;
+        let (order, search) = match slot.search {
+            Some(_) => self.orders(std::slice::from_ref(slot))?.remove(0),
+            None => (self.order(slot)?, None),
         };
+        let mut select = self.select(slot, order, search, predicate)?;
         // An aggregate with bad arguments is reported by its own slot.
         let aggregate = |at: &usize| match &plan.slots[*at] {
             Slot::Aggregate(slot) => self.aggregate(slot).ok(),
@@ -165,36 +166,33 @@ impl Binder<'_> {
     }
 
     /// The `where` of a list, and that of its definition.
-    fn predicate(&self, slot: &ListSlot) -> Result<Option<Filter>, ApiError> {
-        let given = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
+    fn predicate(&self, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<Option<Filter>, ApiError> {
+        let (given, limit) = match slot.filter.as_ref().and_then(|it| it.bind_condition(self.variables)).as_deref() {
+            None | Some(Input::Null) => (None, None),
+            Some(input) => Filter::of_list(self.catalog, self.collection(slot.collection), input)?,
+        };
+        warn_of_cut("filter", &slot.name, limit, warnings);
         let Some(declared) = slot.declared.as_ref().and_then(|it| it.filter.clone()) else { return Ok(given) };
         Ok(Some(given.into_iter().fold(declared, Filter::and)))
     }
 
-    fn select(&self, slot: &ListSlot, order: Order, predicate: Option<Filter>) -> Result<Select, ApiError> {
-        let window = paging::window(slot, &order, self.limits, self.variables)?;
+    fn select(
+        &self,
+        slot: &ListSlot,
+        order: Order,
+        search: Option<Search>,
+        predicate: Option<Filter>,
+    ) -> Result<Select, ApiError> {
+        let window =
+            paging::window(slot, &order, self.limits, self.variables).map_err(|failure| match failure.code {
+                Code::InvalidCursor if search.is_some() => {
+                    ApiError { message: failure.message.replace("orderBy", "search or orderBy"), ..failure }
+                }
+                _ => failure,
+            })?;
+        let search = search.map(|search| self.placed(search, slot, &window).map(Arc::new)).transpose()?;
         let ListSlot { collection, via, outputs, .. } = *slot;
-        Ok(Select { collection, via, predicate, search: None, order, window, outputs, aggregates: Vec::new() })
-    }
-
-    fn search(&self, slot: &ListSlot, input: &Input, predicate: Option<Filter>) -> Result<Select, ApiError> {
-        let collection = self.collection(slot.collection);
-        let search = Search::compile(collection, input)?;
-        let is_ordered = self.value(slot.order.as_ref()).is_some_and(|order| *order != Input::List(Vec::new()));
-        let mut keys = order_by::keys(self.catalog, collection, self.value(slot.order.as_ref()).as_deref())?;
-        if search.lists_all() {
-            keys.retain(|key| key.leaf != OrderLeaf::Score);
-            let order = if is_ordered { Order::new(collection, keys) } else { self.order(slot)? };
-            return self.select(slot, order, predicate);
-        }
-        let order = Order::of_search(collection, is_ordered.then(|| Order::new(collection, keys)), &search);
-        let select = self.select(slot, order, predicate).map_err(|failure| match failure.code {
-            Code::InvalidCursor => {
-                ApiError { message: failure.message.replace("orderBy", "search or orderBy"), ..failure }
-            }
-            _ => failure,
-        })?;
-        Ok(Select { search: Some(Arc::new(self.placed(search, slot, &select.window)?)), ..select })
+        Ok(Select { collection, via, predicate, search, order, window, outputs, aggregates: Vec::new() })
     }
 
     /// The argument of `highlights`.
@@ -211,8 +209,7 @@ impl Binder<'_> {
         self.warn_of_hidden(select.collection, warnings);
         let plan = self.planner.plan(select);
         if let Some(searched) = &plan.search {
-            let cut = |limit| format!("The search of \"{name}\" has only the beginning of its text: {limit}.");
-            warnings.extend(searched.search.exceeded_limit().map(cut));
+            warn_of_cut("search", name, searched.search.exceeded_limit(), warnings);
             self.warn_of_search(&plan.access_path, name, warnings)?;
         } else if plan.reads_window() {
             self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;
@@ -223,7 +220,7 @@ impl Binder<'_> {
         Ok(plan)
     }
 
-    fn order(&self, slot: &ListSlot) -> Result<Order, ApiError> {
+    pub(super) fn order(&self, slot: &ListSlot) -> Result<Order, ApiError> {
         let order = slot.order.as_ref().and_then(|order| order.bind(self.variables));
         let collection = self.collection(slot.collection);
         let is_given = |order: &Input| !matches!(order, Input::Null) && *order != Input::List(Vec::new());
@@ -236,11 +233,11 @@ impl Binder<'_> {
 
     /// The lists of all members, with cursors that are valid for each of them.
     fn abstract_type(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundAbstractType, ApiError> {
-        let orders = slots.iter().map(|slot| self.order(slot)).collect::<Result<Vec<_>, _>>()?;
-        let hash = Order::merged_hash(orders.iter());
+        let orders = self.orders(slots)?;
+        let hash = Order::merged_hash(orders.iter().map(|(order, _)| order));
         let mut lists = Vec::with_capacity(slots.len());
-        for (slot, order) in slots.iter().zip(orders) {
-            let select = self.select(slot, order.with_hash(hash), self.predicate(slot)?)?;
+        for (slot, (order, search)) in slots.iter().zip(orders) {
+            let select = self.select(slot, order.with_hash(hash), search, self.predicate(slot, warnings)?)?;
             lists.push(self.plan(select, &slot.name, warnings)?);
         }
         let window = lists.first().expect("a family has members").window.clone();

@@ -241,7 +241,11 @@ impl Explainer<'_> {
         let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.window.count);
         let mut node = PlanNode::new("Family", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(abstract_type));
-        bound.lists.iter().for_each(|list| self.selects().list(list, &mut node.children));
+        bound
+            .lists
+            .iter()
+            .filter(|list| list.search.as_ref().is_none_or(|plan| !plan.search.fields.is_empty()))
+            .for_each(|list| self.selects().list(list, &mut node.children));
         node.children.extend(abstract_type.views.iter().flatten().flat_map(|view| self.below(view)));
         node
     }

@@ -90,7 +90,8 @@ impl<'a> Compiler<'a> {
         };
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
             if let Owner::Collection(collection) = owner {
-                if collection.score_key().is_some_and(|key| key == *name) {
+                // The API appends underscores while a field of any collection of the list has the name.
+                if name.trim_end_matches('_') == "score" && collection.any_field_named(name).is_none() {
                     if !self.steps.is_empty() {
                         return Err(failure(&self.path, "A related record has no score to sort by.".to_owned()));
                     }

@@ -1,14 +1,37 @@
-//! Completes a search with what the other arguments of its list say: its first page, and the records that decide typos.
+//! Completes a search with what the other arguments of its list say: its order, its first page, and the records that decide typos.
 
 use super::bind::Binder;
+use super::order_by;
 use super::tree::ListSlot;
 use crate::catalog::Index;
 use crate::filter::Filter;
-use crate::query::Window;
+use crate::query::order::OrderLeaf;
+use crate::query::{Order, Window};
 use crate::search::{Search, TypoScope};
 use crate::{ApiError, Code, Input};
 
 impl Binder<'_> {
+    /// The order of each collection of one list, with its search unless it lists all records.
+    pub(super) fn orders(&self, slots: &[ListSlot]) -> Result<Vec<(Order, Option<Search>)>, ApiError> {
+        let Some(input) = self.value(slots[0].search.as_ref()) else {
+            return slots.iter().map(|slot| Ok((self.order(slot)?, None))).collect();
+        };
+        let collections = Vec::from_iter(slots.iter().map(|slot| self.collection(slot.collection)));
+        let searches = Search::compile_each(self.catalog, &collections, &input)?;
+        slots.iter().zip(searches).map(|(slot, search)| self.ordered(slot, search)).collect()
+    }
+
+    fn ordered(&self, slot: &ListSlot, search: Search) -> Result<(Order, Option<Search>), ApiError> {
+        let collection = self.collection(slot.collection);
+        let mut keys = order_by::keys(self.catalog, collection, self.value(slot.order.as_ref()).as_deref())?;
+        let is_ordered = !keys.is_empty();
+        if search.lists_all() {
+            keys.retain(|key| key.leaf != OrderLeaf::Score);
+            return Ok((if is_ordered { Order::new(collection, keys) } else { self.order(slot)? }, None));
+        }
+        Ok((Order::of_search(collection, is_ordered.then(|| Order::new(collection, keys)), &search), Some(search)))
+    }
+
     /// The search of a list with this window.
     ///
     /// # Errors
@@ -31,7 +54,7 @@ impl Binder<'_> {
         let given = slot.filter.as_ref().and_then(|filter| filter.bind_condition(self.variables));
         let whole = self.planner.catalog.collection(slot.collection).expect("a plan is bound with its own catalog");
         let per = |index: &Index| match &index.elements[..] {
-            [per, words] if words.kind.is_words() && search.fields.iter().any(|it| it.id == words.path[0]) => {
+            [per, words] if words.kind.is_words() && search.fields.iter().any(|it| it.path == words.path) => {
                 whole.field(per.path[0])
             }
             _ => None,
@@ -48,7 +71,7 @@ impl Binder<'_> {
         if !kept.is_empty() {
             let collection = self.catalog.collection(slot.collection).expect("the caller may read the list");
             let input = Input::Object(vec![("and".to_owned(), Input::List(kept))]);
-            filter = Filter::of_query(self.catalog, collection, &input, &[])?;
+            filter = Filter::of_list(self.catalog, collection, &input)?.0;
         }
         let declared = slot.declared.as_ref().and_then(|declared| declared.filter.clone());
         Ok(TypoScope::Wider(declared.into_iter().chain(filter).reduce(Filter::and)))

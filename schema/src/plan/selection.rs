@@ -349,7 +349,7 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    fn corrections(&mut self, corrections: &CollectedField<'d>) -> Result<ConnectionField, ApiError> {
+    pub(super) fn corrections(&mut self, corrections: &CollectedField<'d>) -> Result<ConnectionField, ApiError> {
         Ok(ConnectionField::Corrections(self.simple(corrections, |name| match name {
             "__typename" => Some(CorrectionField::Typename(json_string(corrections.type_name()))),
             "word" => Some(CorrectionField::Word),
@@ -358,7 +358,7 @@ impl<'d> Builder<'d> {
         })?))
     }
 
-    fn highlights(&mut self, highlights: &CollectedField<'d>) -> Result<EdgeField, ApiError> {
+    pub(super) fn highlights(&mut self, highlights: &CollectedField<'d>) -> Result<EdgeField, ApiError> {
         let words = self.argument(highlights.field(), "words");
         let slot = self.slot(Slot::Words { words, location: location(self.lines, highlights) });
         let fields = self.object(highlights, |builder, field| match field.name() {

@@ -8,6 +8,15 @@ use crate::query::planner::index_advice::{missing_per, obstacle, suggestion};
 use crate::{ApiError, Code};
 use vivarium_storage::CollectionId;
 
+/// Says once that the search or the filter of a list has exceeded a limit on its text, if it has.
+pub(super) fn warn_of_cut(what: &str, name: &str, limit: Option<String>, warnings: &mut Vec<String>) {
+    let Some(limit) = limit else { return };
+    let message = format!("The {what} of \"{name}\" has only the beginning of its text: {limit}.");
+    if !warnings.contains(&message) {
+        warnings.push(message);
+    }
+}
+
 impl Binder<'_> {
     /// Explains to a developer why a collection of the caller's API looks empty.
     pub(super) fn warn_of_hidden(&self, collection: CollectionId, warnings: &mut Vec<String>) {

@@ -122,7 +122,7 @@ impl TableSource {
             key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
             indexed,
             indexes: stored.chain(of_id).collect(),
-            searched: text::searched_columns(table),
+            searched: text::searched_columns(&self.schema.catalog, table),
             rows: None,
             skips_locked: false,
         })
@@ -277,7 +277,7 @@ impl DataSource for TableSource {
             return super::distance::call(name, arguments);
         }
         if name == "@@" {
-            return text::has_words(arguments);
+            return text::has_words(&self.context, arguments);
         }
         if !sequence::signatures(name).is_empty() {
             return self.call_sequence(name, arguments);

@@ -1,13 +1,14 @@
 //! The search of texts: `@@`, the function `search`, and the parts of `ILIKE` that the database can look for.
 
 use super::TableSource;
+use crate::session::Context;
 use crate::tables::{Column, Content, Start, Table};
 use std::sync::Arc;
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::Searchable;
+use vivarium_schema::catalog::{Field, FieldKind, Searchable};
 use vivarium_schema::filter::Criterion;
 use vivarium_schema::search::{Analyzer, Language, TextMatch};
-use vivarium_sql_engine::{Error, Result, Row, Rows, SqlState, Value};
+use vivarium_sql_engine::{Result, Row, Rows, Value};
 use vivarium_storage::{DocumentId, FieldId};
 
 /// The records that are fetched first, and at most at once. Most searches want only the best few.
@@ -18,9 +19,9 @@ const BATCH_MAX: usize = 1_000;
 const FIRST_ANALYZER: &str = "/1";
 
 /// The columns with `@search`, and the codes of their languages; an empty one for none.
-pub(super) fn searched_columns(table: &Table) -> Vec<(usize, String)> {
+pub(super) fn searched_columns(catalog: &Catalog, table: &Table) -> Vec<(usize, String)> {
     let code = |(at, column)| {
-        let Searchable { language, analyzer, .. } = searched(column)?.1;
+        let Searchable { language, analyzer, .. } = searched(catalog, column)?.1;
         let suffix = if analyzer.is_first() { FIRST_ANALYZER } else { "" };
         Some((at, language.map(String::from).unwrap_or_default() + suffix))
     };
@@ -28,7 +29,7 @@ pub(super) fn searched_columns(table: &Table) -> Vec<(usize, String)> {
 }
 
 /// Calls `@@` with a value, a text and the code of a language.
-pub(super) fn has_words(arguments: &[Value]) -> Result<Value> {
+pub(super) fn has_words(context: &Context, arguments: &[Value]) -> Result<Value> {
     let [value, Value::Text(text), Value::Text(language)] = arguments else { return Ok(Value::Null) };
     let values = match value {
         Value::Null => return Ok(Value::Null),
@@ -36,17 +37,17 @@ pub(super) fn has_words(arguments: &[Value]) -> Result<Value> {
         value => std::slice::from_ref(value),
     };
     let analyzer = if language.ends_with(FIRST_ANALYZER) { Analyzer::Words1 } else { Analyzer::Words2 };
-    let test = TextMatch::new(text, analyzer, Language::named(language.trim_end_matches(FIRST_ANALYZER)))
-        .map_err(|message| Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message))?;
+    let test = TextMatch::of_beginning(text, analyzer, Language::named(language.trim_end_matches(FIRST_ANALYZER)));
+    context.report_cut(test.exceeded_limit())?;
     let texts = values.iter().filter_map(|value| if let Value::Text(text) = value { Some(&**text) } else { None });
     Ok(test.holds(&Vec::from_iter(texts)).into())
 }
 
 /// What matches exactly the rows that pass `@@`, if the caller may filter by the column.
 pub(super) fn words_criterion(catalog: &Catalog, table: &Table, column: usize, text: &str) -> Option<Criterion> {
-    let (id, search) = searched(&table.columns[column])?;
-    catalog.collection(table.collection)?.searchable_fields().find(|field| field.id == id)?;
-    Some(Criterion::Words(id, Arc::new(TextMatch::new(text, search.analyzer, search.language).ok()?)))
+    let (path, search) = searched(catalog, &table.columns[column])?;
+    catalog.collection(table.collection)?.searchable_paths(catalog).iter().find(|it| it.path == path)?;
+    Some(Criterion::WordsAt(path.to_vec(), Arc::new(TextMatch::of_beginning(text, search.analyzer, search.language))))
 }
 
 /// What matches at least the texts whose lower case has a part. Only `İ` folds unlike its lower case, which is `i` and a dot.
@@ -55,19 +56,27 @@ pub(super) fn lower_criterion(path: &[FieldId], part: &str) -> Criterion {
     Criterion::All(pieces.map(|piece| Criterion::ContainsFolded(path.to_vec(), piece.to_owned())).collect())
 }
 
-fn searched(column: &Column) -> Option<(FieldId, Searchable)> {
+fn searched<'c>(catalog: &Catalog, column: &'c Column) -> Option<(&'c [FieldId], Searchable)> {
     match (&column.start, &column.content) {
-        (Start::Field(path), Content::Value(field)) if column.steps.is_empty() && path.len() == 1 => {
-            Some((field.id, field.search?))
+        (Start::Field(path), Content::Value(field)) if column.steps.is_empty() => {
+            Some((path, search_within(catalog, field)?))
         }
         _ => None,
     }
 }
 
+/// A field's own `@search`, or one of its members': a list of embedded values is one column of JSON.
+fn search_within(catalog: &Catalog, field: &Field) -> Option<Searchable> {
+    let FieldKind::Embedded(id) = field.kind else { return field.search };
+    catalog.embedded(id)?.fields.iter().find_map(|member| search_within(catalog, member))
+}
+
 impl TableSource {
     /// Ranks all records at once, and fetches them as their rows are asked for.
     pub(super) fn ranked_rows(&self, table: &Table, text: &str) -> Result<Rows> {
-        let hits = self.before_statement(|| self.wait(async |open| open.search(table.collection, text).await))?;
+        let (hits, limit) =
+            self.before_statement(|| self.wait(async |open| open.search_beginning(table.collection, text).await))?;
+        self.context.report_cut(limit)?;
         let (source, path, mut memory) = (self.clone(), table.path(), self.context.hold());
         memory.resize(size_of_val(hits.as_slice()))?;
         let (mut start, mut size) = (0, FIRST_BATCH);

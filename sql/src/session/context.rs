@@ -69,6 +69,9 @@ pub(super) struct Turn {
     running: Option<Arc<RunningStatement>>,
     /// When to check the connection next; `None` if the statement outlives its client.
     probe_at: Option<Instant>,
+    pub is_writing: bool,
+    /// The limit at which the text of a search was cut, until the client is warned.
+    pub exceeded_limit: Option<String>,
 }
 
 /// The slots of admission control. They are taken in this order, so that no two statements wait for each other.
@@ -95,6 +98,8 @@ impl Turn {
             cost_max: None,
             running: None,
             probe_at: None,
+            is_writing: false,
+            exceeded_limit: None,
         }
     }
 
@@ -185,6 +190,18 @@ impl Context {
             )),
             None => Ok(()),
         }
+    }
+
+    /// Notes the limit at which the text of a search was cut, if it was. A write fails: the part may match more rows.
+    pub fn report_cut(&self, limit: Option<String>) -> Result<()> {
+        let Some(limit) = limit else { return Ok(()) };
+        let mut turn = lock(&self.turn);
+        if turn.is_writing {
+            let message = format!("the text is too long for a statement that writes: {limit}");
+            return Err(Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message));
+        }
+        turn.exceeded_limit = Some(limit);
+        Ok(())
     }
 
     /// The maximum size of the rows that a session buffers for its client.

@@ -6,7 +6,8 @@ use super::statement::{Plan, Statement};
 use super::transaction::Block;
 use super::{ScriptLimits, Session, SessionStep};
 use crate::catalog::Cursor;
-use crate::port::message::Formats;
+use crate::port::lock;
+use crate::port::message::{Formats, Severity};
 use crate::port::wire::SessionError;
 use crate::scan::TableSource;
 use crate::{ddl, write};
@@ -91,11 +92,19 @@ impl Session<'_> {
             context.check()?;
             sent += 1;
         }
+        self.warn_of_cut();
         Ok(sent)
+    }
+
+    fn warn_of_cut(&mut self) {
+        let Some(limit) = lock(&self.context.turn).exceeded_limit.take() else { return };
+        let message = format!("only the beginning of the text was searched: {limit}");
+        self.notify(Severity::Warning, &Error::new(SqlState::WARNING, message));
     }
 
     /// Sends the tag of a statement that has ended.
     pub(super) fn complete(&mut self, outcome: &StatementResult, sent: usize) {
+        self.warn_of_cut();
         match &outcome.tag {
             Tag::Empty => self.wire.output.message(b'I', &[]),
             Tag::Fixed(tag) => self.wire.output.texts(b'C', &[tag]),
@@ -125,6 +134,7 @@ impl Session<'_> {
         let source = self.snapshot_to_run(Mode::ReadWrite)?;
         self.portals.hold_all(self.context.held_bytes_max())?;
         self.transaction.has_written = true;
+        lock(&self.context.turn).is_writing = true;
         let is_replica = self.context.settings().is_replica();
         source.with(|open| {
             open.references().is_replica = is_replica;

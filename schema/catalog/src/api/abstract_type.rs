@@ -3,14 +3,22 @@
 
 use super::collection::*;
 use super::definition::{Definition, Form, Member};
+use super::search::{self, Searched};
 use crate::catalog::{AbstractType, Catalog, Field};
 
 /// The root field that lists the records of an abstract type.
-pub(super) fn root(abstract_type: &AbstractType) -> Member {
+pub(super) fn root(catalog: &Catalog, abstract_type: &AbstractType) -> Member {
     let of = format!("{}!", abstract_type.connection_type());
-    let arguments = list_arguments(abstract_type.where_type(), &abstract_type.order_type());
+    let arguments = arguments(catalog, abstract_type);
     let description = format!("Records of all types that {} has, page by page.", abstract_type.name);
     Member::new(&abstract_type.plural, of).with(arguments).described(description).by(&abstract_type.name)
+}
+
+/// The arguments of its lists.
+pub(super) fn arguments(catalog: &Catalog, abstract_type: &AbstractType) -> Vec<Member> {
+    let mut arguments = list_arguments(abstract_type.where_type(), &abstract_type.order_type());
+    arguments.extend(Searched::abstract_type(catalog, abstract_type).map(Searched::argument));
+    arguments
 }
 
 /// The API types of an abstract type.
@@ -26,16 +34,18 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
     }));
     let mut keys = vec![Member::new("id", "SortDirection")];
     keys.extend(shared(catalog, abstract_type, |field| field_order(catalog, field)));
-    keys.push(random_key());
     let mut edge = edge_members(&abstract_type.name);
+    let mut connection = connection_members(&abstract_type.name, &abstract_type.edge_type());
+    if let Some(searched) = Searched::abstract_type(catalog, abstract_type) {
+        keys.push(searched.order_key());
+        search::extend_edge(&mut edge);
+        connection.push(search::corrections());
+    }
+    keys.push(random_key());
     edge.extend(super::spatial::edge_field(catalog));
     vec![
         itself(catalog, abstract_type),
-        declared(
-            Form::Object(&[]),
-            abstract_type.connection_type(),
-            connection_members(&abstract_type.name, &abstract_type.edge_type()),
-        ),
+        declared(Form::Object(&[]), abstract_type.connection_type(), connection),
         declared(Form::Object(&[]), abstract_type.edge_type(), edge),
         declared(Form::Input, abstract_type.where_type(), filters),
         declared(Form::OneOf, abstract_type.order_type(), keys)

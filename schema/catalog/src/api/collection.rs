@@ -1,14 +1,15 @@
 //! API types for reads: records, connections, filters and sort keys of collections, embedded values and enums.
 
 use super::definition::{Definition, Form, Member};
+use super::search::Searched;
 use super::{filter, search, spatial};
 use crate::catalog::limits::PAGE_DEFAULT;
 use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, RANDOM_KEY, Scalar};
 
 /// The arguments of every list of records.
-pub(super) fn page_arguments(target: &Collection) -> Vec<Member> {
+pub(super) fn page_arguments(catalog: &Catalog, target: &Collection) -> Vec<Member> {
     let mut arguments = list_arguments(target.where_type(), &target.order_type());
-    arguments.extend(search::argument(target));
+    arguments.extend(Searched::collection(catalog, target).map(Searched::argument));
     arguments
 }
 
@@ -31,7 +32,7 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
 pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     vec![
         record(catalog, collection),
-        connection(collection),
+        connection(catalog, collection),
         edge(catalog, collection),
         predicate(catalog, collection),
         list_filter(&collection.list_filter_type(), &collection.where_type(), &collection.name, None),
@@ -104,7 +105,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
     let abstract_type = catalog.abstract_types.iter().find(|each| Some(each.name.as_str()) == field.abstract_type());
     if let Some(each) = abstract_type {
         let member = if field.is_to_many() {
-            let arguments = list_arguments(each.where_type(), &each.order_type());
+            let arguments = super::abstract_type::arguments(catalog, each);
             Member::of_field(field, format!("{}!", each.connection_type())).with(arguments)
         } else {
             Member::of_field(field, format!("{}{required}", each.name))
@@ -122,7 +123,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
     let mut member = Member::of_field(field, of);
     member.description = description(field);
     if field.is_to_many() {
-        member.arguments = page_arguments(target(catalog, field));
+        member.arguments = page_arguments(catalog, target(catalog, field));
     } else if field.kind == FieldKind::Scalar(Scalar::Json) && field.list.is_none() {
         member.arguments = vec![Member::new("path", "[String!]").described("The keys that lead to a part of it.")];
     }
@@ -152,10 +153,10 @@ pub(super) fn target<'a>(catalog: &'a Catalog, field: &Field) -> &'a Collection 
     }
 }
 
-fn connection(collection: &Collection) -> Definition {
+fn connection(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = connection_members(&collection.name, &collection.edge_type());
     members.extend(super::aggregate::members(collection));
-    members.extend(search::corrections(collection));
+    members.extend(collection.is_searchable(catalog).then(search::corrections));
     Definition::new(Form::Object(&[]), collection.connection_type(), members).by(&collection.name)
 }
 
@@ -171,7 +172,9 @@ pub(super) fn connection_members(of: &str, edge_type: &str) -> Vec<Member> {
 
 fn edge(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = edge_members(&collection.name);
-    search::extend_edge(collection, &mut members);
+    if collection.is_searchable(catalog) {
+        search::extend_edge(&mut members);
+    }
     members.extend(spatial::edge_field(catalog));
     if collection.derived.iter().any(|field| !field.hidden && collection.has_depths(field)) {
         members.push(Member::new("depth", "Int").described("The fewest steps to the node, in a list of `reach`."));
@@ -258,7 +261,7 @@ fn order(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "SortDirection")];
     members.extend(order_keys(catalog, &collection.name, &collection.fields));
     members.extend(collection.derived.iter().filter_map(|field| field_order(catalog, field)));
-    members.extend(search::order_key(collection));
+    members.extend(Searched::collection(catalog, collection).map(Searched::order_key));
     members.push(random_key());
     Definition::new(Form::OneOf, collection.order_type(), members)
         .described("One key per list element, so the order of keys is never ambiguous.")

@@ -51,7 +51,7 @@ fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
         }
         if collection.operations.list {
             let of = format!("{}!", collection.connection_type());
-            let many = Member::new(&collection.plural, of).with(page_arguments(collection));
+            let many = Member::new(&collection.plural, of).with(page_arguments(catalog, collection));
             let description = format!("Records of {}, page by page.", collection.name);
             members.push(many.described(description).by(&collection.name));
         }
@@ -63,7 +63,7 @@ fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
         let description = "The caller's own record; null where there is none, or the rules hide it.";
         members.push(Member::new(ME, &users.name).described(description).by(&users.name));
     }
-    members.extend(catalog.abstract_types.iter().map(abstract_type::root));
+    members.extend(catalog.abstract_types.iter().map(|each| abstract_type::root(catalog, each)));
     members.extend(kv::queries(catalog, names));
     members.extend(function::queries(catalog));
     let query = Definition::new(Form::Object(&[]), "Query", members);

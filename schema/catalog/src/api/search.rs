@@ -5,35 +5,56 @@
 use super::definition::{Definition, Form, Member, TypeNames};
 use super::{filter, spatial};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
-use crate::catalog::{Catalog, Collection, Scalar};
+use crate::catalog::{AbstractType, Catalog, Collection, Scalar};
+use std::collections::BTreeSet;
 
 /// No name of GraphQL has it.
 const PROVISIONAL: char = '?';
 
-/// The argument of the lists of a collection that can be searched.
-pub(super) fn argument(collection: &Collection) -> Option<Member> {
-    collection.searchable_fields().next()?;
-    let search = Member::new("search", input_type(collection));
-    Some(search.described("Only records with these words: the best first, unless `orderBy` is given."))
+/// A collection, an interface or a union whose lists can be searched.
+pub(super) struct Searched<'a> {
+    name: &'a str,
+    members: Vec<&'a Collection>,
+}
+
+impl<'a> Searched<'a> {
+    pub(super) fn collection(catalog: &Catalog, collection: &'a Collection) -> Option<Searched<'a>> {
+        collection.is_searchable(catalog).then(|| Searched { name: &collection.name, members: vec![collection] })
+    }
+
+    pub(super) fn abstract_type(catalog: &'a Catalog, each: &'a AbstractType) -> Option<Searched<'a>> {
+        let is_searchable = catalog.members(each).any(|member| member.is_searchable(catalog));
+        is_searchable.then(|| Searched { name: &each.name, members: catalog.members(each).collect() })
+    }
+
+    /// The argument of its lists.
+    pub(super) fn argument(self) -> Member {
+        let search = Member::new("search", self.input_type());
+        search.described("Only records with these words: the best first, unless `orderBy` is given.")
+    }
+
+    /// The sort key for scores: `score`, with underscores while a field has that name.
+    pub(super) fn order_key(self) -> Member {
+        let mut name = "score".to_owned();
+        while self.members.iter().any(|member| member.any_field_named(&name).is_some()) {
+            name.push('_');
+        }
+        Member::new(name, "SortDirection").described("The score of the list's `search`.")
+    }
+
+    fn input_type(&self) -> String {
+        provisional(&format!("{}Search", self.name))
+    }
 }
 
 /// The field of a connection that tells which words were taken for typos.
-pub(super) fn corrections(collection: &Collection) -> Option<Member> {
-    collection.searchable_fields().next()?;
+pub(super) fn corrections() -> Member {
     let corrections = Member::new("corrections", format!("[{}!]!", provisional("SearchCorrection")));
-    Some(corrections.described("The words of `search` that were taken for others."))
+    corrections.described("The words of `search` that were taken for others.")
 }
 
-/// The sort key of a collection that can be searched.
-pub(super) fn order_key(collection: &Collection) -> Option<Member> {
-    Some(Member::new(collection.score_key()?, "SortDirection").described("The score of the list's `search`."))
-}
-
-/// Completes the fields of an edge of a collection that can be searched.
-pub(super) fn extend_edge(collection: &Collection, members: &mut Vec<Member>) {
-    if collection.searchable_fields().next().is_none() {
-        return;
-    }
+/// Completes the fields of an edge of a type that can be searched.
+pub(super) fn extend_edge(members: &mut Vec<Member>) {
     members.retain(|member| member.name != "score");
     members.push(Member::new("score", "Float").described("How well it matches `search`; null without one."));
     let words = Member::new("words", "Int").or(HIGHLIGHT_WORDS_DEFAULT.to_string());
@@ -43,13 +64,19 @@ pub(super) fn extend_edge(collection: &Collection, members: &mut Vec<Member>) {
 
 /// Adds the types for search, and gives them their names.
 pub(super) fn add(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<Definition> {
-    if catalog.collections.iter().all(|collection| collection.searchable_fields().next().is_none()) {
+    if !catalog.collections.iter().any(|collection| collection.is_searchable(catalog)) {
         return definitions;
     }
     let names = TypeNames::of(&definitions);
     add_matches(&mut definitions);
     definitions.extend(types());
-    definitions.extend(catalog.collections.iter().filter_map(input));
+    for each in &catalog.collections {
+        definitions
+            .extend(Searched::collection(catalog, each).map(|it| input(catalog, &it, spatial::search_members(each))));
+    }
+    for each in &catalog.abstract_types {
+        definitions.extend(Searched::abstract_type(catalog, each).map(|it| input(catalog, &it, Vec::new())));
+    }
     let settle = |of: &mut String| {
         let bare = of.trim_matches(['[', ']', '!']);
         if let Some(name) = bare.strip_prefix(PROVISIONAL) {
@@ -95,8 +122,9 @@ fn types() -> Vec<Definition> {
     ]
 }
 
-fn input(collection: &Collection) -> Option<Definition> {
-    let names = Vec::from_iter(collection.searchable_fields().map(|field| field.name.as_str()));
+fn input(catalog: &Catalog, searched: &Searched<'_>, hybrid: Vec<Member>) -> Definition {
+    let (paths, mut seen) = (searched.members.iter().flat_map(|it| it.searchable_paths(catalog)), BTreeSet::new());
+    let names = Vec::from_iter(paths.map(|path| path.name).filter(|name| seen.insert(name.clone())));
     let mut members = vec![
         Member::new("text", "String!").described("Words. Quotes require a phrase, and a minus excludes a word."),
         Member::new("words", provisional("SearchWords")).or("ANY").described("How many of the words a record needs."),
@@ -109,12 +137,8 @@ fn input(collection: &Collection) -> Option<Definition> {
         Member::new("boost", format!("[{}!]", provisional("SearchBoost"))).described("Values that raise a score."),
         Member::new("allIfEmpty", "Boolean").or("false").described("A text without a word lists all records."),
     ];
-    members.extend(spatial::search_members(collection));
-    (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))
-}
-
-fn input_type(collection: &Collection) -> String {
-    provisional(&format!("{}Search", collection.name))
+    members.extend(hybrid);
+    Definition::new(Form::Input, searched.input_type(), members).by(searched.name)
 }
 
 fn provisional(name: &str) -> String {

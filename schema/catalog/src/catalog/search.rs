@@ -1,8 +1,9 @@
 //! Indexes over the parts of a text.
 
-use super::{Catalog, Collection, Field, Index};
+use super::{Catalog, Collection, Field, FieldKind, Index};
 use crate::search::{Analyzer, Language};
 use serde::{Deserialize, Serialize};
+use vivarium_storage::FieldId;
 
 /// What an index element holds of its value. A function that changes needs a new variant, which rebuilds the index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +39,17 @@ pub struct Searchable {
     pub names_analyzer: bool,
 }
 
+/// A field with `@search`, of a record or of a value that is embedded in it.
+#[derive(Clone, Debug)]
+pub struct SearchablePath {
+    /// From a field of the collection on.
+    pub path: Vec<FieldId>,
+    /// The names along it, joined by dots.
+    pub name: String,
+    /// Its directive.
+    pub search: Searchable,
+}
+
 impl ElementKind {
     /// Whether entries hold the value itself.
     pub fn is_value(&self) -> bool {
@@ -71,22 +83,22 @@ impl Index {
 }
 
 impl Collection {
-    /// The fields with `@search` that the callers of this catalog may search.
+    /// Its own fields with `@search` that the callers of this catalog may search.
     pub fn searchable_fields(&self) -> impl Iterator<Item = &Field> {
         self.fields.iter().filter(|field| field.search.is_some() && field.is_queryable())
     }
 
-    /// The sort key for scores: `score`, with underscores while a field has that name. `None` if it is not searched.
-    pub fn score_key(&self) -> Option<String> {
-        self.searchable_fields().next()?;
-        let mut name = "score".to_owned();
-        while self.any_field_named(&name).is_some() {
-            name.push('_');
-        }
-        Some(name)
+    /// The same with the members of its embedded values, in the order of their declaration.
+    pub fn searchable_paths(&self, catalog: &Catalog) -> Vec<SearchablePath> {
+        paths_among(catalog, &self.fields)
     }
 
-    /// The analyzer of its fields with `@search`, if it has any.
+    /// Whether it has any of these.
+    pub fn is_searchable(&self, catalog: &Catalog) -> bool {
+        !self.searchable_paths(catalog).is_empty()
+    }
+
+    /// The analyzer of its own fields with `@search`, if it has any. Embedded values have the second.
     pub fn analyzer(&self) -> Option<Analyzer> {
         self.fields.iter().find_map(|field| Some(field.search?.analyzer))
     }
@@ -109,9 +121,15 @@ impl Catalog {
         self.collections.iter().flat_map(|collection| &collection.indexes).any(Index::is_text)
     }
 
-    /// Whether [`Catalog::choose_first_analyzer`] would change it.
+    /// Whether a member of an embedded type has `@search`.
+    pub(crate) fn searches_embedded_values(&self) -> bool {
+        self.embedded.iter().flat_map(|each| &each.fields).any(|field| field.search.is_some())
+    }
+
+    /// Whether [`Catalog::choose_first_analyzer`] applies to it.
     pub fn may_choose_analyzer(&self, previous: &Catalog) -> bool {
-        self.collections.iter().any(|collection| collection.is_free_to_choose(previous))
+        !self.searches_embedded_values()
+            && self.collections.iter().any(|collection| collection.is_free_to_choose(previous))
     }
 
     /// Gives the collections that get their first `@search` the analyzer that members of feature level 8 know.
@@ -136,4 +154,25 @@ impl Catalog {
         };
         self.collections.iter().filter(is_old).map(warning).collect()
     }
+}
+
+fn paths_among(catalog: &Catalog, fields: &[Field]) -> Vec<SearchablePath> {
+    let mut found = Vec::new();
+    for field in fields.iter().filter(|field| field.is_queryable()) {
+        found.extend(field.search.map(|search| SearchablePath {
+            path: vec![field.id],
+            name: field.name.clone(),
+            search,
+        }));
+        if let FieldKind::Embedded(id) = field.kind
+            && let Some(embedded) = catalog.embedded(id)
+        {
+            found.extend(paths_among(catalog, &embedded.fields).into_iter().map(|member| SearchablePath {
+                path: [&[field.id], &member.path[..]].concat(),
+                name: format!("{}.{}", field.name, member.name),
+                search: member.search,
+            }));
+        }
+    }
+    found
 }

@@ -30,6 +30,8 @@ pub enum Criterion {
     ContainsFolded(Vec<FieldId>, String),
     /// A field with `@search` passes `matches`.
     Words(FieldId, Arc<TextMatch>),
+    /// The same for the field at a path.
+    WordsAt(Vec<FieldId>, Arc<TextMatch>),
     /// A relation leads to a visible record that satisfies the criterion.
     Related(Vec<FieldId>, Box<Criterion>),
     /// A reference leads to no visible record.
@@ -93,10 +95,8 @@ impl<'a> Compiler<'a> {
                 let test = Test { operators: vec![Operator::Text(TextOperator::Contains(fold(part)))], folded: true };
                 within(path, Predicate::Value { field: self.field(path)?.id, test })
             }
-            Criterion::Words(id, test) => {
-                let field = self.collection.searchable_fields().find(|field| field.id == *id);
-                Predicate::Words { field: field.ok_or_else(|| self.refusal())?.id, test: test.clone() }
-            }
+            Criterion::Words(id, test) => self.words(&[*id], test)?,
+            Criterion::WordsAt(path, test) => self.words(path, test)?,
             Criterion::Related(path, inner) => {
                 let (field, kind, target) = self.relation(path)?;
                 let inner = Box::new(inner.compile(self.catalog, target)?);
@@ -134,6 +134,16 @@ impl<'a> Compiler<'a> {
             predicates.push(self.value(path, operators)?);
         }
         Ok(if predicates.len() == 1 { predicates.remove(0) } else { Predicate::All(predicates) })
+    }
+
+    fn words(&self, path: &[FieldId], test: &Arc<TextMatch>) -> Result<Predicate, ApiError> {
+        let is_searchable = self.collection.searchable_paths(self.catalog).iter().any(|it| it.path == path);
+        let (field, outer) = path.split_last().filter(|_| is_searchable).ok_or_else(|| self.refusal())?;
+        if !outer.is_empty() {
+            // Refuses a list on the way.
+            self.field(outer)?;
+        }
+        Ok(within(path, Predicate::Words { field: *field, test: test.clone() }))
     }
 
     fn value(&self, path: &[FieldId], mut operators: Vec<Operator>) -> Result<Predicate, ApiError> {

@@ -86,6 +86,22 @@ impl Filter {
         Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
     }
 
+    /// As [`Filter::of_query`], for the `where` of a list. It takes the beginning of a text of `matches` that is too
+    /// long, and then also returns the limit, as a clause for a warning.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn of_list(
+        catalog: &Catalog,
+        collection: &Collection,
+        predicate: &Input,
+    ) -> Result<(Option<Filter>, Option<String>), ApiError> {
+        let path = [PathItem::Name("where".to_owned())];
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Ignored, &path);
+        compiler.cuts_texts = true;
+        Ok((compiler.filter(collection, predicate)?, compiler.exceeded_limit))
+    }
+
     /// Whether it aggregates related records, which costs less for each record the more there are in a batch.
     pub fn aggregates(&self) -> bool {
         self.relations.iter().any(|it| matches!(it.condition, Condition::Aggregate(..) | Condition::Value(..)))

@@ -333,6 +333,7 @@ impl Predicate {
         match self {
             Predicate::All(parts) | Predicate::Any(parts) => parts.iter().any(Predicate::matches_words),
             Predicate::Not(part) => part.matches_words(),
+            Predicate::Embedded { predicate, .. } | Predicate::Elements { predicate, .. } => predicate.matches_words(),
             other => matches!(other, Predicate::Words { .. }),
         }
     }

@@ -90,7 +90,7 @@ pub(super) fn catalog(
         let description = shape.object.definition.description.as_ref().map(|text| text.to_string());
         let fields = builder.fields(at, report);
         let checks = builder.checks(at);
-        let synonyms = search::synonyms(&shape.object.uses, &fields, report);
+        let synonyms = search::synonyms(shapes, at, builder.analyzer(at), report);
         let name = shape.name.to_string();
         let next_field = numbers.objects[at].next_field;
         match &shape.collection {
@@ -382,7 +382,7 @@ impl Builder<'_, '_> {
             precision: default::precision(field),
             vector: super::spatial::vector(field),
             computed: self.numbers.computed.get(&at).cloned(),
-            search: uses.one("search").and_then(|_| search::searchable(uses, self.analyzer(at.0), report)),
+            search: uses.one("search").and_then(|_| search::searchable(self.shapes, at, self.analyzer(at.0), report)),
             column: None,
             rules: access::field_rules(uses),
             restrictions: Restrictions::default(),

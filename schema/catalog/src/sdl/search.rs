@@ -1,11 +1,11 @@
-//! Declared indexes over the parts of a text. SQL does not list them, so they have no mappings.
+//! Declared indexes over the parts of a text. They have no mappings to SQL.
 
-use super::directive::{DirectiveUse, Directives};
+use super::directive::DirectiveUse;
 use super::index::{Element, IndexDeclaration, Model, resolve};
 use super::report::Report;
-use super::shape::{ObjectAt, Shape, Shapes};
+use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
 use super::spatial::is_geo;
-use crate::catalog::{Collection, ElementKind, Field, Scalar, Searchable};
+use crate::catalog::{Collection, ElementKind, Scalar, Searchable};
 use crate::search::{Analyzer, Language, Spelling};
 
 /// The arguments of `@index` that describe it to SQL.
@@ -61,36 +61,68 @@ pub(super) fn of_kind<'a>(
 /// The indexes of a collection's fields with `@search`. The builder gives them the kind of their analyzer.
 pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Report<'_>) -> Vec<TextIndex<'a>> {
     let (shapes, mut indexes) = (model.0, Vec::new());
-    for (place, field) in shapes.objects[object].fields.iter().enumerate() {
-        let Some(each) = field.uses.one("search") else { continue };
-        let (at, before) = ((object, place), report.count());
+    for (path, each) in searched_paths(shapes, object) {
+        let (at, before) = (path[path.len() - 1], report.count());
         let name = shapes.coordinate(at);
-        let has_words = |scalar: Scalar| scalar.filtered_as() == Scalar::String || scalar == Scalar::Json;
-        if !matches!(field.kind, Shape::Scalar(scalar) if has_words(scalar)) {
-            let message = format!("{name} is neither a text, JSON nor a list of them: remove @search.");
-            report.add(each.place(""), "search-type", message);
-        }
-        if field.uses.one("hidden").is_some() {
-            let message = format!("{name} is @hidden, and a search would reveal it: remove @search.");
-            report.add(each.place(""), "search-hidden", message);
-        }
         let per = each.text("per").and_then(|per| resolve(model, object, per, each.place("per"), false, report));
         if per.as_ref().is_some_and(|per| per.each || per.path.len() > 1 || !per.json.is_empty() || per.path == [at]) {
             let message = format!("\"per\" of {name} takes another field of the collection itself that is no list.");
             report.add(each.place("per"), "search-per", message);
         }
         if report.count() == before {
-            let words = Element { kind: ElementKind::Words, ..Element::value(vec![at], true) };
+            let names = Vec::from_iter(path.iter().map(|at| shapes.field(*at).name.as_str())).join("_");
+            let words = Element { kind: ElementKind::Words, ..Element::value(path, true) };
             let elements = per.into_iter().chain([words]).collect();
-            indexes.push((IndexDeclaration { name: format!("{}_search", field.name), elements, unique: false }, each));
+            indexes.push((IndexDeclaration { name: format!("{names}_search"), elements, unique: false }, each));
         }
     }
     indexes
 }
 
+/// The paths to the fields with `@search`, also into embedded values that are not hidden.
+fn searched_paths<'a>(shapes: &Shapes<'a>, object: ObjectAt) -> Vec<(Vec<FieldAt>, DirectiveUse<'a>)> {
+    let mut found = Vec::new();
+    for (place, field) in shapes.objects[object].fields.iter().enumerate() {
+        let at = (object, place);
+        found.extend(field.uses.one("search").map(|each| (vec![at], each)));
+        if let (Shape::Embedded(inner), None) = (field.kind, field.uses.one("hidden")) {
+            found.extend(
+                searched_paths(shapes, inner).into_iter().map(|(rest, each)| ([vec![at], rest].concat(), each)),
+            );
+        }
+    }
+    found
+}
+
 /// What a field's `@search` says about queries.
-pub(super) fn searchable(uses: &Directives<'_>, analyzer: Analyzer, report: &mut Report<'_>) -> Option<Searchable> {
-    let each = uses.one("search")?;
+pub(super) fn searchable(
+    shapes: &Shapes<'_>,
+    at: FieldAt,
+    analyzer: Analyzer,
+    report: &mut Report<'_>,
+) -> Option<Searchable> {
+    let (field, name) = (shapes.field(at), shapes.coordinate(at));
+    let each = field.uses.one("search")?;
+    let has_words = |scalar: Scalar| scalar.filtered_as() == Scalar::String || scalar == Scalar::Json;
+    if !matches!(field.kind, Shape::Scalar(scalar) if has_words(scalar)) {
+        let advice =
+            if matches!(field.kind, Shape::Embedded(_)) { "move @search to its members" } else { "remove @search" };
+        report.add(
+            each.place(""),
+            "search-type",
+            format!("{name} is neither a text, JSON nor a list of them: {advice}."),
+        );
+    }
+    if field.uses.one("hidden").is_some() {
+        let message = format!("{name} is @hidden, and a search would reveal it: remove @search.");
+        report.add(each.place(""), "search-hidden", message);
+    }
+    let has_members = || searched_paths(shapes, at.0).iter().any(|(path, _)| path.len() > 1);
+    if analyzer.is_first() && (shapes.objects[at.0].collection.is_none() || has_members()) {
+        let message =
+            format!("Only the second analyzer searches embedded values: give the @search of {name} analyzer: 2.");
+        report.add(each.place(""), "search-analyzer", message);
+    }
     let language = each.text("language").and_then(Language::named);
     if let Some(code) = each.text("language").filter(|_| language.is_none()) {
         let known = Vec::from_iter(Language::codes()).join(", ");
@@ -116,8 +148,9 @@ pub(super) fn searchable(uses: &Directives<'_>, analyzer: Analyzer, report: &mut
 
 /// The analyzer of a collection: the one that a field names, or the one that it had, or else the newest.
 pub(super) fn analyzer(shapes: &Shapes<'_>, object: ObjectAt, previous: Option<&Collection>) -> Analyzer {
-    let named = shapes.objects[object].fields.iter().find_map(|field| named_analyzer(field.uses.one("search")?));
-    named.or_else(|| previous?.analyzer()).unwrap_or(Analyzer::Words2)
+    let own = || shapes.objects[object].fields.iter().filter_map(|field| field.uses.one("search"));
+    let kept = || own().next().and(previous?.analyzer());
+    own().find_map(named_analyzer).or_else(kept).unwrap_or(Analyzer::Words2)
 }
 
 fn named_analyzer(each: DirectiveUse<'_>) -> Option<Analyzer> {
@@ -128,16 +161,21 @@ fn named_analyzer(each: DirectiveUse<'_>) -> Option<Analyzer> {
     }
 }
 
-/// The words of each `@synonyms` of a type with these fields.
-pub(super) fn synonyms(uses: &Directives<'_>, fields: &[Field], report: &mut Report<'_>) -> Vec<Vec<Spelling>> {
-    let (analyzer, mut sets) = (fields.iter().find_map(|field| Some(field.search?.analyzer)), Vec::new());
-    for each in uses.all("synonyms") {
+/// The words of each `@synonyms` of a type.
+pub(super) fn synonyms(
+    shapes: &Shapes<'_>,
+    object: ObjectAt,
+    analyzer: Analyzer,
+    report: &mut Report<'_>,
+) -> Vec<Vec<Spelling>> {
+    let (shape, mut sets) = (&shapes.objects[object], Vec::new());
+    for each in shape.object.uses.all("synonyms") {
         let (texts, mut set) = (each.texts("words").unwrap_or_default(), Vec::new());
-        let Some(analyzer) = analyzer else {
+        if shape.collection.is_none() || searched_paths(shapes, object).is_empty() {
             let message = "Synonyms belong to a collection that has a field with @search: add one, or remove them.";
             report.add(each.place(""), "synonyms", message.to_owned());
             continue;
-        };
+        }
         if !(2..=SYNONYMS_MAX).contains(&texts.len()) {
             report.add(each.place("words"), "synonyms", format!("A set of synonyms has 2 to {SYNONYMS_MAX} words."));
         }

@@ -5,15 +5,15 @@
 use super::boost::Boost;
 use super::distance::Origin;
 use super::forms::Forms;
-use super::fusion::Fusion;
-use super::query::{Grammar, Query, SEARCHED_CHARACTERS_MAX, Term, WORDS_MAX};
+use super::fusion::{Fusion, Ranks};
+use super::query::{Grammar, Query, Term};
 use super::score::Posting;
 use super::words::{self, Analyzer, Counts, Spelling};
-use super::{Language, Statistics, Vocabulary};
-use crate::catalog::{Collection, Field};
+use super::{SearchedField, Statistics, Vocabulary};
+use crate::catalog::{Catalog, Collection};
 use crate::error::bad_input;
 use crate::filter::Filter;
-use crate::{ApiError, Input, PathItem, did_you_mean};
+use crate::{ApiError, Input, PathItem};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentId, FieldId, meter};
 
@@ -42,6 +42,10 @@ pub struct Search {
     pub(super) corrects_typos: bool,
     /// What a cursor carries of the first page.
     pub(super) first_page: Option<Statistics>,
+    /// The same for a search with `near`.
+    pub(super) first_ranks: Option<Ranks>,
+    /// The number of distinct names of fields, in all collections of its list.
+    pub(super) names: usize,
 }
 
 /// The visible records that decide which words are typos.
@@ -53,38 +57,59 @@ pub enum TypoScope {
     Wider(Option<Filter>),
 }
 
-/// A field that is searched.
-#[derive(Clone, Debug)]
-pub struct SearchedField {
-    /// Its number in documents.
-    pub id: FieldId,
-    /// Its GraphQL name.
-    pub name: String,
-    pub(super) language: Option<Language>,
-    pub(super) weight: u16,
-}
-
 impl Search {
-    /// Compiles the argument against a collection of the caller's catalog.
+    /// As [`Search::compile_each`], for the fields of one collection without those of its embedded values.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath`: a field that cannot be searched, or a bad origin.
+    /// The same.
     pub fn compile(collection: &Collection, input: &Input) -> Result<Search, ApiError> {
+        Ok(Search::compile_each(&Catalog::default(), &[collection], input)?.remove(0))
+    }
+
+    /// Compiles the argument for each collection of one list, against the caller's catalog. All have the same terms. One
+    /// that has none of the fields finds nothing.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath`: a field that cannot be searched, two analyzers, a bad boost or origin.
+    pub fn compile_each(
+        catalog: &Catalog,
+        collections: &[&Collection],
+        input: &Input,
+    ) -> Result<Vec<Search>, ApiError> {
+        let fields = SearchedField::of_each(catalog, collections, input.field("fields"))?;
+        let all = Vec::from_iter(fields.iter().flatten());
+        let each = || collections.iter().zip(&fields);
+        if let Some((old, _)) = each().find(|(_, own)| own.iter().any(|field| field.analyzer.is_first()))
+            && all.iter().any(|field| !field.analyzer.is_first())
+        {
+            let message =
+                format!("{} has an older analyzer than the others: give one of its @search analyzer: 2.", old.name);
+            return Err(failure("fields", &message));
+        }
+        each().map(|(collection, own)| Search::among(collection, own.clone(), &all, input)).collect()
+    }
+
+    /// The search of one collection's fields, which are some of `all`.
+    fn among(
+        collection: &Collection,
+        fields: Vec<SearchedField>,
+        all: &[&SearchedField],
+        input: &Input,
+    ) -> Result<Search, ApiError> {
         let Some(Input::String(text)) = input.field("text") else {
             return Err(failure("text", "A search needs a text: give it one, or leave the search out."));
         };
-        let fields = fields(collection, input.field("fields"))?;
         let is_prefix = input.field("prefix") == Some(&Input::Bool(true));
         let corrects_typos = input.field("typos") != Some(&Input::Bool(false));
         let needs_all_words =
             matches!(input.field("words"), Some(Input::Enum(words) | Input::String(words)) if words == "ALL");
         let has_operators = input.field("operators") != Some(&Input::Bool(false));
-        let languages = Vec::from_iter(fields.iter().map(|field| field.language));
-        let analyzer = collection.analyzer().unwrap_or_default();
+        let languages = Vec::from_iter(all.iter().map(|field| field.language));
+        let analyzer = all.first().map_or(Analyzer::Words2, |field| field.analyzer);
         let grammar =
             Grammar { analyzer, languages: &languages, has_operators, is_unfinished: is_prefix, needs_all_words };
         let query = grammar.search(text);
-        let ids = Vec::from_iter(fields.iter().map(|field| field.id.0.to_string())).join(",");
+        let ids = Vec::from_iter(fields.iter().map(SearchedField::identity)).join(",");
         let mut identity = format!("{ids} {needs_all_words} {is_prefix} {corrects_typos} {text}");
         if !has_operators {
             identity = format!("plain {identity}");
@@ -96,9 +121,9 @@ impl Search {
             let bytes = Vec::from_iter(origin.to_bytes().iter().map(u8::to_string)).join(",");
             identity = format!("{}near {} {bytes} {identity}", fusion.identity(), field.0);
         }
-        let boosts = Boost::compile_all(collection, input)?;
+        let boosts = if fields.is_empty() { Vec::new() } else { Boost::compile_all(collection, input)? };
         identity.insert_str(0, &String::from_iter(boosts.iter().map(Boost::identity)));
-        let synonyms = synonyms(collection, &query, &languages);
+        let synonyms = synonyms(collection, &query, &fields);
         let (typo_scope, first_page) = (TypoScope::Candidates, None);
         Ok(Search {
             fields,
@@ -113,6 +138,8 @@ impl Search {
             needs_all_words,
             corrects_typos,
             first_page,
+            first_ranks: None,
+            names: all.iter().map(|field| field.name_at + 1).max().unwrap_or(0),
         })
     }
 
@@ -123,8 +150,7 @@ impl Search {
 
     /// The limit, as a clause, if only the beginning of the text is searched.
     pub fn exceeded_limit(&self) -> Option<String> {
-        let limit = || format!("a search takes {WORDS_MAX} different words, and {SEARCHED_CHARACTERS_MAX} characters");
-        self.query.is_cut.then(limit)
+        self.query.exceeded_limit()
     }
 
     /// Whether a [`TypoScope::Wider`] would apply: it may take words for typos, and not as the first analyzer does.
@@ -155,7 +181,7 @@ impl Search {
         self.charge(document);
         let of_field = |field: &SearchedField| {
             let language = field.language;
-            words::texts(document.field(field.id)).into_iter().map(move |text| (self.analyzer().split(text), language))
+            field.texts(document).into_iter().map(move |text| (self.analyzer().split(text), language))
         };
         self.query.admits(&Vec::from_iter(self.fields.iter().flat_map(of_field)))
     }
@@ -170,7 +196,7 @@ impl Search {
     ) {
         self.charge(document);
         for (field, searched) in self.fields.iter().enumerate() {
-            let Counts { words, length_class } = self.analyzer().counts(words::texts(document.field(searched.id)));
+            let Counts { words, length_class } = self.analyzer().counts(searched.texts(document));
             for (word, count) in words {
                 let terms = (0..self.terms()).filter_map(|term| Some((term, vocabulary.likeness(field, term, &word)?)));
                 postings.extend(terms.map(|(term, likeness)| Posting {
@@ -189,14 +215,14 @@ impl Search {
     pub(super) fn charge(&self, document: Document<'_>) {
         let comparisons = self.query.comparisons() + self.synonyms.iter().map(Vec::len).sum::<usize>();
         for field in &self.fields {
-            words::charge(&words::texts(document.field(field.id)), comparisons);
+            words::charge(&field.texts(document), comparisons);
         }
     }
 }
 
 /// For each term, the other words of the collection's sets that have one of its forms.
-fn synonyms(collection: &Collection, query: &Query, languages: &[Option<Language>]) -> Vec<Vec<Term>> {
-    let mut languages = Vec::from_iter(languages.iter().copied());
+fn synonyms(collection: &Collection, query: &Query, fields: &[SearchedField]) -> Vec<Vec<Term>> {
+    let mut languages = Vec::from_iter(fields.iter().map(|field| field.language));
     languages.dedup();
     let declared: usize = collection.synonyms.iter().map(Vec::len).sum();
     meter::charge(declared * (1 + query.terms.len() * languages.len()));
@@ -214,32 +240,7 @@ fn synonyms(collection: &Collection, query: &Query, languages: &[Option<Language
     query.terms.iter().map(of_term).collect()
 }
 
-fn fields(collection: &Collection, chosen: Option<&Input>) -> Result<Vec<SearchedField>, ApiError> {
-    let mut fields = Vec::from_iter(collection.searchable_fields());
-    if mutant("closed-field-is-searched") {
-        fields = collection.fields.iter().collect();
-    }
-    if let Some(chosen) = chosen.filter(|chosen| **chosen != Input::Null) {
-        let chosen = if let Input::List(names) = chosen { names.as_slice() } else { std::slice::from_ref(chosen) };
-        let names =
-            Vec::from_iter(chosen.iter().filter_map(|it| if let Input::String(name) = it { Some(name) } else { None }));
-        if let Some(name) = names.iter().find(|name| fields.iter().all(|field| field.name != ***name)) {
-            let meant = did_you_mean(name, fields.iter().map(|field| field.name.as_str()));
-            return Err(failure("fields", &format!("{} has no field \"{name}\" to search.{meant}", collection.name)));
-        }
-        fields.retain(|field| names.contains(&&field.name));
-    }
-    if fields.is_empty() {
-        return Err(failure("fields", "The list is empty: name a field, or leave it out to search all."));
-    }
-    let searched = |field: &Field| {
-        let search = field.search?;
-        Some(SearchedField { id: field.id, name: field.name.clone(), language: search.language, weight: search.weight })
-    };
-    Ok(fields.into_iter().filter_map(searched).collect())
-}
-
-fn failure(member: &str, message: &str) -> ApiError {
+pub(super) fn failure(member: &str, message: &str) -> ApiError {
     bad_input(message, &path(member))
 }
 

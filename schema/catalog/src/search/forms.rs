@@ -198,6 +198,7 @@ mod tests {
             ("nl", "rook roken gerookt"),
             ("en", "go going"),
             ("en", "die dying"),
+            ("en", "use used using"),
         ] {
             for (one, other) in words.split(' ').flat_map(|one| words.split(' ').map(move |other| (one, other))) {
                 assert!(compiled(Analyzer::Words2, code, one).holds(&[other]), "{one} finds {other}");

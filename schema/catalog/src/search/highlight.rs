@@ -2,7 +2,7 @@
 //!
 //! Invariant: the parts of a highlight, joined, are a substring of the text.
 
-use super::words::{self, Analyzer, Spelling, Text, Word};
+use super::words::{Analyzer, Spelling, Text, Word};
 use super::{Search, Vocabulary};
 use vivarium_storage::Document;
 use vivarium_storage::runtime::mutant;
@@ -40,7 +40,8 @@ impl Search {
         for (at, field) in self.fields.iter().enumerate() {
             let is_match =
                 |word: &Spelling| (0..self.terms()).any(|term| vocabulary.likeness(at, term, word).is_some());
-            let passages = words::texts(document.field(field.id))
+            let passages = field
+                .texts(document)
                 .into_iter()
                 .filter_map(|text| passage(text, self.query.analyzer, is_match, words_max));
             highlights.extend(passages.map(|parts| Highlight { field: &field.name, parts }));

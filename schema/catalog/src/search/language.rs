@@ -30,7 +30,7 @@ const LANGUAGES: [(&str, Algorithm, &str); 15] = [
 /// its stemmer strips from the front, and ends of stems with what a form has in their place.
 const CHANGES: [(&str, &str, &[[&str; 2]]); 8] = [
     ("ar", "ال و ب لل بال ف س وب وبال كال", &[["ء", "ا"], ["ء", "ي"], ["ء", "و"]]),
-    ("en", "", &[["bl", "bil"], ["ie", "yi"]]),
+    ("en", "", &[["bl", "bil"], ["ie", "yi"], ["e", "ing"]]),
     ("es", "", &[["nt", "nc"]]),
     ("fr", "", &[["al", "au"], ["qu", "c"], ["bl", "bil"]]),
     ("it", "", &[["nt", "nz"]]),

@@ -9,6 +9,7 @@ pub mod cell;
 mod characters;
 pub mod code;
 pub mod distance;
+mod field;
 mod forms;
 pub mod fusion;
 mod highlight;
@@ -26,7 +27,8 @@ mod vocabulary;
 mod word_order;
 pub mod words;
 
-pub use argument::{Search, SearchedField, TypoScope};
+pub use argument::{Search, TypoScope};
+pub use field::SearchedField;
 pub use forms::{Forms, Likeness, WordRange};
 pub use highlight::{Highlight, Part};
 pub use language::Language;

@@ -115,13 +115,13 @@ struct Typed {
 }
 
 impl Grammar<'_> {
+    fn of_filter(analyzer: Analyzer, languages: &[Option<Language>]) -> Grammar<'_> {
+        Grammar { analyzer, languages, has_operators: true, is_unfinished: false, needs_all_words: true }
+    }
+
     /// Parses the text of a search, as far as the limits allow.
     pub(super) fn search(self, text: &str) -> Query {
-        let end = text.char_indices().nth(SEARCHED_CHARACTERS_MAX).map_or(text.len(), |(end, _)| end);
-        words::charge(&[&text[..end]], WORDS_MAX);
-        let whole_words = text[..end].rsplit_once(char::is_whitespace).filter(|_| end < text.len());
-        let mut tokens = self.tokens(whole_words.map_or(&text[..end], |(words, _)| words));
-        let is_cut = self.cut(&mut tokens) || end < text.len();
+        let (tokens, is_cut) = self.beginning(text);
         let mut typed = self.typed(&tokens);
         let is_open = tokens.last().is_some_and(|token| !token.is_quoted && !token.is_excluded);
         let last = typed.last_mut().filter(|last| self.is_unfinished && is_open && !is_cut && !last.term.is_literal);
@@ -139,6 +139,16 @@ impl Grammar<'_> {
         let query = self.query(&tokens, typed);
         let ends_with_initial = initial.zip(query.terms.last()).is_some_and(|(initial, last)| initial.is_same(last));
         Query { ends_with_initial, is_cut, ..query }
+    }
+
+    /// The tokens within the limits of a search, and whether the text goes on.
+    fn beginning(self, text: &str) -> (Vec<Token>, bool) {
+        let end = text.char_indices().nth(SEARCHED_CHARACTERS_MAX).map_or(text.len(), |(end, _)| end);
+        words::charge(&[&text[..end]], WORDS_MAX);
+        let whole_words = text[..end].rsplit_once(char::is_whitespace).filter(|_| end < text.len());
+        let mut tokens = self.tokens(whole_words.map_or(&text[..end], |(words, _)| words));
+        let is_cut = self.cut(&mut tokens) || end < text.len();
+        (tokens, is_cut)
     }
 
     /// Parses the text of a filter. A part of it would match more records, so none is cut.
@@ -269,6 +279,11 @@ impl Grammar<'_> {
 }
 
 impl Query {
+    pub(super) fn exceeded_limit(&self) -> Option<String> {
+        self.is_cut
+            .then(|| format!("a search takes {WORDS_MAX} different words, and {SEARCHED_CHARACTERS_MAX} characters"))
+    }
+
     /// Whether it has a phrase or an exclusion, which only a record can decide.
     pub(super) fn needs_records(&self) -> bool {
         !self.phrases.is_empty() || !self.exclusions.is_empty()
@@ -343,11 +358,28 @@ impl TextMatch {
     /// # Errors
     /// A sentence, if the text is too long.
     pub fn new(text: &str, analyzer: Analyzer, language: Option<Language>) -> Result<TextMatch, String> {
-        let languages = &[language];
-        let grammar = Grammar { analyzer, languages, has_operators: true, is_unfinished: false, needs_all_words: true };
-        let query = grammar.filter(text)?;
-        let forms = query.terms.iter().map(|term| Forms::of(term, analyzer, language)).collect();
-        Ok(TextMatch { forms, query, language })
+        Ok(TextMatch::of(Grammar::of_filter(analyzer, &[language]).filter(text)?, language))
+    }
+
+    /// The same for a read that can warn: of a text that is too long, it takes as much as a search does.
+    pub fn of_beginning(text: &str, analyzer: Analyzer, language: Option<Language>) -> TextMatch {
+        let languages = [language];
+        let grammar = Grammar::of_filter(analyzer, &languages);
+        let query = grammar.filter(text).unwrap_or_else(|_| {
+            let (tokens, is_cut) = grammar.beginning(text);
+            Query { is_cut, ..grammar.query(&tokens, grammar.typed(&tokens)) }
+        });
+        TextMatch::of(query, language)
+    }
+
+    fn of(query: Query, language: Option<Language>) -> TextMatch {
+        let forms = query.terms.iter().map(|term| Forms::of(term, query.analyzer, language)).collect();
+        TextMatch { forms, query, language }
+    }
+
+    /// The limit, as a clause, if it has only the beginning of its text.
+    pub fn exceeded_limit(&self) -> Option<String> {
+        self.query.exceeded_limit()
     }
 
     /// The analyzer of its field.
@@ -357,7 +389,9 @@ impl TextMatch {
 
     /// An estimate of the memory of the condition with this operand.
     pub(crate) fn bytes_for(text: &str) -> usize {
-        size_of::<TextMatch>() + (size_of::<Term>() + size_of::<Forms>()) * (1 + text.len() / 4).min(WORDS_MAX)
+        size_of::<TextMatch>()
+            + (size_of::<Term>() + size_of::<Forms>()) * (1 + text.len() / 4).min(WORDS_MAX)
+            + size_of::<(String, Option<usize>)>() * text.len().min(SEARCHED_CHARACTERS_MAX) / 2
     }
 
     /// Whether the texts of a field have all words and phrases, and no exclusion.

@@ -28,13 +28,13 @@ pub struct Posting {
 }
 
 impl Search {
-    /// The statistics of a list: those of its first page, or else of these postings, which are those of all candidates
-    /// and ascend.
-    pub fn statistics(&self, vocabulary: &Vocabulary, postings: &[Posting]) -> Statistics {
+    /// The statistics of a list: those of its first page, or else of its candidates. `parts` has the search of each of
+    /// its collections, with the ascending postings of that.
+    pub fn statistics(&self, vocabulary: &Vocabulary, parts: &[(&Search, &[Posting])]) -> Statistics {
         if let Some(first) = self.first_page.as_ref().filter(|_| !mutant("later-page-counts-anew")) {
             return first.clone();
         }
-        let records = || postings.chunk_by(|one, next| one.id == next.id);
+        let records = || parts.iter().flat_map(|(_, postings)| by_record(postings));
         let (candidates, mut frequencies) = (records().count() as f64, vec![0.0; self.terms()]);
         records().flat_map(by_term).for_each(|term| frequencies[term[0].term] += 1.0);
         // As if as many records again had none of the words, so that a term in all candidates still counts.
@@ -42,7 +42,7 @@ impl Search {
         Statistics {
             edits: (0..self.terms()).map(|term| vocabulary.edits(term)).collect(),
             rarities: frequencies.into_iter().map(rarity).collect(),
-            mean_lengths: (0..self.fields.len()).map(|field| mean_length(records(), field)).collect(),
+            mean_lengths: (0..self.names).map(|name_at| mean_length(parts, name_at)).collect(),
             last_reordered: None,
         }
     }
@@ -52,7 +52,7 @@ impl Search {
         let of_field = |forms: &[Posting]| {
             let Posting { field, length_class, .. } = forms[0];
             let count: f64 = forms.iter().map(|posting| f64::from(posting.count)).sum();
-            let relative = 0.25 + 0.75 * length(length_class) / statistics.mean_lengths[field];
+            let relative = 0.25 + 0.75 * length(length_class) / statistics.mean_lengths[self.fields[field].name_at];
             f64::from(self.fields[field].weight) * count / relative
         };
         let of_term = |all: &[Posting]| {
@@ -64,7 +64,7 @@ impl Search {
             let weight = f64::from(self.query.terms[term].repeats) * if is_whole { 1.0 } else { SIMILAR_SHARE };
             statistics.rarities[term] * 2.2 * frequency / (frequency + 1.2) * weight
         };
-        let hits = postings.chunk_by(|one, next| one.id == next.id).filter(|record| self.has_enough(record));
+        let hits = by_record(postings).filter(|record| self.has_enough(record));
         hits.map(|record| (record[0].id, by_term(record).map(of_term).sum())).collect()
     }
 
@@ -83,16 +83,23 @@ impl Search {
     }
 }
 
+fn by_record(postings: &[Posting]) -> impl Iterator<Item = &[Posting]> {
+    postings.chunk_by(|one, next| one.id == next.id)
+}
+
 fn by_term(record: &[Posting]) -> impl Iterator<Item = &[Posting]> {
     record.chunk_by(|one, next| one.term == next.term)
 }
 
-/// The mean length of a field among the records that have a term in it; 1 if there is none. Summed by class, so that
-/// their order does not change the rounding.
-fn mean_length<'p>(records: impl Iterator<Item = &'p [Posting]>, field: usize) -> f64 {
+/// The mean length of the fields of one name among the records that have a term there; 1 if there is none. Summed by
+/// class, so that their order does not change the rounding.
+fn mean_length(parts: &[(&Search, &[Posting])], name_at: usize) -> f64 {
     let mut counts = [0.0; 1 << u8::BITS];
-    for posting in records.filter_map(|record| record.iter().find(|posting| posting.field == field)) {
-        counts[usize::from(posting.length_class)] += 1.0;
+    for (search, postings) in parts {
+        let Some(field) = search.fields.iter().position(|field| field.name_at == name_at) else { continue };
+        for posting in by_record(postings).filter_map(|record| record.iter().find(|posting| posting.field == field)) {
+            counts[usize::from(posting.length_class)] += 1.0;
+        }
     }
     let classes = (0..=u8::MAX).zip(counts).filter(|(_, count)| *count > 0.0);
     let total = classes.map(|(class, count)| count * length(class)).sum::<f64>();

@@ -4,6 +4,7 @@
 //! across a cursor. They follow from records that the caller may read, and any value that decodes costs bounded work.
 
 use super::Search;
+use super::fusion::Ranks;
 use super::typo::Variants;
 use super::vocabulary::CORRECTIONS_MAX;
 use vivarium_storage::DocumentId;
@@ -18,7 +19,7 @@ pub struct Statistics {
     pub(super) edits: Vec<u8>,
     /// By term.
     pub(super) rarities: Vec<f64>,
-    /// By field.
+    /// By name of a field.
     pub(super) mean_lengths: Vec<f64>,
     /// The worst hit whose order of words counts, with its score before that.
     pub(super) last_reordered: Option<(DocumentId, f64)>,
@@ -40,15 +41,18 @@ impl Search {
     }
 
     /// The same search for a later page, given what a cursor carries; `None` if that does not fit it.
-    pub fn continued(self, carried: &[u8]) -> Option<Search> {
+    pub fn continued(mut self, mut carried: &[u8]) -> Option<Search> {
         if carried.is_empty() {
             return Some(self);
+        }
+        if self.near.is_some() {
+            self.first_ranks = Some(Ranks::read(&mut carried, self.fusion.depth)?);
         }
         let (edits, mut rest) = carried.split_at_checked(self.terms())?;
         let corrected = || self.query.terms.iter().zip(edits).filter(|(_, edits)| **edits > 0);
         let corrected_max = if self.corrects_typos { CORRECTIONS_MAX } else { 0 };
         let exist = corrected().all(|(term, edits)| Variants::exist(term, self.query.analyzer, *edits));
-        let (rarities, mean_lengths) = (numbers(&mut rest, self.terms())?, numbers(&mut rest, self.fields.len())?);
+        let (rarities, mean_lengths) = (numbers(&mut rest, self.terms())?, numbers(&mut rest, self.names)?);
         let mut last_reordered = None;
         if !rest.is_empty() {
             let score = numbers(&mut rest, 1)?[0];

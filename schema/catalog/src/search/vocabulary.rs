@@ -7,7 +7,7 @@ use super::forms::{Forms, Likeness, WordRange};
 use super::query::Term;
 use super::score::Posting;
 use super::typo::Variants;
-use super::words::{self, Spelling};
+use super::words::Spelling;
 use vivarium_storage::Document;
 
 /// Each correction reads some hundred ranges of each field.
@@ -74,7 +74,7 @@ impl Search {
         self.charge(document);
         let variants = vocabulary.variants[term].as_ref()?;
         let word = &self.query.terms[term].word;
-        let mut texts = self.fields.iter().flat_map(|field| words::texts(document.field(field.id)));
+        let mut texts = self.fields.iter().flat_map(|field| field.texts(document));
         let to = texts.find_map(|text| {
             let text = self.query.analyzer.split(text);
             text.spellings().find(|other| other.folded != word.folded && variants.has(&other.folded)).cloned()

@@ -19,24 +19,29 @@ const NEIGHBOURS_GAIN: f64 = 0.5;
 const WHOLE_GAIN: f64 = 0.5;
 
 impl Search {
-    /// The positions of the hits whose [`Search::order_factor`] counts, ascending. Notes the last in the statistics of
-    /// a first page.
+    /// For each collection of a list, the hits whose [`Search::order_factor`] counts, ascending. Notes the last in the
+    /// statistics of a first page.
     ///
     /// # Errors
     /// `INVALID_CURSOR` if a cursor asks for too many.
-    pub fn reordered(&self, hits: &[(DocumentId, f64)], statistics: &mut Statistics) -> Result<Vec<usize>, ApiError> {
-        if self.query.analyzer.is_first() || self.query.sequence.len() < 2 || hits.is_empty() {
-            return Ok(Vec::new());
+    pub fn reordered(
+        &self,
+        hits: &[&[(DocumentId, f64)]],
+        statistics: &mut Statistics,
+    ) -> Result<Vec<Vec<DocumentId>>, ApiError> {
+        let count: usize = hits.iter().map(|own| own.len()).sum();
+        if self.query.analyzer.is_first() || self.query.sequence.len() < 2 || count == 0 {
+            return Ok(vec![Vec::new(); hits.len()]);
         }
         let last = match statistics.last_reordered.filter(|_| !mutant("later-page-reorders-its-own-best")) {
             Some(last) => last,
-            None => *hits.to_vec().select_nth_unstable_by(REORDERED.min(hits.len()) - 1, best_first).1,
+            None => *hits.concat().select_nth_unstable_by(REORDERED.min(count) - 1, best_first).1,
         };
         statistics.last_reordered = Some(last);
-        let best = Vec::from_iter((0..hits.len()).filter(|at| best_first(&hits[*at], &last).is_le()));
-        if best.len() > REORDERED_MAX {
-            let message = "Too many better records have come since the first page: start again from there.";
-            return Err(ApiError::new(Code::InvalidCursor, message));
+        let if_best = |hit: &(DocumentId, f64)| best_first(hit, &last).is_le().then_some(hit.0);
+        let best = Vec::from_iter(hits.iter().map(|own| Vec::from_iter(own.iter().filter_map(if_best))));
+        if best.iter().map(Vec::len).sum::<usize>() > REORDERED_MAX {
+            return Err(overtaken());
         }
         Ok(best)
     }
@@ -57,7 +62,7 @@ impl Search {
                 };
                 (0..sequence.len()).filter(is_there).fold(0_u32, |places, at| places | 1 << at)
             };
-            let texts = words::texts(document.field(searched.id));
+            let texts = searched.texts(document);
             words::charge(&texts, sequence.len());
             for text in texts.into_iter().map(|text| self.query.analyzer.split(text)) {
                 let spellings = || text.words.iter().filter(|word| !word.is_tail).map(|word| &word.spelling);
@@ -74,6 +79,14 @@ impl Search {
     }
 }
 
-fn best_first((id, score): &(DocumentId, f64), (other, other_score): &(DocumentId, f64)) -> Ordering {
+/// The error for a later page that would have to look at too many new records.
+pub(super) fn overtaken() -> ApiError {
+    ApiError::new(
+        Code::InvalidCursor,
+        "Too many better records have come since the first page: start again from there.",
+    )
+}
+
+pub(super) fn best_first((id, score): &(DocumentId, f64), (other, other_score): &(DocumentId, f64)) -> Ordering {
     other_score.total_cmp(score).then(id.cmp(other))
 }

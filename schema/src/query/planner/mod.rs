@@ -103,7 +103,7 @@ impl Planner<'_> {
                 let order = Order::new(collection, vec![OrderKey::distance(Vec::new(), field, origin)]);
                 let outputs = Outputs { records: true, cursors: true, ..Outputs::default() };
                 let (first, predicate) =
-                    (Select::new(collection, Window::first(search.fusion.depth)), predicate.clone());
+                    (Select::new(collection, Window::first(search.nearest_wanted())), predicate.clone());
                 Arc::new(self.plan(Select { via, predicate, order, outputs, ..first }))
             });
             let typo_scope = self.typo_scope(collection, via, &search);

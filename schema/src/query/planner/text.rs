@@ -99,7 +99,7 @@ impl PathEnumerator<'_> {
         let (mut parts, mut covered) = (Vec::new(), Vec::from_iter(0..self.conjuncts.len()));
         for field in &search.fields {
             let is_over_field = |index: &&Index| {
-                index.elements.last().is_some_and(|last| last.kind.is_words() && last.path == [field.id])
+                index.elements.last().is_some_and(|last| last.kind.is_words() && last.path == field.path)
             };
             let index = self.collection.indexes.iter().filter(|index| index.ready).find(is_over_field)?;
             let KnownPrefix { elements, covered: proven, rows, startup_cost, .. } = self.leading(index)?;

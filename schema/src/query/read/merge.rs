@@ -3,11 +3,13 @@
 use super::Reader;
 use super::memory::bytes_of;
 use super::page::Pages;
+use super::ranked::Rank;
 use super::selection::Page;
 use crate::TransactionError;
 use crate::query::planner::SelectPlan;
 use crate::query::select::Outputs;
 use crate::query::window::Window;
+use crate::search::Correction;
 use crate::view::Record;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -29,6 +31,9 @@ pub(crate) struct Merged {
     /// The page's records, each with its sort key and the index of its part.
     pub(crate) rows: Vec<(Vec<u8>, usize, Record)>,
     pub(crate) page: Page,
+    /// One for each row of a search, and otherwise none.
+    pub(crate) ranks: Vec<Rank>,
+    pub(crate) corrections: Vec<Correction>,
 }
 
 impl Reader<'_> {
@@ -39,6 +44,9 @@ impl Reader<'_> {
         plans: &[SelectPlan],
         window: &Window,
     ) -> Result<Merged, TransactionError> {
+        if plans[0].search.is_some() {
+            return Ok(Box::pin(self.ranked_merged(plans, window, None)).await?.remove(0));
+        }
         let mut parts = Vec::with_capacity(plans.len());
         for plan in plans {
             parts.push(self.root_page(plan, input_outputs(plan.outputs)).await?);
@@ -54,6 +62,9 @@ impl Reader<'_> {
         parents: &[DocumentId],
         combination: Combination,
     ) -> Result<Vec<Merged>, TransactionError> {
+        if plans[0].search.is_some() {
+            return Box::pin(self.ranked_merged(plans, window, Some(parents))).await;
+        }
         let mut all = Vec::with_capacity(plans.len());
         for plan in plans {
             all.push(self.pages_with_depths(plan, input_outputs(plan.outputs), parents).await?.0);
@@ -130,5 +141,5 @@ pub(super) fn merge(parts: Vec<Pages>, distinct: bool, window: &Window) -> Merge
     }
     rows.truncate(shown.end);
     rows.drain(..shown.start);
-    Merged { rows, page }
+    Merged { rows, page, ranks: Vec::new(), corrections: Vec::new() }
 }

@@ -11,6 +11,7 @@ mod deviation;
 mod followed;
 mod group_nodes;
 pub(crate) mod groups;
+mod hits;
 mod index_ids;
 pub(crate) mod memory;
 pub(crate) mod merge;

@@ -125,12 +125,12 @@ impl Reader<'_> {
         &mut self,
         list: &SelectPlan,
         parents: Option<&[DocumentId]>,
-    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
+    ) -> Result<Vec<Vec<(DocumentId, f64)>>, TransactionError> {
         let found = match parents {
             Some(parents) => self.related_pages(list, list.outputs, parents).await?,
             None => self.root_page(list, list.outputs).await?,
         };
-        let id = |at: usize| list.order.distance(&found.keys[at]).map(|_| found.records[at].id);
+        let id = |at: usize| list.order.distance(&found.keys[at]).map(|distance| (found.records[at].id, distance));
         Ok(found.pages.iter().map(|page| (page.start..page.start + page.count).filter_map(id).collect()).collect())
     }
 

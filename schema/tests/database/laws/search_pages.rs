@@ -6,23 +6,34 @@ use crate::live::fixture::*;
 use vivarium_storage::runtime::mutation_testing::law_seeds;
 
 const SCHEMA: &str = r#"
-    type Item @collection { id: ID! no: Int! @unique name: String! @search(language: "en") about: String @search }"#;
+    interface Ware { id: ID! no: Int! }
+    type Offer implements Ware @collection { id: ID! no: Int! about: String @search }
+    type Item implements Ware @collection {
+      id: ID! no: Int! @unique name: String! @search(language: "en") about: String @search
+      at: Vector @vector(dimensions: 1, metric: EUCLIDEAN) @default(value: [0])
+    }"#;
 /// More match than are reordered. Those from this number on are written between the pages.
-const UNCHANGED: usize = 150;
+const UNCHANGED: usize = 180;
+/// The records below this number are offers.
+const OFFERS: usize = 30;
 const WORDS: [&str; 6] = ["red", "red", "chair", "chairs", "table", "the"];
 /// No unchanged record has `chiar`, so the first page takes it for a typo.
 const WRITTEN: [&str; 4] = ["red chair", "red red chair chair", "chiar", "red lamp"];
-const SEARCHES: [&str; 4] = [
-    r#"search: { text: "red chair" }"#,
-    r#"search: { text: "the red cha", prefix: true }"#,
-    r#"search: { text: "chiar table" }"#,
-    r#"search: { text: "chiar" }, orderBy: { name: ASC }"#,
+/// Each lacks the arguments of its page, and its closing parenthesis.
+const SEARCHES: [&str; 6] = [
+    r#"items(search: { text: "red chair" }"#,
+    r#"items(search: { text: "the red cha", prefix: true }"#,
+    r#"items(search: { text: "chiar table" }"#,
+    r#"items(search: { text: "chiar" }, orderBy: { name: ASC }"#,
+    r#"wares(search: { text: "red chiar" }"#,
+    r#"items(search: { text: "red chair", near: { at: [0] } }"#,
 ];
 
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "laws::search_pages::";
         later_page_counts_anew: "each_unchanged_record_comes_once",
+        later_page_fuses_anew: "each_unchanged_record_comes_once",
         later_page_reorders_its_own_best: "each_unchanged_record_comes_once",
     }
 }
@@ -32,7 +43,10 @@ async fn each_unchanged_record_comes_once() {
     for seed in law_seeds(1, SEARCHES.len() as u64) {
         let (rng, Host { main: db, .. }) = (&mut Rng::new(seed), &Host::open(SCHEMA).await);
         let mut text = |most| Vec::from_iter((0..rng.between(1, most)).map(|_| *rng.pick(&WORDS))).join(" ");
-        let items = (0..UNCHANGED).map(|no| format!("{{ no: {no}, name: {:?}, about: {:?} }}", text(4), text(3)));
+        let offers = (0..OFFERS).map(|no| format!("{{ no: {no}, about: {:?} }}", WORDS[no % WORDS.len()]));
+        write(db, &format!("createOffers(data: [{}])", String::from_iter(offers))).await;
+        let items = (OFFERS..UNCHANGED)
+            .map(|no| format!("{{ no: {no}, at: [{no}], name: {:?}, about: {:?} }}", text(4), text(3)));
         write(db, &format!("createItems(data: [{}])", String::from_iter(items))).await;
         for (turn, search) in SEARCHES.into_iter().enumerate() {
             let (mut expected, _) = page(db, &format!("{search} first: 1000"), "endCursor").await;
@@ -44,6 +58,22 @@ async fn each_unchanged_record_comes_once() {
             write(db, &format!("deleteItems(where: {{ no: {{ gte: {UNCHANGED} }} }}, maxAffected: 1000)")).await;
         }
     }
+}
+
+#[tokio::test]
+async fn a_hybrid_cursor_survives_a_delete_and_fails_if_too_many_nearer_records_come() {
+    let Host { main: db, .. } = &Host::open(SCHEMA).await;
+    let items = (1..=3).map(|no| format!(r#"{{ no: {no}, name: "", at: [{no}] }}"#));
+    write(db, &format!("createItems(data: [{}])", String::from_iter(items))).await;
+    let search = r#"items(search: { text: "red", near: { at: [0] }, depth: 3 }"#;
+    let (_, cursor) = page(db, &format!("{search} first: 1"), "endCursor").await;
+    let rest = format!("{search} after: {:?}", cursor.unwrap());
+    write(db, "deleteItem(by: { no: 1 })").await;
+    assert_eq!(page(db, &rest, "endCursor").await.0, [2, 3]);
+    let nearer = (4..256).map(|no| format!(r#"{{ no: {no}, name: "" }}"#));
+    write(db, &format!("createItems(data: [{}])", String::from_iter(nearer))).await;
+    let refused = ask(db, &Session::admin(), &format!("{{ {rest}) {{ totalCount }} }}")).await;
+    assert_error(&refused, "INVALID_CURSOR", "Too many better records");
 }
 
 /// The unchanged records of all pages. After each of the first pages, others are created, and some of these deleted.
@@ -68,10 +98,10 @@ async fn all_pages(db: &Database, search: &str, is_backward: bool, rng: &mut Rng
 
 /// The unchanged records of a page, and its cursor unless it is empty.
 async fn page(db: &Database, arguments: &str, end: &str) -> (Vec<usize>, Option<String>) {
-    let query = format!("{{ items({arguments}) {{ nodes {{ no }} pageInfo {{ {end} }} }} }}");
+    let query = format!("{{ list: {arguments}) {{ nodes {{ no }} pageInfo {{ {end} }} }} }}");
     let answer = ask(db, &Session::admin(), &query).await;
     assert_eq!(answer.get("errors"), None, "{query}");
-    let list = &answer["data"]["items"];
+    let list = &answer["data"]["list"];
     let numbers = list["nodes"].as_array().unwrap().iter().map(|node| node["no"].as_u64().unwrap() as usize);
     (numbers.filter(|no| *no < UNCHANGED).collect(), list["pageInfo"][end].as_str().map(str::to_owned))
 }

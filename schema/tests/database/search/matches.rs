@@ -19,7 +19,6 @@ fn mistakes_are_refused() {
         ("a: String @search @encrypted", "encrypted"),
         (r#"a: String @encrypted b: String @computed(expr: "lower(a)") @search"#, "encrypted"),
         (r#"a: String @search @check(expr: { matches: "x" })"#, "check"),
-        ("e: E } type E { a: String @search", "embedded-behaviour"),
     ] {
         assert_refused("", fields, rule);
     }
@@ -68,8 +67,11 @@ async fn writes_streams_and_rules_take_it() {
         let refused = db.execute(request(all, serde_json::json!({ "text": text })).into(), admin).await;
         assert_error(&json(&refused), "BAD_USER_INPUT", "matches every record");
     }
-    let long = format!(r#"{{ notes(where: {{ text: {{ matches: "{}" }} }}) {{ totalCount }} }}"#, "a ".repeat(65));
-    assert_eq!(assert_error(&ask(db, admin, &long).await, "BAD_USER_INPUT", "64 words")["inputPath"][2], "matches");
+    let long = format!(r#"(where: {{ text: {{ matches: "{} calm" }} }})"#, "wave ".repeat(900));
+    let cut = ask(db, admin, &format!("{{ notes{long} {{ nodes {{ name }} aggregate {{ count }} }} }}")).await;
+    assert!(values(&cut) == "a 1" && cut["extensions"]["warnings"].to_string().contains("only the beginning"), "{cut}");
+    let refused = ask(db, admin, &format!("mutation {{ deleteNotes{long} {{ affectedCount }} }}")).await;
+    assert_eq!(assert_error(&refused, "BAD_USER_INPUT", "1000 characters")["inputPath"][2], "matches");
     assert_eq!(read(db, "notes(where: { text: { matches: null } }) { totalCount }").await, "2");
 }
 

@@ -1,5 +1,7 @@
 //! Indexes of trigrams and words, and where they meet other features. `worlds` compares their answers with the oracle.
 
+mod embedded;
+mod families;
 mod matches;
 mod places;
 mod posting_cache;

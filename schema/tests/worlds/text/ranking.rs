@@ -11,7 +11,7 @@ const WEIGHTS: [(&str, f64); 4] = [("title", 3.0), ("body", 1.0), ("tags", 2.0),
 const UNFINISHED: [&str; 8] = ["wvae", "shoc", "stuyd", "lay", "banndanna", "волан", "th", "w"];
 
 /// A drawn argument.
-fn search(posts: &mut Posts) -> Json {
+pub fn search(posts: &mut Posts) -> Json {
     let mut text = query(posts);
     if posts.rng.percent(40) {
         text = format!("{text} {}", posts.rng.pick(&UNFINISHED));

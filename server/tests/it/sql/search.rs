@@ -58,7 +58,31 @@ fn conditions_on_texts_give_the_same_rows_with_and_without_their_index() {
     assert_eq!(session.extended(&[statement(&numbers("body @@ $1"), &[b"coffee"])]).rows(), "2");
     assert_eq!(session.rows("DELETE FROM posts WHERE title @@ 'wave' AND NOT open RETURNING no"), "3");
     assert!(session.fails("SELECT FROM plains WHERE text @@ 'a'", "0A000").contains("@search"));
-    assert!(session.fails(&numbers("title @@ repeat('a ', 65)"), "22P02").contains("64 words"));
+    let long = format!("'{} nothing'", "coffee ".repeat(600));
+    for rows in [format!("posts WHERE body @@ {long}"), format!("search('posts', {long})")] {
+        for (selected, expected) in [("no", "2"), ("count(*)", "1")] {
+            let cut = session.query(&format!("SELECT {selected} FROM {rows}"));
+            assert!(cut.report(b'N', b'M').contains("only the beginning") && cut.rows() == expected);
+        }
+        session.fails(&format!("DELETE FROM posts WHERE no IN (SELECT no FROM {rows})"), "22P02");
+    }
+    assert!(
+        session.fails(&format!("UPDATE posts SET open = false WHERE body @@ {long}"), "22P02").contains("too long")
+    );
+}
+
+#[test]
+fn search_finds_the_words_of_embedded_values() {
+    let server = SqlServer::with(
+        "type Shop @collection { id: ID! seat: Address } type Tour @collection { id: ID! stops: [Address!] }
+        type Address { city: String @search }",
+        "",
+    );
+    let mut session = server.session("INSERT INTO shops (seat_city) VALUES ('Bonn'), ('Ulm')");
+    assert_eq!(session.rows("SELECT seat_city FROM search('shops', 'bonn')"), "Bonn");
+    assert_eq!(session.rows("SELECT seat_city FROM shops WHERE seat_city @@ 'ulm'"), "Ulm");
+    session.run(r#"INSERT INTO tours (stops) VALUES ('[{"city": "Bonn"}, {"city": "Ulm"}]'), ('[]')"#);
+    assert_eq!(session.rows("SELECT count(*) FROM search('tours', 'ulm')"), "1");
 }
 
 #[test]
@@ -100,7 +124,6 @@ fn search_has_the_order_and_the_scores_of_graphql() {
     session.fails("SELECT FROM search('posts')", "42883");
     session.fails("SELECT FROM search('no such', 'a')", "42P01");
     session.fails("SELECT FROM search('plains', 'a')", "42809");
-    session.fails("SELECT FROM search('posts', repeat('a', 4001))", "22P02");
 }
 
 #[test]

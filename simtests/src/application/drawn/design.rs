@@ -103,6 +103,10 @@ impl Design {
                 sdl += &format!("extend schema{head}\n");
                 continue;
             }
+            if head.starts_with(" =") {
+                sdl += &format!("union {owner}{head}\n");
+                continue;
+            }
             sdl += &format!("type {owner}{head} {{\n");
             for (name, rest) in &declarations {
                 let field = name.strip_prefix(owner).and_then(|name| name.strip_prefix('.'));

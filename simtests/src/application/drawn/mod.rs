@@ -174,7 +174,7 @@ fn declarations(sdl: &str) -> Vec<String> {
             owner = head.split(' ').next().unwrap_or_default();
             all.push(head.trim_end_matches(" {").to_owned());
         }
-        all.extend(line.strip_prefix("extend ").map(str::to_owned));
+        all.extend(line.strip_prefix("extend ").or(line.strip_prefix("union ")).map(str::to_owned));
         all.extend(line.strip_prefix("  ").map(|field| format!("{owner}.{field}")));
     }
     all

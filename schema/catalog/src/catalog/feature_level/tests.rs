@@ -57,6 +57,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`methods` of a hook", r#"{ } extend schema @hook(name: "a", run: "a", secret: "a", methods: [GET])"#),
     ("`@action`", r#"{ } type Query { a(b: Int): Int @action(role: "a") }"#),
     ("the second analyzer", "{ a: String @search }"),
+    ("the second analyzer", "{ e: E } type E { a: String @search }"),
     ("the argument `analyzer`", "{ a: String @search(analyzer: 1) }"),
     ("`@synonyms`", r#"@synonyms(words: ["sofa", "couch"]) { a: String @search }"#),
     ("`@search`", "{ a: String @search(analyzer: 1) } => { a: String @search }"),

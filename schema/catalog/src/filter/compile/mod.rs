@@ -49,6 +49,10 @@ pub(super) struct Compiler<'a> {
     relations: Vec<Relation>,
     depth: usize,
     regexes: usize,
+    /// A text of `matches` that is too long is cut, and not refused.
+    pub(super) cuts_texts: bool,
+    /// The limit at which one was cut.
+    pub(super) exceeded_limit: Option<String>,
 }
 
 type Compiled<T> = Result<T, ApiError>;
@@ -69,6 +73,8 @@ impl<'a> Compiler<'a> {
             relations,
             depth: 0,
             regexes: 0,
+            cuts_texts: false,
+            exceeded_limit: None,
         }
     }
 

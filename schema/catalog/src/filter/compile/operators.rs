@@ -130,8 +130,12 @@ impl Compiler<'_> {
             };
             meter::keep(TextMatch::bytes_for(text));
             let search = field.search.expect("the field has @search");
-            let test = TextMatch::new(text, search.analyzer, search.language);
-            let test = test.map_err(|message| compiler.failure(message))?;
+            let test = if compiler.cuts_texts {
+                TextMatch::of_beginning(text, search.analyzer, search.language)
+            } else {
+                TextMatch::new(text, search.analyzer, search.language).map_err(|message| compiler.failure(message))?
+            };
+            compiler.exceeded_limit = test.exceeded_limit().or(compiler.exceeded_limit.take());
             let is_guarded = compiler.source == FilterOrigin::Rule || compiler.is_supplied_to_write();
             if test.forms.is_empty() && compiler.negated && is_guarded {
                 let message = "The text of \"matches\" has no word, so its negation matches every record: give it a word, \

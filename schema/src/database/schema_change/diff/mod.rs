@@ -294,7 +294,7 @@ impl Differ<'_> {
         // Converting a field replaces its indexes, which is not reported as a removal.
         let same = |one: &Index, other: &Index| one.name == other.name && one.unique == other.unique && !one.relation;
         // Another `per` replaces the index of a field's words, whatever its name.
-        let searched = |index: &Index| index.elements.last().filter(|it| it.kind.is_words()).map(|it| it.path[0]);
+        let searched = |index: &Index| index.elements.last().filter(|it| it.kind.is_words()).map(|it| it.path.clone());
         let stays = |old: &Index| {
             let replaces = |index: &Index| match searched(old) {
                 Some(field) => searched(index).is_some_and(|new| new == field || same(index, old)),
@@ -315,8 +315,8 @@ impl Differ<'_> {
             };
             self.add(&collection.name, safety, text);
         }
-        for field in &collection.fields {
-            let both = known.field(field.id).and_then(|old| old.search).zip(field.search);
+        for field in collection.searchable_paths(self.next) {
+            let both = known.field_at(self.previous, &field.path).and_then(|old| old.search).zip(Some(field.search));
             if both.is_some_and(|(old, new)| (old.language, old.weight) != (new.language, new.weight)) {
                 let text = "Changes the language or the weight of @search, which rebuilds nothing.".to_owned();
                 self.add(format!("{}.{}", collection.name, field.name), Safety::Safe, text);

@@ -293,9 +293,8 @@ fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Valu
 }
 
 /// Whether `search` is the search of the collection's lists, and no filter.
-pub fn takes_search(collection: &Collection) -> bool {
-    collection.searchable_fields().next().is_some()
-        && !collection.any_field_named(SEARCH).is_some_and(Field::is_queryable)
+pub fn takes_search(catalog: &Catalog, collection: &Collection) -> bool {
+    collection.is_searchable(catalog) && !collection.any_field_named(SEARCH).is_some_and(Field::is_queryable)
 }
 
 /// The operators of a plain field.

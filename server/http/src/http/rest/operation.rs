@@ -186,7 +186,7 @@ impl<'a> Target<'a> {
     /// Adds the arguments of a connection, and returns its selection.
     fn page(&self, collection: &Collection, builder: &mut Builder) -> Result<String, HttpError> {
         let parameters = &self.request.parameters;
-        let search = parameters.get(SEARCH).filter(|_| filter::takes_search(collection));
+        let search = parameters.get(SEARCH).filter(|_| filter::takes_search(self.catalog, collection));
         let others = search.map(|_| parameters.without(SEARCH));
         if let Some(filter) = Filter::of(self.catalog, collection, others.as_ref().unwrap_or(parameters))? {
             builder.filter(collection, filter);

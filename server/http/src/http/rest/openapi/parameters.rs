@@ -57,10 +57,11 @@ pub fn named(names: &[&str]) -> Vec<Value> {
 }
 
 /// The parameter `search`, if the collection's lists take it.
-pub fn search(collection: &Collection) -> Vec<Value> {
+pub fn search(schemas: &Schemas<'_>, collection: &Collection) -> Vec<Value> {
     let description = "Only records with any of these words: the best first, unless `orderBy` is given.";
     Vec::from_iter(
-        takes_search(collection).then(|| described(query(SEARCH, scalar(Scalar::String)), Some(description))),
+        takes_search(schemas.catalog, collection)
+            .then(|| described(query(SEARCH, scalar(Scalar::String)), Some(description))),
     )
 }
 

@@ -71,7 +71,8 @@ impl<'a> Writer<'_, 'a> {
     }
 
     fn list(&mut self, id: &str, listed: &'a Collection, parameters: Vec<Value>) -> Value {
-        let parameters = [named(&LIST_PARAMETERS), named(&READ_HEADERS), search(listed), parameters].concat();
+        let parameters =
+            [named(&LIST_PARAMETERS), named(&READ_HEADERS), search(self.schemas, listed), parameters].concat();
         let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(listed)), &["Link"]) });
         self.operation(id, "Lists records, page by page", parameters, page)
     }

@@ -110,7 +110,7 @@ impl<'a> Schemas<'a> {
                     "pageInfo": reference("PageInfo"),
                     "totalCount": { "type": "integer" },
                 });
-                if self.catalog.has_distances() || collection.searchable_fields().next().is_some() {
+                if self.catalog.has_distances() || collection.is_searchable(self.catalog) {
                     let edge = json!({ "score": scalar(Scalar::Float), "distance": nullable(scalar(Scalar::Float)) });
                     properties["edges"] = list(json!({ "type": "object", "properties": edge }));
                 }
