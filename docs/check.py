@@ -50,6 +50,7 @@ PAGES_WITH_EXAMPLES = [
     ROOT / "README.md",
     DOCS / "tutorial.md",
     *sorted(DOCS.glob("guide/*.md")),
+    DOCS / "operating/copies.md",
     DOCS / "reference/admin-routes.md",
     DOCS / "reference/directives.md",
     FILTERS,

@@ -192,6 +192,15 @@ impl Account {
         Ok(())
     }
 
+    /// Writes a stored account into a copy of its database, without its sessions and mailed tokens.
+    pub(crate) fn copy((source, from): (&Transaction, &Key), (copy, to): (&mut Transaction, Key)) -> Result<(), Error> {
+        let Some(cell) = source.peek(from)? else { return Ok(()) };
+        let state: AccountState = meta::decode(&cell.value)?;
+        let created = state.created.or(Some(cell.version));
+        meta::put_confidential(copy, to, &AccountState { created, sessions: Vec::new(), mails: Vec::new(), ..state });
+        Ok(())
+    }
+
     pub(super) async fn by_id(
         transaction: &mut Transaction,
         database: DatabaseId,

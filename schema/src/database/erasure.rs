@@ -85,32 +85,8 @@ impl Database {
         Box::pin(async move {
             // Without its background work, which would delete what has expired since the backup.
             let database = Database::first(node, id, Limits::default());
-            let collections = records.chunk_by(|one, next| one.collection == next.collection);
-            let mut batches = Vec::from_iter(collections.flat_map(|ids| ids.chunks(BATCH)));
-            let mut erased = BTreeSet::new();
-            loop {
-                let (tried, mut refusal) = (std::mem::take(&mut batches), None);
-                for batch in &tried {
-                    match database.erase(batch, TransactOptions::until(database.default_deadline())).await {
-                        Ok(ids) => erased.extend(ids),
-                        Err(
-                            error @ (TransactionError::Failed(_) | TransactionError::Consensus(Error::TooLarge { .. })),
-                        ) => {
-                            refusal = Some(error);
-                            batches.push(*batch);
-                        }
-                        Err(error) => return Err(error),
-                    }
-                }
-                let Some(refusal) = refusal else { return Ok(erased) };
-                if batches.len() < tried.len() {
-                    continue;
-                }
-                batches = tried.iter().flat_map(|batch| batch.chunks(batch.len().div_ceil(2))).collect();
-                if batches.len() == tried.len() {
-                    return Err(refusal);
-                }
-            }
+            let options = || TransactOptions::until(database.default_deadline());
+            erase_in_batches(records, &|batch| Box::pin(database.erase(batch, options()))).await
         })
     }
 
@@ -123,7 +99,7 @@ impl Database {
                 let mut writer = Writer {
                     view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
                     runtime: self.node().runtime(),
-                    sequences: &self.inner.sequences,
+                    sequences: &self.inner.lasting.sequences,
                     now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
                     deferred: &mut Deferred::default(),
                     origin: Origin::Application,
@@ -133,5 +109,39 @@ impl Database {
             })
         });
         erased.await
+    }
+}
+
+/// One commit that erases records of one collection, and returns them with their cascades.
+type Erased<'f> = BoxFuture<'f, Result<Vec<GlobalId>, TransactionError>>;
+
+/// Erases records in batches. Those that are refused are tried again after the others, and then in halves.
+pub(crate) async fn erase_in_batches<'f>(
+    records: &'f [GlobalId],
+    erase: &(dyn Fn(&'f [GlobalId]) -> Erased<'f> + Sync),
+) -> Result<BTreeSet<GlobalId>, TransactionError> {
+    let collections = records.chunk_by(|one, next| one.collection == next.collection);
+    let mut batches = Vec::from_iter(collections.flat_map(|ids| ids.chunks(BATCH)));
+    let mut erased = BTreeSet::new();
+    loop {
+        let (tried, mut refusal) = (std::mem::take(&mut batches), None);
+        for batch in &tried {
+            match erase(batch).await {
+                Ok(ids) => erased.extend(ids),
+                Err(error @ (TransactionError::Failed(_) | TransactionError::Consensus(Error::TooLarge { .. }))) => {
+                    refusal = Some(error);
+                    batches.push(*batch);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let Some(refusal) = refusal else { return Ok(erased) };
+        if batches.len() < tried.len() {
+            continue;
+        }
+        batches = tried.iter().flat_map(|batch| batch.chunks(batch.len().div_ceil(2))).collect();
+        if batches.len() == tried.len() {
+            return Err(refusal);
+        }
     }
 }

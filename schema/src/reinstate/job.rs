@@ -115,6 +115,11 @@ pub(super) fn cell_key(database: DatabaseId, part: Part, rest: &[u8]) -> Key {
     meta::key(MetaKind::UnfinishedImport, database, &[&[0, 0, 0, 0, part as u8][..], rest].concat())
 }
 
+/// Whether a restore into the database has begun, and has not ended. It needs no master key.
+pub(crate) fn is_unfinished(transaction: &Transaction, database: DatabaseId) -> Result<bool> {
+    Ok(transaction.peek(&cell_key(database, Part::Plan, &[]))?.is_some())
+}
+
 impl Job {
     pub(super) fn new(id: u64, origin: &Origin, report: RestoreReport) -> Job {
         Job {

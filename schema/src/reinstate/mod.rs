@@ -14,6 +14,7 @@ mod report;
 mod source;
 
 pub use dropped::Dropped;
+pub(crate) use job::is_unfinished;
 pub use report::{Loss, RestoreReport};
 pub use source::{Cursor, Origin, Page, Source};
 

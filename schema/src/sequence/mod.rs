@@ -246,6 +246,15 @@ pub(crate) fn key(database: DatabaseId, collection: CollectionId, field: FieldId
     meta::key(MetaKind::Sequence, database, &[&collection.0.to_be_bytes()[..], &field.0.to_be_bytes()].concat())
 }
 
+/// Moves the sequence under `key` past a number, unless it is there. For a sequence from which no node has a block.
+pub(crate) fn move_past(transaction: &mut Transaction, key: Key, number: i64) -> Result<()> {
+    transaction.depend_on(Space::Meta, &key);
+    if transaction.peek(&key)?.map_or(Ok(i64::MIN), |cell| decode(&cell.value))? <= number {
+        transaction.put(Space::Meta, key, number.saturating_add(1).to_be_bytes().to_vec());
+    }
+    Ok(())
+}
+
 fn decode(bytes: &[u8]) -> Result<i64> {
     bytes.try_into().map(i64::from_be_bytes).map_err(|_| {
         let detail = format!("expected 8 bytes, found {}", bytes.len());

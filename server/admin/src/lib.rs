@@ -9,6 +9,7 @@ mod cluster;
 mod collections;
 mod compaction;
 mod context;
+mod copies;
 mod cost;
 mod databases;
 mod disk;

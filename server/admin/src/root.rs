@@ -36,6 +36,7 @@ pub struct Query(
     crate::jobs::JobQuery,
     crate::module::ModuleQuery,
     crate::backup::BackupQuery,
+    crate::copies::CopyQuery,
 );
 
 /// Changes the database and its cluster.
@@ -54,6 +55,7 @@ pub struct Mutation(
     crate::compaction::CompactionMutation,
     crate::leftovers::PurgeMutation,
     crate::jobs::JobMutation,
+    crate::copies::CopyMutation,
 );
 
 /// The executable control plane.
@@ -68,6 +70,7 @@ pub fn schema(state: AppState, metrics: &Metrics, services: &OutsideServices) ->
         .data(Arc::clone(&metrics.running))
         .data(Arc::clone(&metrics.sessions))
         .data(Arc::clone(&metrics.backups.own))
+        .data(crate::copies::SpareBytes::new(metrics))
         .data(SetupWarnings::new(services))
         .data(Arc::clone(&services.functions))
         .limit_depth(DEPTH_MAX)

@@ -305,6 +305,7 @@ impl ContentsBuilder {
     fn database_name(&self, id: DatabaseId) -> String {
         match self.databases.get(&id) {
             Some(info) if info.dropped_at.is_some() => format!("{} (dropped)", info.name),
+            Some(info) if !info.is_whole() => format!("{} (unfinished copy)", info.name),
             Some(info) => info.name.clone(),
             None if id == MAIN => MAIN_NAME.to_owned(),
             None => format!("#{}", id.0),

@@ -5,16 +5,16 @@ use crate::recovery_point::{self, LATEST};
 use crate::{DecodeError, Decoder, Decryption, Error, Location, Result};
 use std::collections::BTreeMap;
 use vivarium_schema::GlobalId;
-use vivarium_schema::database::{DatabaseInfo, first_schema_of};
+use vivarium_schema::database::DatabaseInfo;
 use vivarium_storage::engine::{Chunk, Chunks, ErasedRecord};
-use vivarium_storage::{DatabaseId, Space, Version};
+use vivarium_storage::{DatabaseId, MetaKind, Space, Version};
 
 /// The markers of a backup.
 #[derive(Default)]
 pub struct Erasures {
     /// The last commit that was read.
     pub through: Version,
-    /// The commit of each database's first schema. Only databases with the same past have the same.
+    /// When each database's oldest schema was applied. Only databases with the same past have the same.
     pub origins: BTreeMap<DatabaseId, Version>,
     /// The names of the databases. `main` may be missing.
     pub names: BTreeMap<DatabaseId, String>,
@@ -62,6 +62,17 @@ impl Erasures {
         path.is_folder().unwrap_or(true) && !log().is_ok_and(|log| *last <= log.start.version)
     }
 
+    /// Cells come in the order of their keys. The schemas of a copy do not begin with number 1.
+    fn note_origin(&mut self, key: &[u8], value: &[u8]) {
+        let id = key.strip_prefix(&[MetaKind::SchemaHistory as u8]).and_then(<[u8]>::first_chunk);
+        let database = id.map(|id| DatabaseId(u32::from_be_bytes(*id)));
+        if let Some(database) = database.filter(|database| !self.origins.contains_key(database)) {
+            // Not the version of the cell, which is written again when it gives up its module.
+            let entry: serde_json::Value = serde_json::from_slice(value).unwrap_or_default();
+            self.origins.extend(entry["applied_micros"].as_u64().map(|time| (database, Version(time))));
+        }
+    }
+
     /// Reads only the metadata, which comes first.
     fn read_snapshot(&mut self, file: &Location, decryption: &dyn Decryption) -> Result<()> {
         let path = file.path();
@@ -75,7 +86,7 @@ impl Erasures {
                     for ((key, value), version) in rows.cells().zip(rows.versions()) {
                         self.names.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info.name)));
                         self.records.extend(ErasedRecord::of_marker(key).map(|record| (record, version)));
-                        self.origins.extend(first_schema_of(key).map(|database| (database, version)));
+                        self.note_origin(key, value);
                     }
                 }
                 Chunk::Rows(_) | Chunk::End => break,

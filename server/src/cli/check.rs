@@ -202,7 +202,7 @@ async fn verify_databases(node: &Node) -> Result<VerifyReport, database::Error> 
         total.problems.push(format!("The list of databases cannot be read: {}", abort.into_failure().message));
         Vec::new()
     });
-    for info in databases.iter().filter(|info| info.id != MAIN && !info.purging) {
+    for info in databases.iter().filter(|info| info.id != MAIN && !info.purging && info.is_whole()) {
         let report = database::verify(node, info.id).await?;
         total.documents += report.documents;
         total.entries += report.entries;

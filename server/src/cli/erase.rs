@@ -1,5 +1,6 @@
 //! `vivarium erase`: calls a collection's `eraseXs`.
 
+use super::database_copy::{CopyName, warn_of_copies};
 use super::import::fetch_catalog;
 use super::server_args::ServerArgs;
 use crate::client::Client;
@@ -47,6 +48,8 @@ struct Count {
 struct Erased {
     deleted_ids: Vec<String>,
     commit: Value,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    copies: Vec<CopyName>,
 }
 
 impl Erase {
@@ -79,6 +82,7 @@ impl Erase {
         warn_of_short_history(&catalog, collection);
         counts.iter().for_each(warn_of_absent);
         if self.dry_run {
+            warn_of_copies(&client);
             let row = |count: &Count| [count.collection.clone(), count.records.to_string()];
             return if self.json {
                 output::json(&counts)
@@ -86,7 +90,9 @@ impl Erase {
                 output::data(&table(["collection", "records"], counts.iter().map(row)))
             };
         }
-        let erased = erase_in_steps(&client, &catalog, (collection, json!(self.ids)))?;
+        let mut erased = erase_in_steps(&client, &catalog, (collection, json!(self.ids)))?;
+        // Afterwards, since only a copy that begins after the erasure is sure to lack the records.
+        erased.copies = warn_of_copies(&client);
         if self.json {
             return output::json(&erased);
         }

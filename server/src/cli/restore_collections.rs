@@ -104,10 +104,10 @@ struct Target {
 
 impl Target {
     /// The same database in a backup, where it may be dropped, and another one may have its name. No other can be the
-    /// source: a database is never renamed or copied, and its ids mean nothing in another.
+    /// source: a database is never renamed, and a copy has a past of its own.
     fn find_in<'d>(&self, backup: &'d [DatabaseInfo]) -> Result<&'d DatabaseInfo, CliError> {
         let (name, created) = (&self.name, self.created_micros.as_deref().unwrap_or("0"));
-        let whole = backup.iter().filter(|each| !each.purging);
+        let whole = backup.iter().filter(|each| !each.purging && each.is_whole());
         let found = whole.clone().find(|each| each.name == *name && each.created_at.to_string() == created);
         found.ok_or_else(|| {
             let names = Vec::from_iter(whole.map(|each| each.name.as_str()));

@@ -94,6 +94,16 @@ impl<'a> Document<'a> {
         let created = self.bytes[8..].first_chunk().expect("a checked document has a header");
         Some(Version(u64::from_le_bytes(*created))).filter(|created| created.0 != 0)
     }
+    /// Its bytes for another cell than that of version `written`, with the same version of creation.
+    pub fn copied_from(&self, written: Version) -> Vec<u8> {
+        let mut bytes = self.bytes.to_vec();
+        if self.created().is_none() {
+            let (body, checksum) = bytes.split_at_mut(self.bytes.len() - CHECKSUM_BYTES);
+            body[8..HEADER_BYTES].copy_from_slice(&written.0.to_le_bytes());
+            checksum.copy_from_slice(&crc32c::crc32c(body).to_le_bytes());
+        }
+        bytes
+    }
     /// The catalog version that it was written under.
     #[inline]
     pub fn schema(&self) -> u32 {

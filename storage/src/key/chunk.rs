@@ -48,6 +48,11 @@ impl CollectionId {
         CollectionId(IS_CHUNK | (self.0 << OWNER_SHIFT) | (u32::from(field.0) << FIELD_SHIFT) | number as u32)
     }
 
+    /// For the first chunks of a field, the collections of all its chunks, in their order.
+    pub fn with_later_chunks(self) -> impl Iterator<Item = CollectionId> {
+        (self.0..=self.0 | LAST_CHUNK).map(CollectionId)
+    }
+
     /// Whether its documents are chunks of files.
     pub fn has_chunks(self) -> bool {
         self.0 & IS_CHUNK != 0

@@ -178,13 +178,13 @@ kinds! {
     SchemaHistory = 0x05, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;
     /// The record that a row of an import has become.
     ImportSource = 0x08, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;
-    /// What an import, an undrop or a restore has begun.
+    /// What an import, an undrop, a restore or a copy has begun.
     UnfinishedImport = 0x09, Database(BeforeData), Exempt, Exempt, Absent, WithOwner, Same;
     /// API keys, accounts and tokens.
     Credential = 0x0b, Database(BeforeData), Margin, Exempt, Unreadable, WithoutTokens, Same;
     /// An entry of an audit log.
     Audit = 0x0c, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;
-    /// How long the history of a collection is kept.
+    /// How long the history of a collection is kept, and the history that an unfinished copy holds.
     Retention = 0x11, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;
     /// The horizons of expiry, and its last trusted time.
     Expiry = 0x12, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;

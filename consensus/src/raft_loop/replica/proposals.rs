@@ -160,6 +160,7 @@ impl Replica {
         let last = leader_state.last();
         let snapshot = self.context.store.snapshot();
         let next = leader_state.next_watermark(now, self.context.runtime.now_micros(), snapshot.version());
+        let next = snapshot.history_holds().map(|hold| hold.version).fold(next, Ord::min);
         // A refused proposal is retried at the next check.
         if next > snapshot.watermark() {
             self.propose(command::watermark(last, next))?;

@@ -113,6 +113,20 @@ impl Catalog {
         self.collections.iter().any(|collection| collection.sealed.is_some())
     }
 
+    /// The same catalog for a database with a new keyring, whose first data key serves all of it.
+    #[must_use]
+    pub fn with_first_key(mut self) -> Catalog {
+        let first = Generation::default();
+        self.key_generation = self.key_generation.map(|_| first);
+        for collection in &mut self.collections {
+            collection.sealed = collection.sealed.map(|_| first);
+            for element in collection.indexes.iter_mut().flat_map(|index| &mut index.elements) {
+                element.blind = element.blind.as_ref().map(|_| BlindKey::new(first));
+            }
+        }
+        self
+    }
+
     /// Whether one of these fields, or one inside them, is encrypted.
     pub fn has_encrypted(&self, fields: &[Field]) -> bool {
         fields.iter().any(|field| match field.kind {

@@ -13,11 +13,12 @@ use vivarium_storage::{Value, Version};
 /// Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 
-/// The argument of `@asOf`.
-#[derive(Clone, Copy)]
-pub(in crate::database) enum Moment {
+/// An earlier state of a database, as `@asOf` names it.
+#[derive(Clone, Copy, Debug)]
+pub enum Moment {
     /// A time, as the version of the same number.
     Time(Version),
+    /// The version of a commit.
     Commit(Version),
 }
 

@@ -10,6 +10,7 @@ mod catalog_history;
 mod catalog_store;
 mod checks;
 mod compatibility;
+pub(crate) mod copied;
 mod diff;
 mod dual_write;
 mod gate;
@@ -36,6 +37,7 @@ pub(crate) use catalog_store::schema_version;
 pub(crate) use resume::delete_dropped_later;
 pub(super) use resume::{ActiveChanges, Resumption, adopt};
 pub(crate) use runner::full_disk;
+pub(crate) use throttle::Throttle;
 pub(crate) use transition::{index_ids, tightened};
 
 use super::functions::ModuleSource;

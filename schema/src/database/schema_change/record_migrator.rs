@@ -116,7 +116,7 @@ impl<'a> RecordMigrator<'a> {
         records: &[Record],
     ) -> Result<u64, InvalidDocument> {
         let migrated = self.documents(transaction, collection, records).await?;
-        self.advance_sequences(transaction, collection, records, &migrated).await?;
+        self.advance_sequences(transaction, collection, records, &migrated)?;
         self.reseal_accounts(transaction, collection, records)?;
         self.write(transaction, collection, records, migrated).await
     }
@@ -208,7 +208,7 @@ impl<'a> RecordMigrator<'a> {
     }
 
     /// Advances new sequences past the numbers that the records hold.
-    async fn advance_sequences(
+    fn advance_sequences(
         &self,
         transaction: &mut Transaction,
         collection: &Collection,
@@ -225,12 +225,7 @@ impl<'a> RecordMigrator<'a> {
                 }
             });
             let Some(greatest) = held.max() else { continue };
-            let key = sequence_key(self.database, collection.id, field.id);
-            let next = transaction.get_many(Space::Meta, std::slice::from_ref(&key)).await?.pop().flatten();
-            let next = next.and_then(|cell| cell.value.as_ref().try_into().ok()).map_or(i64::MIN, i64::from_be_bytes);
-            if next <= greatest {
-                transaction.put(Space::Meta, key, greatest.saturating_add(1).to_be_bytes().to_vec());
-            }
+            crate::sequence::move_past(transaction, sequence_key(self.database, collection.id, field.id), greatest)?;
         }
         Ok(())
     }

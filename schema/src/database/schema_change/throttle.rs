@@ -1,4 +1,4 @@
-//! Throttles a schema change: full speed while it is the only writer, small batches with pauses while clients write.
+//! Throttles a schema change or a copy: full speed while it is the only writer, small batches with pauses while clients write.
 //!
 //! Commits are applied one at a time, so a large batch delays client commits.
 
@@ -20,7 +20,7 @@ pub(super) const TINY_BATCH_ROWS: usize = 2;
 const TINY_BATCHES: u32 = 16;
 
 /// The throttle of one change on one node.
-pub(super) struct Throttle<'a> {
+pub(crate) struct Throttle<'a> {
     node: &'a Node,
     rows: usize,
     tiny_batches_left: u32,
@@ -33,7 +33,7 @@ pub(super) struct Throttle<'a> {
 
 impl<'a> Throttle<'a> {
     /// Begins with a small step.
-    pub(super) fn new(node: &'a Node) -> Throttle<'a> {
+    pub(crate) fn new(node: &'a Node) -> Throttle<'a> {
         let tiny_batches_left = if buggify("buggify: a backfill starts with tiny batches") { TINY_BATCHES } else { 0 };
         Throttle {
             node,
@@ -46,7 +46,7 @@ impl<'a> Throttle<'a> {
     }
 
     /// The maximum rows of the next step.
-    pub(super) fn rows(&self) -> usize {
+    pub(crate) fn rows(&self) -> usize {
         if buggify("buggify: a schema change goes on row by row") {
             1
         } else if self.tiny_batches_left > 0 {
@@ -57,12 +57,12 @@ impl<'a> Throttle<'a> {
     }
 
     /// Whether clients wrote during the last step.
-    pub(super) fn is_shared(&self) -> bool {
+    pub(crate) fn is_shared(&self) -> bool {
         self.is_shared
     }
 
     /// Ends a step that wrote `own` log entries. Pauses if the log has other new entries.
-    pub(super) async fn step(&mut self, own: u64) {
+    pub(crate) async fn step(&mut self, own: u64) {
         let applied = applied(self.node);
         self.is_shared = applied > self.applied + own;
         self.applied = applied;

@@ -46,6 +46,14 @@ impl Host {
         Host { main: databases.open_main().await.unwrap(), databases, _dir: dir }
     }
 
+    /// A node on which no work for all databases runs by itself.
+    pub async fn without_tasks() -> Host {
+        let dir = tempfile::tempdir().unwrap();
+        let databases =
+            Databases::new(crate::schema_change::cluster::node(dir.path(), 7, None).await, Limits::default());
+        Host { main: databases.main().clone(), databases, _dir: dir }
+    }
+
     /// A node on a restored backup of all databases, or of one.
     pub async fn restored(&self, only: Option<DatabaseId>) -> Host {
         let dir = tempfile::tempdir().unwrap();

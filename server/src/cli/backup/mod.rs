@@ -215,7 +215,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>
 fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<DatabaseId, CliError> {
     let databases = Databases::new(node.clone(), settings.limits.clone()).list_local();
     let databases = databases.map_err(|abort| CliError::new(Exit::Folder, abort.into_failure().message))?;
-    let found = databases.iter().find(|info| info.name == name && info.dropped_at.is_none());
+    let found = databases.iter().find(|info| info.name == name && info.is_live());
     found.map(|info| info.id).ok_or_else(|| CliError::new(Exit::Usage, format!("The folder has no database {name}.")))
 }
 

@@ -1,5 +1,6 @@
 //! Files as values: their way in and out, and all that must reach their bytes.
 
+mod copies;
 mod downloads;
 mod fixture;
 mod functions;

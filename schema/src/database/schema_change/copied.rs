@@ -1,0 +1,91 @@
+//! The schema of a copy of a database: the catalog that its source served, under a data key of its own.
+
+use super::{Archived, access, catalog_store, sealing, transition};
+use crate::database::encryption::require_on_members;
+use crate::database::jobs::{Control, Pause};
+use crate::database::past::not_retained;
+use crate::{ApiError, Catalog, Code, TransactionError, sdl};
+use vivarium_consensus::{Error, Node, Transaction};
+use vivarium_storage::cipher::Generation;
+use vivarium_storage::{DatabaseId, Version};
+
+/// The catalog of `source` at a version, with a change that was pending then rolled back. Empty before the first.
+pub(crate) async fn catalog(
+    transaction: &mut Transaction,
+    source: DatabaseId,
+    version: Version,
+) -> Result<Catalog, TransactionError> {
+    let changed = transaction.peek_catalog_version(source);
+    let mut served = if version >= changed {
+        let build = catalog_store::pending(transaction, source).await?.and_then(|(pending, _)| pending.build);
+        if build.is_some_and(|build| !build.dual_writes || build.restores) {
+            let message = "The source has a schema change that an older release began: wait for its end.";
+            return Err(ApiError::new(Code::PreconditionFailed, message).into());
+        }
+        catalog_store::catalog(transaction, source).await?.unwrap_or_default()
+    } else {
+        let archived = Archived::at(transaction, source, version).await?;
+        sdl::with_sql_names(archived.ok_or_else(|| not_retained("The source's schema", version, changed))?.catalog()?)
+    };
+    Ok(match served.pending.take() {
+        Some(pending) => transition::rolled_back(&served, &pending.target),
+        None => served,
+    })
+}
+
+/// Fails unless the records of a version are retained, and this node has their keys.
+pub(crate) fn check_readable(
+    transaction: &Transaction,
+    source: DatabaseId,
+    catalog: &Catalog,
+    version: Version,
+) -> Result<(), TransactionError> {
+    for collection in &catalog.collections {
+        let oldest = transaction.oldest_version(source, collection.id);
+        if version < oldest {
+            return Err(not_retained(&collection.name, version, oldest).into());
+        }
+    }
+    if let Some(first) = catalog.collections.iter().filter_map(|collection| collection.sealed).min() {
+        let keyring = transaction.keyring(source)?.unwrap_or_default();
+        (first.0..=keyring.stored().newest().0).try_for_each(|number| keyring.key(Generation(number)).map(drop))?;
+    }
+    Ok(())
+}
+
+/// Seals the writes of a copy as `catalog` asks, under a data key that this node's first master key wraps.
+pub(crate) async fn seal(
+    (node, copy): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    source: DatabaseId,
+    catalog: &Catalog,
+) -> Result<(), TransactionError> {
+    let first = node.master_keys().fingerprints().first().copied();
+    let master = |database| transaction.keyring(database).map(|it| it.and_then(|it| it.stored().required_master()));
+    let (own, of_source) = (master(copy)?, master(source)?);
+    if catalog.is_sealed() && (own.is_none() || (own != first && own != of_source)) {
+        transaction.keyring(source)?.unwrap_or_default().require_current()?;
+        // A member without the source's key is not ready anyway, so one that is down need not answer.
+        if first.is_none() || first != of_source {
+            require_on_members(node).await?;
+        }
+        transaction.rotate_keyring(copy)?;
+    }
+    Ok(transaction.seal_collections(copy, sealing::sealed_collections(catalog))?)
+}
+
+/// Gives a copy its first catalog, and a paused queue that has only its schedules.
+pub(crate) async fn install(
+    (node, copy): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    catalog: &Catalog,
+    actor: &str,
+) -> Result<(), Error> {
+    Control::write((node, copy), transaction, Some(Pause::ByAdmin));
+    if catalog.version == 0 {
+        return Ok(());
+    }
+    access::activate((node, copy), transaction, (&Catalog::default(), catalog), actor)?;
+    catalog_store::put_catalog(transaction, copy, catalog).await?;
+    catalog_store::put_history(transaction, copy, catalog, node.runtime().now_micros())
+}

@@ -1,0 +1,132 @@
+//! The end of a copy: it repeats what its source has erased since its moment, and then gets its catalog.
+
+use super::job::{Copier, Job, moment_lost, submit};
+use crate::auth::audit::{self, Event};
+use crate::commit::OpenTransaction;
+use crate::database::erasure::erase_in_batches;
+use crate::database::registry::CopyState;
+use crate::database::schema_change::copied;
+use crate::view::View;
+use crate::write::{Deferred, Origin, Sequences, Writer};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, erasure, meta};
+use vivarium_consensus::Error;
+use vivarium_storage::engine::{ErasedIndexes, ErasedRecord, Scan};
+use vivarium_storage::key::{self, successor};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{DocumentBuilder, KeyRange, MetaKind, Space};
+
+/// The markers of erased records in one read.
+const MARKERS_AT_ONCE: usize = 1_000;
+/// A source that never stops erasing must not keep its copy from ending. What the last round misses counts as later.
+const ERASURE_ROUNDS_MAX: usize = 10;
+
+impl Copier<'_> {
+    pub(super) async fn finish(&self) -> Result<(), TransactionError> {
+        let catalog = &self.catalog().await?;
+        // A planted bug: a record that was erased during the copy stays in it.
+        if self.job.is_schema_only || mutant("copy-keeps-erased-records") {
+            return self.publish(self.begin().await?, catalog).await;
+        }
+        let count = &meta::key(MetaKind::ErasureCount, self.job.source, &[]);
+        for _ in 1..ERASURE_ROUNDS_MAX {
+            let known = self.read().await?.version();
+            self.repeat_erasures(catalog).await?;
+            let mut transaction = self.begin().await?;
+            transaction.depend_on(Space::Meta, count);
+            if transaction.peek(count)?.is_none_or(|cell| cell.version <= known) {
+                match self.publish(transaction, catalog).await {
+                    Err(TransactionError::Consensus(Error::Conflict)) => {}
+                    published => return published,
+                }
+            }
+        }
+        self.repeat_erasures(catalog).await?;
+        self.publish(self.begin().await?, catalog).await
+    }
+
+    async fn publish(&self, mut transaction: OpenTransaction, catalog: &Catalog) -> Result<(), TransactionError> {
+        let job = &self.job;
+        let mut info = self.entry(&mut transaction)?;
+        // The master key may have been replaced meanwhile.
+        copied::seal((self.node, self.id), &mut transaction, job.source, catalog).await?;
+        let origin = info.origin.as_mut().expect("only a copy has a job");
+        origin.state = CopyState::Whole(job.version);
+        let detail = &format!("{} from {} at version {}", info.name, origin.source, job.version);
+        let event =
+            Event { time: self.node.runtime().now_micros(), actor: &job.actor, action: "database.copy", detail };
+        audit::append(&mut transaction, self.id, event)?;
+        copied::install((self.node, self.id), &mut transaction, catalog, &job.actor).await?;
+        info.save(&mut transaction)?;
+        Job::delete(&mut transaction, self.id);
+        submit(transaction).await?;
+        tracing::info!(database = info.name, bytes = job.copied_bytes, "database copied");
+        Ok(())
+    }
+
+    async fn repeat_erasures(&self, catalog: &Catalog) -> Result<(), TransactionError> {
+        let records = self.erased_since(catalog).await?;
+        // The refusal itself would quote values.
+        let lost = || moment_lost("A record that was erased since its moment cannot be erased in that state.").into();
+        let erased = erase_in_batches(&records, &|batch| Box::pin(self.erase(catalog, batch))).await;
+        match erased {
+            // A member that has just joined has not told its release yet.
+            Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => {
+                Err(ApiError::new(Code::Unavailable, failure.message).into())
+            }
+            Err(TransactionError::Failed(failure)) if failure.code != Code::Unavailable => {
+                // Unless it is the copy that cannot go on.
+                drop(self.begin().await?);
+                Err(lost())
+            }
+            Err(TransactionError::Consensus(Error::TooLarge { .. })) => Err(lost()),
+            erased => erased.map(drop),
+        }
+    }
+
+    /// The records that the source has erased since the copy's moment, and the copy has not. Ascending.
+    async fn erased_since(&self, catalog: &Catalog) -> Result<Vec<GlobalId>, TransactionError> {
+        let (Job { source, version, .. }, mut records) = (&self.job, Vec::new());
+        let mut snapshot = self.read().await?;
+        for collection in &catalog.collections {
+            let range = KeyRange::prefix(&ErasedIndexes::key(*source, collection.id));
+            let mut scan = Scan { range, reverse: false, limit: MARKERS_AT_ONCE };
+            while erasure::has_erased_since(&snapshot, (*source, collection.id), *version)? {
+                let rows = snapshot.scan_rows(Space::Meta, &scan).await?;
+                let Some((last, _)) = rows.last() else { break };
+                scan.range.start = successor(last);
+                let later = rows.iter().filter(|(_, marker)| marker.version > *version);
+                for record in later.filter_map(|(key, _)| ErasedRecord::of_marker(key)) {
+                    if snapshot.erased_at(ErasedRecord { database: self.id, ..record })?.is_none() {
+                        records.push(GlobalId { collection: collection.id, document: record.id });
+                    }
+                }
+            }
+        }
+        Ok(records)
+    }
+
+    /// One commit, for records of one collection.
+    async fn erase(&self, catalog: &Catalog, records: &[GlobalId]) -> Result<Vec<GlobalId>, TransactionError> {
+        sometimes("a copy repeats an erasure of its source");
+        let (collection, ids) = (records[0].collection, Vec::from_iter(records.iter().map(|record| record.document)));
+        let keys = Vec::from_iter(ids.iter().map(|id| key::document(self.id, collection, *id)));
+        let mut transaction = self.begin().await?;
+        let stored = transaction.get_many(Space::Document, &keys).await?;
+        // One that was erased before its turn is missing, though others may refer to it. An empty one stands in for it.
+        for (key, _) in keys.into_iter().zip(stored).filter(|(_, cell)| cell.is_none()) {
+            transaction.put(Space::Document, key, DocumentBuilder::new().finish(catalog.version, None)?);
+        }
+        let mut writer = Writer {
+            view: View::new(self.node, self.id, catalog, &mut transaction).including_expired(),
+            runtime: self.node.runtime(),
+            sequences: &Sequences::new(self.node.clone(), self.id),
+            now_micros: i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX),
+            deferred: &mut Deferred::default(),
+            origin: Origin::Application,
+        };
+        let erased = writer.erase(collection, &ids, &self.job.actor).await?;
+        writer.check_deferred().await?;
+        submit(transaction).await?;
+        Ok(erased)
+    }
+}

@@ -1,0 +1,144 @@
+//! Copies of databases (docs/decisions/0112). The leader fills each in small commits, and the last one publishes it.
+//!
+//! Invariant: an unfinished copy has a job and a hold on history, and no catalog.
+
+mod begin;
+mod finish;
+mod job;
+mod moment;
+mod pace;
+mod records;
+
+use super::Databases;
+use crate::auth::Scope;
+use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
+use crate::database::registry::DatabaseInfo;
+use crate::database::schema_change::full_disk;
+use crate::meta::Marker;
+use crate::{Database, Session, TransactionError};
+use job::{Copier, Job, Stage};
+use pace::Pace;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, DiskSpace, Node, ReadSet};
+use vivarium_storage::runtime::{BoxFuture, buggify_setting, sometimes};
+use vivarium_storage::{DatabaseId, KeyRange, MetaKind, Space};
+
+pub use begin::CopyOptions;
+
+/// How long one copy runs before the next has its turn.
+const TURN: Duration = Duration::from_secs(2);
+/// The pause after a failure.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// How far an unfinished copy is, in bytes before compression.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CopyProgress {
+    /// What it has written.
+    pub copied_bytes: u64,
+    /// An estimate: the size of its source when it was asked for.
+    pub total_bytes: u64,
+}
+
+/// Works off the unfinished copies.
+pub(super) struct Copies;
+
+impl Databases {
+    /// The progress of a copy by the local store; `None` unless it is unfinished.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn copy_progress(&self, copy: DatabaseId) -> BoxFuture<'_, Result<Option<CopyProgress>, TransactionError>> {
+        Box::pin(async move {
+            let mut transaction = self.hosted.read(Consistency::Stale).await?;
+            Ok(Job::read(&mut transaction, copy)?.map(|Job { copied_bytes, total_bytes, .. }| CopyProgress {
+                copied_bytes,
+                total_bytes: total_bytes.max(copied_bytes),
+            }))
+        })
+    }
+
+    /// The databases that may have records of `source`: its copies and theirs, also unfinished and dropped ones.
+    ///
+    /// # Errors
+    /// The caller is no admin of `source`; node errors.
+    pub fn copies_of<'f>(
+        &'f self,
+        session: &'f Session,
+        source: &'f Database,
+    ) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, TransactionError>> {
+        Box::pin(async move {
+            let attempt = source.begin_admin_read(session, Scope::Database).await?;
+            let directory = self.hosted.at_least(Marker::Registry.version(&attempt.transaction))?;
+            let descends = |info: &DatabaseInfo| info.origin.iter().any(|it| it.ancestors.contains(&source.id()));
+            Ok(directory.entries.values().filter(|info| !info.purging && descends(info)).cloned().collect())
+        })
+    }
+
+    /// Takes each unfinished copy one step further, as the leader does by itself. Returns whether there was one.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn advance_copies(&self) -> BoxFuture<'_, Result<bool, TransactionError>> {
+        Box::pin(advance_all(self.main().node(), Duration::ZERO))
+    }
+}
+
+impl BackgroundTask for Copies {
+    fn schedule(&self) -> Schedule {
+        Schedule { backs_off: false, ..Schedule::on_leader(TaskKind::Copy, RETRY_DELAY) }
+    }
+
+    fn round<'f>(&'f mut self, main: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(async move {
+            let since = main.node().store()?.snapshot().version();
+            let is_pending = main.node().store()?.snapshot().history_holds().next().is_some();
+            // The simulator's databases are so small that few faults would meet a copy otherwise.
+            let is_slow = is_pending && buggify_setting("buggify: a copy pauses after each step");
+            let (turn, pause) = if is_slow { (Duration::ZERO, RETRY_DELAY) } else { (TURN, Duration::ZERO) };
+            if advance_all(main.node(), turn).await? {
+                return Ok(Next::After(pause));
+            }
+            let mut holds = ReadSet::default();
+            holds.range(Space::Meta, KeyRange::prefix(&[MetaKind::Retention as u8]));
+            Ok(Next::idle(holds, since, Duration::ZERO))
+        })
+    }
+}
+
+/// Gives each copy a turn, also after one has failed.
+async fn advance_all(node: &Node, turn: Duration) -> Result<bool, TransactionError> {
+    let holds = Vec::from_iter(node.store()?.snapshot().history_holds());
+    let mut outcome = Ok(false);
+    for hold in holds {
+        let Some(mut copier) = Copier::load(node, hold.database).await? else { continue };
+        let advanced = match copier.advance(&mut Pace::new(node, turn)).await {
+            Ok(()) => Ok(()),
+            Err(error) => copier.recover(error).await,
+        };
+        outcome = outcome.and(advanced).map(|()| true);
+    }
+    outcome
+}
+
+impl Copier<'_> {
+    fn advance<'f>(&'f mut self, pace: &'f mut Pace<'_>) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            if self.job.step > 0 {
+                sometimes("a copy resumes");
+            }
+            // Also a copy that cannot go on fills the disks, with the history that it holds.
+            full_disk(self.node, DiskSpace::BelowReserve).map_or(Ok(()), Err)?;
+            loop {
+                match self.job.stage.clone() {
+                    Stage::Pairs { next } => self.copy_pairs(next, pace).await?,
+                    Stage::Moment => self.fix_moment(pace).await?,
+                    Stage::Records(position) => self.copy_records(position, pace).await?,
+                    Stage::Finish => return self.finish().await,
+                }
+                if pace.is_over() {
+                    return Ok(());
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,181 @@
+//! Copies the records, links and files of the copy's moment from the history of its source.
+//!
+//! Invariant: a record commits with its index entries and before its links and files, and a link with its inverse. An
+//! erasure in the source takes rows out of history at any time, and repeating it then finds all that was copied.
+
+use super::job::{Copier, Position, Stage};
+use super::pace::{BatchSize, FIRST_ROWS, Pace};
+use crate::catalog::Collection;
+use crate::write::delete::link_sides;
+use crate::write::{entries, sequence_key};
+use crate::{Catalog, TransactionError, sequence};
+use std::collections::BTreeMap;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::{self, successor};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef};
+
+/// One collection or index, since retained history is read for one at a time.
+#[derive(Clone, Copy)]
+enum Part<'c> {
+    Records(&'c Collection),
+    Links { links: IndexId, inverse: IndexId },
+    Chunks(CollectionId),
+}
+
+/// The writes of one commit.
+#[derive(Default)]
+struct Batch {
+    writes: Vec<(Space, Key, Vec<u8>)>,
+    rows: usize,
+    bytes: usize,
+    /// The greatest number of each sequence.
+    numbers: BTreeMap<Key, i64>,
+}
+
+/// Reads the batches in turn.
+struct Reader<'a> {
+    copier: Copier<'a>,
+    catalog: &'a Catalog,
+    parts: Vec<Part<'a>>,
+    position: Position,
+    /// The rows and the bytes that the current part has had lately.
+    seen: (usize, usize),
+}
+
+impl Copier<'_> {
+    pub(super) async fn copy_records(
+        &mut self,
+        position: Position,
+        pace: &mut Pace<'_>,
+    ) -> Result<(), TransactionError> {
+        let catalog = &self.catalog().await?;
+        let mut reader = Reader { copier: self.clone(), catalog, parts: parts(catalog), position, seen: (0, 0) };
+        let mut batch = reader.next(pace.batch_size()).await?;
+        while reader.position.part < reader.parts.len() {
+            let written = self.write(batch, Stage::Records(reader.position.clone()));
+            if pace.is_over() {
+                return written.await;
+            }
+            let (written, next) = tokio::join!(written, reader.next(pace.batch_size()));
+            batch = written.and(next)?;
+            pace.after_commit().await;
+        }
+        self.write(batch, Stage::Finish).await
+    }
+
+    async fn write(&mut self, batch: Batch, stage: Stage) -> Result<(), TransactionError> {
+        let mut transaction = self.begin().await?;
+        batch.writes.into_iter().for_each(|(space, key, value)| transaction.put(space, key, value));
+        for (key, greatest) in batch.numbers {
+            sequence::move_past(&mut transaction, key, greatest)?;
+        }
+        let copied_bytes = self.job.copied_bytes + batch.bytes as u64;
+        Ok(self.save(transaction, |job| (job.stage, job.copied_bytes) = (stage, copied_bytes)).await?)
+    }
+}
+
+/// Their order is stored, in [`Position`].
+fn parts(catalog: &Catalog) -> Vec<Part<'_>> {
+    let mut parts = Vec::from_iter(catalog.collections.iter().map(Part::Records));
+    let sides = link_sides(catalog).into_iter().filter(|side| side.links <= side.inverse_links);
+    parts.extend(sides.map(|side| Part::Links { links: side.links, inverse: side.inverse_links }));
+    for first in catalog.collections.iter().flat_map(Collection::first_chunks) {
+        parts.extend(first.with_later_chunks().map(Part::Chunks));
+    }
+    parts
+}
+
+impl Part<'_> {
+    fn range(self, database: DatabaseId) -> KeyRange {
+        match self {
+            Part::Records(&Collection { id, .. }) | Part::Chunks(id) => key::documents(database, id),
+            Part::Links { links, .. } => KeyRange::prefix(&key::index(database, links)),
+        }
+    }
+}
+
+impl Reader<'_> {
+    async fn next(&mut self, size: BatchSize) -> Result<Batch, TransactionError> {
+        let (newest, mut batch) = (self.copier.read().await?, Batch::default());
+        // A planted bug: each batch has the records of another moment.
+        let mut then =
+            newest.at(if mutant("copy-reads-newest-records") { newest.version() } else { self.copier.job.version })?;
+        while let Some(&part) = self.parts.get(self.position.part).filter(|_| batch.rows < size.rows) {
+            let mut range = part.range(self.copier.job.source);
+            range.start = range.start.max(self.position.next.clone());
+            let scan = Scan { range, reverse: false, limit: self.rows_to_fill(&batch, size) };
+            let (rows, is_cut) = match part {
+                Part::Links { .. } => (then.scan_rows(Space::Index, &scan).await?, false),
+                Part::Records(_) | Part::Chunks(_) => then.scan_first(&scan).await?,
+            };
+            for (key, cell) in &rows {
+                let before = batch.writes.len();
+                self.add(part, key, cell, &mut batch)?;
+                let bytes: usize = batch.writes[before..].iter().map(|(_, key, value)| key.len() + value.len()).sum();
+                if batch.rows > 0 && batch.bytes + bytes > size.bytes {
+                    batch.writes.truncate(before);
+                    self.seen = (self.seen.0 / 2 + 1, self.seen.1 / 2 + bytes);
+                    return Ok(batch);
+                }
+                (batch.rows, batch.bytes) = (batch.rows + 1, batch.bytes + bytes);
+                (self.position.next, self.seen) = (successor(key), (self.seen.0 + 1, self.seen.1 + bytes));
+            }
+            if rows.len() < scan.limit && !is_cut {
+                (self.position, self.seen) = (Position { part: self.position.part + 1, next: Key::default() }, (0, 0));
+            }
+        }
+        Ok(batch)
+    }
+
+    fn rows_to_fill(&self, batch: &Batch, size: BatchSize) -> usize {
+        let (rows, bytes) = self.seen;
+        let fitting = (size.bytes.saturating_sub(batch.bytes) * rows).checked_div(bytes);
+        fitting.map_or(FIRST_ROWS, |fitting| (fitting + 1).min(2 * rows)).min(size.rows - batch.rows)
+    }
+
+    /// Adds the writes for one row of the source.
+    fn add(&self, part: Part<'_>, key: &[u8], cell: &Cell, batch: &mut Batch) -> Result<(), TransactionError> {
+        let (copy, id) = (self.copier.id, key::document_id(key)?);
+        match part {
+            Part::Records(collection) => self.add_record(collection, id, cell, batch)?,
+            Part::Links { links, inverse } => {
+                let from = key::document_id(&key[..key.len() - size_of::<DocumentId>()])?;
+                // A symmetric relation has both directions in one index.
+                if links != inverse || from <= id {
+                    let both = entries::of_link(copy, (links, from), (inverse, id));
+                    batch.writes.extend(both.map(|key| (Space::Index, key, Vec::new())));
+                }
+            }
+            Part::Chunks(of) => batch.writes.push((Space::Document, key::document(copy, of, id), cell.value.to_vec())),
+        }
+        Ok(())
+    }
+
+    fn add_record(
+        &self,
+        collection: &Collection,
+        id: DocumentId,
+        cell: &Cell,
+        batch: &mut Batch,
+    ) -> Result<(), TransactionError> {
+        let (copy, document) = (self.copier.id, Document::trusted(&cell.value));
+        batch.writes.push((
+            Space::Document,
+            key::document(copy, collection.id, id),
+            document.copied_from(cell.version),
+        ));
+        for index in collection.indexes.iter().filter(|index| index.ready) {
+            let entries = entries::of_document(self.catalog, copy, collection, index, id, document)?;
+            batch.writes.extend(entries.into_iter().map(|(key, value)| (Space::Index, key, value)));
+        }
+        // The sequences are younger than a chosen moment, and may have been set back since.
+        for field in collection.fields.iter().filter(|it| self.copier.job.is_chosen && it.auto_increment.is_some()) {
+            if let ValueRef::Int(number) = document.field(field.id) {
+                let greatest = batch.numbers.entry(sequence_key(copy, collection.id, field.id)).or_insert(number);
+                *greatest = number.max(*greatest);
+            }
+        }
+        Ok(())
+    }
+}
