@@ -39,7 +39,7 @@ pub use error::{Error, LockFailure, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]
 pub use events::set_listener;
-pub use keyring::{KEYRING_PREFIX, Keyring, StoredKeyring};
+pub use keyring::{KEYRING_PREFIX, Keyring, NeededMasters, StoredKeyring};
 pub use log_holds::LogHolder;
 pub use membership::{
     Connection, LoggedCommit, Member, MemberState, NODES_MAX, REMOVED, RecoveryReport, Restored, Token, found_or_join,

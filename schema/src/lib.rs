@@ -42,7 +42,7 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
     SubscriptionEnd, Timing,
 };
-pub use databases::Databases;
+pub use databases::{CopyOptions, CopyProgress, DatabasePage, DatabaseSelection, DatabaseStatus, Databases};
 pub use hex::hex;
 pub use percent_encode::percent_encode;
 pub use resume_token::ResumeToken;

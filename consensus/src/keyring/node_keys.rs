@@ -2,10 +2,10 @@
 
 use super::{Keyring, StoredKeyring};
 use crate::Result;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, PoisonError, RwLock};
-use vivarium_storage::cipher::MasterKeys;
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use vivarium_storage::cipher::{Fingerprint, MasterKeys};
 use vivarium_storage::{DatabaseId, Snapshot, Space, Version};
 
 /// Shared by all transactions of a node. It outlives reopening.
@@ -14,6 +14,17 @@ pub(crate) struct NodeKeys {
     state: RwLock<State>,
     /// See [`crate::Node::take_key_inquiry`].
     pub is_inquired: AtomicBool,
+    /// With the newest catalog version at that time. Each keyring is written with a marker, which has one.
+    pub needed: Mutex<(Version, Arc<NeededMasters>)>,
+}
+
+/// The master keys that the keyrings of all databases name, dropped ones included.
+#[derive(Debug, Default)]
+pub struct NeededMasters {
+    /// See [`StoredKeyring::masters`].
+    pub all: BTreeSet<Fingerprint>,
+    /// The databases by their [`StoredKeyring::required_master`].
+    pub required: BTreeMap<Fingerprint, Vec<DatabaseId>>,
 }
 
 #[derive(Default)]

@@ -2,13 +2,13 @@
 
 use super::Node;
 use crate::Result;
-use crate::keyring::{KEYRING_PREFIX, StoredKeyring};
+use crate::keyring::{KEYRING_PREFIX, NeededMasters, StoredKeyring};
 use crate::membership::{self, Member};
 use futures_util::future::join_all;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use vivarium_storage::cipher::{Fingerprint, MasterKeys, Sealed};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -51,6 +51,27 @@ impl Node {
             keyrings.extend(StoredKeyring::from_cell(&key, &cell.value)?);
         }
         Ok(keyrings)
+    }
+
+    /// What [`Node::keyrings`] need. They are read again only after a change.
+    ///
+    /// # Errors
+    /// As [`Node::keyrings`].
+    pub fn needed_masters(&self) -> Result<Arc<NeededMasters>> {
+        let keys = self.handle.lifecycle.keys();
+        let mut cached = keys.needed.lock().unwrap_or_else(PoisonError::into_inner);
+        let version = self.running()?.store.snapshot().newest_catalog_version();
+        if cached.0 != version {
+            let mut needed = NeededMasters::default();
+            for (database, keyring) in self.keyrings()? {
+                needed.all.extend(keyring.masters());
+                if let Some(master) = keyring.required_master() {
+                    needed.required.entry(master).or_default().push(database);
+                }
+            }
+            *cached = (version, Arc::new(needed));
+        }
+        Ok(cached.1.clone())
     }
 
     /// Asks all members at once for their master keys.

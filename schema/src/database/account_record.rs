@@ -142,6 +142,6 @@ impl Database {
     fn writer<'a>(&'a self, view: View<'a>, deferred: &'a mut Deferred, origin: Origin) -> Writer<'a> {
         let runtime = self.node().runtime();
         let now_micros = i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX);
-        Writer { view, runtime, sequences: &self.inner.sequences, now_micros, deferred, origin }
+        Writer { view, runtime, sequences: &self.inner.lasting.sequences, now_micros, deferred, origin }
     }
 }

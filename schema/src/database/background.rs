@@ -5,7 +5,7 @@
 
 use super::functions::lock;
 use super::request::operation::catch_panic;
-use super::{Database, Inner};
+use super::{Database, Inner, MAIN};
 use crate::TransactionError;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
@@ -39,7 +39,7 @@ pub(crate) trait BackgroundTask: Send + 'static {
 pub(crate) struct Schedule {
     pub kind: TaskKind,
     pub is_leader_only: bool,
-    /// The pause before the first round, and the shortest after a failure.
+    /// The pause before the first round in `main`, and the shortest after a failure.
     pub interval: Duration,
     /// False if a round that fails may still have done other work, which must not slow down.
     pub backs_off: bool,
@@ -49,6 +49,7 @@ pub(crate) struct Schedule {
 pub(crate) enum Next {
     After(Duration),
     Watch(Box<Watch>),
+    Until(BoxFuture<'static, ()>),
 }
 
 /// A commit after `since` that writes into `reads`.
@@ -73,6 +74,8 @@ pub(crate) enum TaskKind {
     Purge,
     Cleanup,
     Report,
+    Copy,
+    Waking,
 }
 
 /// The failures of the background tasks of a node.
@@ -104,7 +107,7 @@ impl Next {
 
 impl TaskKind {
     /// In the order of their numbers, each with its name in logs and metrics.
-    const ALL: [(TaskKind, &str); 9] = [
+    const ALL: [(TaskKind, &str); 11] = [
         (TaskKind::Expiry, "expiry"),
         (TaskKind::Jobs, "jobs"),
         (TaskKind::LinkSweep, "link_sweep"),
@@ -114,6 +117,8 @@ impl TaskKind {
         (TaskKind::Purge, "purge"),
         (TaskKind::Cleanup, "cleanup"),
         (TaskKind::Report, "report"),
+        (TaskKind::Copy, "copy"),
+        (TaskKind::Waking, "waking"),
     ];
 
     fn name(self) -> &'static str {
@@ -132,8 +137,10 @@ impl Database {
 
     /// Repeats `work` until the task or the database is dropped, or the node stops.
     pub(crate) fn repeat(&self, work: impl BackgroundTask) -> Task {
-        let name = work.schedule().kind.name();
-        runtime::spawn(name, repeat(Arc::downgrade(&self.inner), Box::new(work)))
+        let Schedule { kind, interval, .. } = work.schedule();
+        // Another database may have been opened for work that is due.
+        let delay = if self.id() == MAIN { interval } else { Duration::ZERO };
+        runtime::spawn(kind.name(), repeat(Arc::downgrade(&self.inner), Box::new(work), delay))
     }
 
     /// Counts and logs a failure of work that has not succeeded for the time `lasted`.
@@ -159,9 +166,9 @@ impl Database {
     }
 }
 
-async fn repeat(database: Weak<Inner>, mut work: Box<dyn BackgroundTask>) {
+async fn repeat(database: Weak<Inner>, mut work: Box<dyn BackgroundTask>, delay: Duration) {
     let mut failing_since = None;
-    let mut wait = pause(work.schedule().interval);
+    let mut wait = pause(delay);
     loop {
         wait.await;
         let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
@@ -195,6 +202,7 @@ async fn step(
             *failing_since = None;
             Some(match next {
                 Next::After(time) => pause(time),
+                Next::Until(event) => event,
                 Next::Watch(commit) => watch(database, *commit).unwrap_or_else(|_| pause(interval)),
             })
         }

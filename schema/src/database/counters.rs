@@ -1,4 +1,4 @@
-//! What a database has done on this node since it was opened, for metrics. Counting takes no lock.
+//! What a database has done on this node since that has started, for metrics. Counting takes no lock.
 
 use super::Database;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -61,6 +61,6 @@ impl Counters {
 impl Database {
     /// Its counters on this node.
     pub fn counters(&self) -> &Counters {
-        &self.inner.counters
+        &self.inner.lasting.counters
     }
 }

@@ -40,13 +40,13 @@ struct UsageCounter {
 impl Database {
     /// How often operations have read an index, by their plans.
     pub fn index_use(&self, index: IndexId) -> IndexUse {
-        self.inner.uses.of(index, self.node().runtime().now_micros())
+        self.inner.lasting.uses.of(index, self.node().runtime().now_micros())
     }
 
     /// Counts an operation that was executed.
     pub(crate) fn note_use(&self, indexes: &[IndexId]) {
         if !indexes.is_empty() {
-            self.inner.uses.note(indexes, self.node().runtime().now_micros());
+            self.inner.lasting.uses.note(indexes, self.node().runtime().now_micros());
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod access_report;
 pub(crate) mod account_record;
+pub(crate) mod agenda;
 mod authenticate;
 pub(crate) mod authorize;
 pub(crate) mod background;
@@ -9,13 +10,14 @@ mod compiled_api;
 mod compiled_schema;
 mod counters;
 mod encryption;
-mod erasure;
+pub(crate) mod erasure;
 mod expiry;
 mod files;
 pub(crate) mod functions;
 mod index_usage;
 mod jobs;
 mod kv;
+pub(crate) mod lasting;
 mod leftovers;
 mod live;
 mod loggable;
@@ -45,11 +47,11 @@ use crate::write::Sequences;
 use crate::{ApiError, Catalog, Session, TransactionError, blind_keys, commit};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
-use index_usage::IndexUsage;
+use lasting::Lasting;
 use registry::Registration;
 use request::{operation, response};
 use schema_change::ActiveChanges;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
@@ -77,8 +79,9 @@ pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
 pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use memory_use::{CacheEntries, SharedMemory};
-pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
+pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
+pub use request::syntax::Moment;
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
@@ -106,20 +109,16 @@ struct Inner {
     /// Selects its [`Endpoints`]. Empty if it was opened by id, unless it is `main`.
     name: String,
     limits: Limits,
-    sequences: Sequences,
     compiled_schema: ArcSwap<CompiledSchema>,
     /// The last catalog that a transaction of this node has tried to commit, while its session keeps that.
     expected_catalog: Mutex<Weak<EncodedCatalog>>,
     active_changes: ActiveChanges,
-    uses: IndexUsage,
-    counters: Counters,
+    lasting: Arc<Lasting>,
     authenticator: Authenticator,
     registration: Registration,
     shared: Arc<Shared>,
     functions: functions::Functions,
     expiry: expiry::Expiry,
-    /// The latest result of [`Database::measure`].
-    measured_bytes: AtomicU64,
     /// Its background work, which ends with it.
     tasks: OnceLock<[Task; 4]>,
 }
@@ -304,26 +303,20 @@ impl Database {
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
         };
-        Database::new(node, id, if id == MAIN { MAIN_NAME } else { "" }, limits, Arc::new(shared))
+        let lasting = Lasting::new(&node, id);
+        Database::new(node, lasting, if id == MAIN { MAIN_NAME } else { "" }, limits, Arc::new(shared))
     }
 
-    /// As [`Database::first`], for another database of this one's node.
-    pub(crate) fn sibling(&self, id: DatabaseId, name: &str) -> Database {
-        Database::new(self.node().clone(), id, name, self.limits().clone(), self.inner.shared.clone())
-    }
-
-    fn new(node: Node, id: DatabaseId, name: &str, limits: Limits, shared: Arc<Shared>) -> Database {
+    fn new(node: Node, lasting: Arc<Lasting>, name: &str, limits: Limits, shared: Arc<Shared>) -> Database {
+        let id = lasting.id;
         let inner = Inner {
-            sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
             expected_catalog: Mutex::default(),
             active_changes: ActiveChanges::default(),
-            uses: IndexUsage::default(),
-            counters: Counters::default(),
+            lasting,
             authenticator: Authenticator::new(node.runtime().clone()),
             registration: Registration::new(id),
             expiry: expiry::Expiry::default(),
-            measured_bytes: AtomicU64::new(0),
             tasks: OnceLock::new(),
             shared,
             functions: functions::Functions::default(),
@@ -343,6 +336,7 @@ impl Database {
         Ok(())
     }
 
+    /// A database is closed while its [`agenda`] shows no work for these.
     pub(crate) fn spawn_tasks(&self) {
         self.inner.tasks.get_or_init(|| {
             [
@@ -355,7 +349,7 @@ impl Database {
     }
 
     pub(crate) fn sequences(&self) -> &Sequences {
-        &self.inner.sequences
+        &self.inner.lasting.sequences
     }
 
     /// An empty claim on the memory of the node's requests.
@@ -396,7 +390,7 @@ impl Database {
         compiled_schema.vectors =
             VectorCache::new(compiled_schema.catalog.clone(), version, &self.inner.shared.vector_memory);
         let compiled_schema = Arc::new(compiled_schema);
-        if current.catalog.version == 0 {
+        if compiled_schema.catalog.version > 0 && !self.inner.lasting.has_warned.swap(true, Relaxed) {
             for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {
                 tracing::warn!(database = self.id().0, warning, "the stored schema needs a correction");
             }

@@ -59,7 +59,7 @@ impl Witness {
             Some(draws) => Draws { numbers: Arc::new(draws.numbers.rewound()), ..*draws },
             None => Draws { clock_micros: runtime.now_micros(), seed: runtime.random(), numbers: Arc::default() },
         };
-        let sequences = database.inner.sequences.taped(draws.numbers.clone());
+        let sequences = database.inner.lasting.sequences.taped(draws.numbers.clone());
         let frozen = Runtime::frozen_at(draws.clock_micros, draws.seed);
         let mut seen = self.seen();
         seen.key = key.cloned();

@@ -1,17 +1,19 @@
 //! Changes of the registry, which only cluster admins make.
 
-use super::Databases;
+use super::{Databases, Hosted};
 use crate::auth::{self, Scope};
 use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
 use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
 use crate::{ApiError, Code, Session, TransactionError};
-use vivarium_consensus::FeatureLevel;
+use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
-/// Databases per cluster, dropped ones included. Each has its own caches and background tasks.
-const DATABASES_MAX: usize = 256;
+/// Databases per cluster, dropped ones included. Each node reads all their catalogs after a start.
+const DATABASES_MAX: usize = 20_000;
+/// Earlier releases keep all databases open, and allow no more than these.
+const EARLIER_DATABASES_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 63;
 
 /// Earlier releases would ignore the quota of sessions, and drop it when they change another.
@@ -30,23 +32,10 @@ impl Databases {
         quotas: Quotas,
     ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
-            let create = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| {
-                check_name(all, name)?;
-                let transaction = &mut attempt.transaction;
-                let id =
-                    DatabaseId(all.iter().map(|info| info.id).fold(registry::last_id(transaction)?, Ord::max).0 + 1);
-                if all.len() >= DATABASES_MAX || id.0 >= DATABASE_ID_END {
-                    let message =
-                        format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
-                    return Err(ApiError::new(Code::PreconditionFailed, message).into());
-                }
-                transaction.depend_on(Space::Meta, &Marker::Closed.key());
-                if Marker::Closed.is_set(transaction) {
-                    auth::create_cursor_key(transaction, id, self.main().node().runtime())?;
-                }
-                Ok(DatabaseInfo::new(id, name, attempt.now, checked(quotas)?))
+            let create = |attempt: &mut Attempt<'_>, _: &[DatabaseInfo]| {
+                self.hosted.new_entry(&mut attempt.transaction, name, quotas)
             };
-            self.change(session, "database.create", create).await
+            self.change(session, "database.create", name, create).await
         })
     }
 
@@ -61,7 +50,7 @@ impl Databases {
         update: impl Fn(Quotas) -> Quotas + Send + Sync + 'f,
     ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
-            self.change(session, "database.quotas", |_, all| {
+            self.change(session, "database.quotas", name, |_, all| {
                 let info = live(all, name)?;
                 Ok(DatabaseInfo { quotas: checked(update(info.quotas))?, ..info })
             })
@@ -69,7 +58,7 @@ impl Databases {
         })
     }
 
-    /// Hides a database and frees its name. Its cells are deleted after 7 days.
+    /// Hides a database and frees its name. Its cells are deleted after 7 days, those of an unfinished copy at once.
     ///
     /// # Errors
     /// As [`Databases::set_quotas`].
@@ -83,9 +72,9 @@ impl Databases {
                 DatabaseInfo { id: MAIN, .. } => {
                     Err(ApiError::new(Code::BadUserInput, "The database main cannot be dropped.").into())
                 }
-                info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), ..info }),
+                info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), purging: !info.is_whole(), ..info }),
             };
-            self.change(session, "database.drop", hide).await
+            self.change(session, "database.drop", name, hide).await
         })
     }
 
@@ -101,7 +90,7 @@ impl Databases {
     ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             // A strong read, so the local store then has the keyring of every dropped database in it.
-            let info = dropped(&self.list(session).await?, name)?;
+            let info = dropped(self.named(session, name).await?.iter().filter(|info| info.is_whole()), name)?;
             self.check_key_of(&info).await?;
             self.undrop_without_key(session, name).await
         })
@@ -118,11 +107,11 @@ impl Databases {
     ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             let undrop = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
-                let info = dropped(all, name)?;
+                let info = dropped(all.iter().filter(|info| info.is_whole()), name)?;
                 check_name(all, name)?;
                 Ok(DatabaseInfo { dropped_at: None, ..info })
             };
-            self.change(session, "database.undrop", undrop).await
+            self.change(session, "database.undrop", name, undrop).await
         })
     }
 
@@ -136,16 +125,19 @@ impl Databases {
         name: &'f str,
     ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
-            self.change(session, "database.purge", |_, all| Ok(DatabaseInfo { purging: true, ..dropped(all, name)? }))
-                .await
+            self.change(session, "database.purge", name, |_, all| {
+                Ok(DatabaseInfo { purging: true, ..dropped(all, name)? })
+            })
+            .await
         })
     }
 
-    /// Writes the registry entry that `decide` returns, and its audit entry.
+    /// Writes the registry entry that `decide` returns, given all of that name, and its audit entry.
     async fn change(
         &self,
         session: &Session,
         action: &str,
+        name: &str,
         decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, TransactionError> + Sync,
     ) -> Result<DatabaseInfo, TransactionError> {
         let decide = &decide;
@@ -154,13 +146,19 @@ impl Databases {
                 Box::pin(async move {
                     attempt.require_admin(session, Scope::Cluster).await?;
                     auth::require_level(self.main().node(), &mut attempt.transaction).await?;
-                    let all = registry::all(&mut attempt.transaction).await?;
+                    let all = self.hosted.named(&mut attempt.transaction, name)?;
                     let info = decide(attempt, &all)?;
                     if info.quotas.sessions.is_some() {
                         let (node, reason) =
                             (self.main().node(), "A quota of sessions needs a newer release on every node.");
                         crate::feature_level::require(node, &mut attempt.transaction, SESSION_QUOTA_LEVEL, reason)
                             .await?;
+                    }
+                    if self.hosted.count_with(info.id) > EARLIER_DATABASES_MAX {
+                        let (node, level) = (self.main().node(), FeatureLevel::EXACT_RESULTS);
+                        let reason =
+                            format!("More than {EARLIER_DATABASES_MAX} databases need a newer release on every node.");
+                        crate::feature_level::require(node, &mut attempt.transaction, level, &reason).await?;
                     }
                     info.save(&mut attempt.transaction)?;
                     if info.quotas == Quotas::default() {
@@ -175,14 +173,57 @@ impl Databases {
     }
 }
 
-fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
-    all.iter().find(|info| info.name == name && info.is_live()).cloned().ok_or_else(|| {
+impl Hosted {
+    /// The entries of a name. They may be newer than the transaction, whose commit then conflicts.
+    pub(super) fn named(
+        &self,
+        transaction: &mut Transaction,
+        name: &str,
+    ) -> Result<Vec<DatabaseInfo>, TransactionError> {
+        transaction.depend_on(Space::Meta, &Marker::Registry.key());
+        Ok(self.at_least(Marker::Registry.version(transaction))?.named(name).cloned().collect())
+    }
+
+    /// The entry of a new database, if its name, its quotas and the limit allow it. The caller saves it.
+    pub(super) fn new_entry(
+        &self,
+        transaction: &mut Transaction,
+        name: &str,
+        quotas: Quotas,
+    ) -> Result<DatabaseInfo, TransactionError> {
+        check_name(&self.named(transaction, name)?, name)?;
+        let last = self.known().entries.last_key_value().map_or(MAIN, |(id, _)| *id);
+        let id = DatabaseId(registry::last_id(transaction)?.max(last).0 + 1);
+        if self.count_with(id) > DATABASES_MAX || id.0 >= DATABASE_ID_END {
+            let message = format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
+            return Err(ApiError::new(Code::PreconditionFailed, message).into());
+        }
+        create_keys(self.main.node(), transaction, id)?;
+        Ok(DatabaseInfo::new(id, name, self.now(), checked(quotas)?))
+    }
+
+    /// The number of databases once this one is saved.
+    fn count_with(&self, database: DatabaseId) -> usize {
+        let directory = self.known();
+        directory.entries.len() + usize::from(!directory.entries.contains_key(&database))
+    }
+}
+
+/// Gives a new database the key for its cursors, if the others have one.
+pub(super) fn create_keys(node: &Node, transaction: &mut Transaction, id: DatabaseId) -> Result<(), TransactionError> {
+    transaction.depend_on(Space::Meta, &Marker::Closed.key());
+    if Marker::Closed.is_set(transaction) { auth::create_cursor_key(transaction, id, node.runtime()) } else { Ok(()) }
+}
+
+/// The database that has this name. It may be an unfinished copy.
+pub(super) fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
+    all.iter().find(|info| info.name == name && info.dropped_at.is_none()).cloned().ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("There is no database named {name}: `vivarium database list` shows all."))
     })
 }
 
-fn dropped(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
-    let candidates = all.iter().filter(|info| info.name == name && !info.is_live() && !info.purging);
+fn dropped<'a>(all: impl IntoIterator<Item = &'a DatabaseInfo>, name: &str) -> Result<DatabaseInfo, ApiError> {
+    let candidates = all.into_iter().filter(|info| info.name == name && info.dropped_at.is_some() && !info.purging);
     candidates.max_by_key(|info| info.dropped_at).cloned().ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("There is no dropped database named {name}, or it is purged already."))
     })

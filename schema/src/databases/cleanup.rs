@@ -54,7 +54,7 @@ impl Hosted {
     /// Deletes the cells of the databases that are marked for purging, then their entries. The mark is final, so a stale
     /// read of it suffices.
     pub(super) async fn purge(&self) -> Result<(), TransactionError> {
-        let mut purging = self.list()?;
+        let mut purging = self.select(|info| !info.is_live())?;
         // A planted bug: a database that can still be undropped is purged with another.
         let takes_dropped = purging.iter().any(|info| info.purging) && mutant("purge-takes-other-dropped-databases");
         purging.retain(|info| info.purging || (takes_dropped && !info.is_live()));
@@ -98,20 +98,21 @@ impl Hosted {
     }
 
     async fn mark_due_databases(&self, time: u64) -> Result<(), TransactionError> {
-        self.main
-            .transact(self.main.control_options(), |attempt| {
+        let is_due = |info: &DatabaseInfo| !info.purging && info.purge_at().is_some_and(|due| due <= time);
+        for DatabaseInfo { id, .. } in self.select(is_due)? {
+            let marked = self.main.transact(self.main.control_options(), |attempt| {
                 Box::pin(async move {
                     attempt.require_admin(&Session::admin(), Scope::Cluster).await?;
-                    for info in registry::all(&mut attempt.transaction).await? {
-                        if !info.purging && info.purge_at().is_some_and(|due| due <= time) {
-                            attempt.audit("database.purge", &info.name)?;
-                            DatabaseInfo { purging: true, ..info }.save(&mut attempt.transaction)?;
-                        }
+                    if let Some(info) = registry::get(&mut attempt.transaction, id)?.filter(is_due) {
+                        attempt.audit("database.purge", &info.name)?;
+                        DatabaseInfo { purging: true, ..info }.save(&mut attempt.transaction)?;
                     }
                     Ok(())
                 })
-            })
-            .await
+            });
+            marked.await?;
+        }
+        Ok(())
     }
 
     async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), TransactionError> {

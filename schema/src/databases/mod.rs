@@ -1,9 +1,14 @@
-//! All databases of a node. Each is opened on first use, from the replicated registry.
+//! All databases of a node. Each is opened by a request or by work that is due, and closed when it is idle.
 
+mod alarm;
 mod changes;
 mod cleanup;
+mod copy;
+mod directory;
+mod listing;
 mod maintenance;
 mod needed_keys;
+mod waking;
 
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;
@@ -15,15 +20,22 @@ use crate::database::{Database, Error};
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
 use crate::{Session, TransactionError, commit};
-use arc_swap::ArcSwap;
+use alarm::Alarms;
+use directory::Directory;
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Version};
+use waking::Waking;
 
+pub use copy::{CopyOptions, CopyProgress};
+pub use listing::{DatabasePage, DatabaseSelection, DatabaseStatus};
+
+/// How long a database stays open after a request. Opening it again takes some milliseconds.
+const IDLE_TIME: Duration = Duration::from_secs(30);
 /// How long before its expiry a key counts as expiring.
 const EXPIRY_NOTICE: u64 = 14 * DAY;
 
@@ -36,26 +48,24 @@ pub struct Databases {
 
 struct Hosted {
     main: Database,
-    others: ArcSwap<NameTable>,
-}
-
-/// The live databases other than `main`, as of one version of the registry.
-#[derive(Default)]
-struct NameTable {
-    version: Version,
-    slots: BTreeMap<String, Arc<Slot>>,
-}
-
-struct Slot {
-    id: DatabaseId,
-    name: String,
-    database: OnceLock<Database>,
+    directory: Mutex<Directory>,
+    /// The databases whose agendas have changed.
+    outdated: Arc<Alarms>,
+    /// Those with a byte quota whose sizes have changed.
+    unmeasured: Arc<Alarms>,
+    waking: tokio::sync::Mutex<Waking>,
 }
 
 impl Databases {
     /// The databases of a node. Reads nothing, and needs no leader.
     pub fn new(node: Node, limits: Limits) -> Databases {
-        let hosted = Hosted { main: Database::first(node, MAIN, limits), others: ArcSwap::default() };
+        let hosted = Hosted {
+            main: Database::first(node, MAIN, limits),
+            directory: Mutex::default(),
+            outdated: Arc::default(),
+            unmeasured: Arc::default(),
+            waking: Default::default(),
+        };
         Databases { hosted: Arc::new(hosted), maintenance: Arc::default() }
     }
 
@@ -80,7 +90,7 @@ impl Databases {
     }
 
     /// The database of this name. A miss is confirmed at the newest version. A database that was just dropped may still
-    /// be returned; it refuses all requests.
+    /// be returned; it refuses all requests. It stays open while the caller holds it.
     ///
     /// # Errors
     /// Node errors.
@@ -90,8 +100,10 @@ impl Databases {
                 return Ok(Some(self.main().clone()));
             }
             for consistency in [Consistency::Stale, Consistency::Strong] {
-                if let Some(slot) = self.hosted.name_table(consistency).await?.slots.get(name) {
-                    return Ok(Some(self.hosted.open(slot)));
+                let version = Marker::Registry.version(&*self.hosted.read(consistency).await?);
+                let id = self.hosted.at_least(version)?.live(name).map(|info| info.id);
+                if let Some(database) = id.and_then(|id| self.hosted.open(id, IDLE_TIME)) {
+                    return Ok(Some(database));
                 }
             }
             Ok(None)
@@ -100,17 +112,15 @@ impl Databases {
 
     /// The databases that are open on this node with their names, the oldest first.
     pub fn opened(&self) -> Vec<(String, Database)> {
-        let mut opened = vec![(MAIN_NAME.to_owned(), self.main().clone())];
-        for (name, slot) in &self.hosted.others.load().slots {
-            opened.extend(slot.database.get().map(|database| (name.clone(), database.clone())));
-        }
-        opened.sort_by_key(|(_, database)| database.id());
-        opened
+        self.hosted.opened()
     }
 
-    /// The greatest [`Database::expiry_lag`] of the open databases.
-    pub fn expiry_lag(&self) -> Duration {
-        self.opened().iter().map(|(_, database)| database.expiry_lag()).max().unwrap_or_default()
+    /// Closes the databases that nobody holds and that have no work, without waiting until they count as idle.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn close_unused(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move { self.hosted.waking.lock().await.close_all(&self.hosted).await })
     }
 
     /// Whether the local store has seen the first API key.
@@ -137,7 +147,7 @@ impl Databases {
     /// # Errors
     /// Node errors.
     pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
-        self.hosted.list()
+        Ok(self.hosted.select(|_| true)?)
     }
 
     /// Makes a token the cluster admin key of this name, and revokes any other key of that name. Idempotent. A token
@@ -167,14 +177,7 @@ impl Databases {
     /// Node errors.
     pub fn missing_master_key(&self) -> Result<Option<(Fingerprint, String)>, TransactionError> {
         let own = self.main().node().master_keys().fingerprints();
-        for (database, keyring) in self.main().node().keyrings()? {
-            if let Some(master) = keyring.required_master().filter(|master| !own.contains(master))
-                && let Some(info) = self.list_local()?.into_iter().find(|info| info.id == database && info.is_live())
-            {
-                return Ok(Some((master, info.name)));
-            }
-        }
-        Ok(None)
+        Ok(self.required_masters()?.into_iter().find(|(master, _)| !own.contains(master)))
     }
 
     /// Runs the periodic cleanup now: records token use, removes obsolete credentials and purges the dropped databases
@@ -202,40 +205,16 @@ impl Hosted {
         Ok(transaction)
     }
 
-    fn list(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
-        Ok(registry::all_in(&self.main.node().store()?.snapshot())?)
-    }
-
-    async fn name_table(&self, consistency: Consistency) -> Result<Arc<NameTable>, TransactionError> {
-        let mut transaction = self.read(consistency).await?;
-        let version = Marker::Registry.version(&transaction);
-        if self.others.load().version < version {
-            let all = registry::all(&mut transaction).await?;
-            self.others.rcu(|table| {
-                if table.version < version { Arc::new(table.updated(version, &all)) } else { table.clone() }
-            });
-        }
-        Ok(self.others.load_full())
-    }
-
-    fn open(&self, slot: &Slot) -> Database {
-        let open = || {
-            let database = self.main.sibling(slot.id, &slot.name);
-            database.spawn_tasks();
-            database
-        };
-        slot.database.get_or_init(open).clone()
-    }
-
-    /// All live databases. Opening one resumes its interrupted schema change; its schema is compiled only on demand.
-    async fn open_all(&self) -> Result<Vec<Database>, TransactionError> {
-        let table = self.name_table(Consistency::Stale).await?;
-        Ok([self.main.clone()].into_iter().chain(table.slots.values().map(|slot| self.open(slot))).collect())
+    fn opened(&self) -> Vec<(String, Database)> {
+        let directory = self.known();
+        let others =
+            directory.open.iter().map(|(id, open)| (directory.entries[id].name.clone(), open.database.clone()));
+        [(MAIN_NAME.to_owned(), self.main.clone())].into_iter().chain(others).collect()
     }
 
     /// The owners of keys and audit logs, with their names for the log.
     fn owners(&self) -> Result<BTreeMap<DatabaseId, String>, TransactionError> {
-        let live = self.list()?.into_iter().filter(DatabaseInfo::is_live).map(|info| (info.id, info.name));
+        let live = self.select(DatabaseInfo::is_live)?.into_iter().map(|info| (info.id, info.name));
         Ok(live.chain([(CLUSTER, "(cluster)".to_owned())]).collect())
     }
 
@@ -246,19 +225,8 @@ impl Hosted {
             let mut ring = KeyRing::read(&mut transaction, owner).await?;
             ring.0.retain(|key| key.is_current(now) && key.has_expired(now + EXPIRY_NOTICE));
             expiring.extend(ring.describe(&transaction)?);
+            tokio::task::yield_now().await;
         }
         Ok(expiring)
-    }
-}
-
-impl NameTable {
-    /// The table of a newer registry. Databases that are still live stay open.
-    fn updated(&self, version: Version, all: &[DatabaseInfo]) -> NameTable {
-        let slot = |info: &DatabaseInfo| match self.slots.get(&info.name) {
-            Some(slot) if slot.id == info.id => slot.clone(),
-            _ => Arc::new(Slot { id: info.id, name: info.name.clone(), database: OnceLock::new() }),
-        };
-        let others = all.iter().filter(|info| info.is_live() && info.id != MAIN);
-        NameTable { version, slots: others.map(|info| (info.name.clone(), slot(info))).collect() }
     }
 }

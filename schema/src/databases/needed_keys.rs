@@ -15,16 +15,20 @@ impl Databases {
     /// Node errors.
     pub fn members_missing_keys(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, TransactionError>> {
         Box::pin(async move {
-            let node = self.main().node();
-            let keyrings = node.keyrings()?;
-            let live = self.list_local()?.into_iter().filter(DatabaseInfo::is_live);
-            let needed = BTreeSet::from_iter(live.filter_map(|info| keyrings.get(&info.id)?.required_master()));
+            let needed = self.required_masters()?;
             if needed.is_empty() {
                 return Ok(BTreeSet::new());
             }
-            let members = node.member_keys().await?;
-            Ok(needed.into_iter().flat_map(|master| lacking(&members, master)).collect())
+            let members = self.main().node().member_keys().await?;
+            Ok(needed.into_iter().flat_map(|(master, _)| lacking(&members, master)).collect())
         })
+    }
+
+    /// The master keys that live databases seal their writes under, each with the name of the oldest of those.
+    pub(super) fn required_masters(&self) -> Result<Vec<(Fingerprint, String)>, TransactionError> {
+        let (needed, directory) = (self.main().node().needed_masters()?, self.hosted.current()?);
+        let live = |id| directory.entries.get(id).filter(|info| info.is_live()).map(|info| info.name.clone());
+        Ok(needed.required.iter().filter_map(|(master, ids)| Some((*master, ids.iter().find_map(live)?))).collect())
     }
 
     /// Refuses a dropped database that would make a node unready.

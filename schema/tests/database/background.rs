@@ -10,8 +10,8 @@ use vivarium_storage::{Key, MetaKind, Space};
 
 /// The tasks of a database without a module that wait for a commit: schema changes, expiry, jobs and the link sweep.
 const WATCHES_OF_A_DATABASE: usize = 4;
-/// Those of `main`, and the purge of dropped databases.
-pub const WATCHES_OF_A_NODE: usize = WATCHES_OF_A_DATABASE + 1;
+/// Those of `main`, the purge of dropped databases, and the copies.
+pub const WATCHES_OF_A_NODE: usize = WATCHES_OF_A_DATABASE + 2;
 
 const CARTS: &str = r#"type Cart @collection @ttl(field: "ends") { id: ID! name: String! @unique ends: DateTime }"#;
 const LONG_AGO: &str = r#"ends: "2001-01-01T00:00:00Z""#;
@@ -40,7 +40,11 @@ async fn write_control(database: &Database, value: Option<&[u8]>) {
 async fn the_tasks_of_a_database_end_with_it() {
     let host = Host::open(CARTS).await;
     drop(host.create("other", CARTS).await);
-    await_watches(&host.main, WATCHES_OF_A_NODE + WATCHES_OF_A_DATABASE).await;
+    crate::idle::close(&host.databases).await;
+    // The watch of its agenda.
+    await_watches(&host.main, WATCHES_OF_A_NODE + 1).await;
+    drop(host.databases.get("other").await.unwrap());
+    await_watches(&host.main, WATCHES_OF_A_NODE + 1 + WATCHES_OF_A_DATABASE).await;
     host.databases.drop_database(&Session::admin(), "other").await.unwrap();
     await_watches(&host.main, WATCHES_OF_A_NODE).await;
     assert_eq!(failures(&host.main), []);

@@ -2,10 +2,13 @@
 
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
+use super::copies::DatabaseCopy;
 use super::error::{coded, refused};
 use async_graphql::{Context, InputObject, MaybeUndefined, Object, Result, SimpleObject};
 use vivarium_http::AppState;
-use vivarium_schema::{Code, Databases, database};
+use vivarium_schema::{Code, DatabaseSelection, Databases, database};
+
+const PAGE_MAX: usize = 1_000;
 
 /// A database.
 #[derive(SimpleObject)]
@@ -20,6 +23,18 @@ pub struct DatabaseInfo {
     purge_micros: Option<BigInt>,
     /// Its quotas.
     quotas: Quotas,
+    /// Where it comes from; null unless it is a copy.
+    copy: Option<DatabaseCopy>,
+}
+
+/// Some databases, the oldest first.
+#[derive(SimpleObject)]
+pub struct DatabasePage {
+    databases: Vec<DatabaseInfo>,
+    /// The `after` of the next page; null on the last.
+    next: Option<String>,
+    /// The databases on all pages.
+    total_count: usize,
 }
 
 /// The limits of a database. Null means no limit.
@@ -55,8 +70,28 @@ impl DatabaseQuery {
     /// The database that the request's URL selects.
     async fn database(&self, context: &Context<'_>) -> Result<DatabaseInfo> {
         let id = database_of(context)?.id();
-        let found = registry(context)?.list_local().map_err(refused)?.into_iter().find(|info| info.id == id);
+        let found = registry(context)?.entry(id).map_err(refused)?;
         found.map(DatabaseInfo::from).ok_or_else(|| coded("This database was dropped.".into(), Code::NotFound))
+    }
+
+    /// A page of `databases`; 1 to 1,000 per page.
+    async fn database_page(
+        &self,
+        context: &Context<'_>,
+        #[graphql(default = 100)] first: usize,
+        after: Option<String>,
+        #[graphql(desc = "A pattern of names, in which `*` stands for any text.")] matching: Option<String>,
+        #[graphql(desc = "Only those that are served, or only the others.")] active: Option<bool>,
+    ) -> Result<DatabasePage> {
+        let selection = DatabaseSelection {
+            matching: matching.as_deref().unwrap_or("*"),
+            is_live: active,
+            after: after.as_deref(),
+            first: first.clamp(1, PAGE_MAX),
+        };
+        let page = registry(context)?.page(session_of(context)?, selection).await.map_err(refused)?;
+        let databases = page.databases.into_iter().map(DatabaseInfo::from).collect();
+        Ok(DatabasePage { databases, next: page.next, total_count: page.total })
     }
 
     /// All databases, including dropped ones whose data still exists.
@@ -118,7 +153,7 @@ impl DatabaseMutation {
 }
 
 impl QuotasInput {
-    fn apply_to(self, mut quotas: database::Quotas) -> database::Quotas {
+    pub(super) fn apply_to(self, mut quotas: database::Quotas) -> database::Quotas {
         self.bytes.map_value(|bytes| bytes.0).update_to(&mut quotas.bytes);
         self.requests_per_second.update_to(&mut quotas.requests_per_second);
         self.concurrency.update_to(&mut quotas.concurrent_operations);
@@ -131,6 +166,7 @@ impl QuotasInput {
 impl From<database::DatabaseInfo> for DatabaseInfo {
     fn from(info: database::DatabaseInfo) -> DatabaseInfo {
         DatabaseInfo {
+            copy: DatabaseCopy::of(&info),
             created_micros: (info.created_at > 0).then_some(BigInt(info.created_at)),
             dropped_micros: info.dropped_at.map(BigInt),
             purge_micros: info.purge_at().filter(|_| !info.purging).map(BigInt),
@@ -146,6 +182,6 @@ impl From<database::DatabaseInfo> for DatabaseInfo {
     }
 }
 
-fn registry<'a>(context: &Context<'a>) -> Result<&'a Databases> {
+pub(super) fn registry<'a>(context: &Context<'a>) -> Result<&'a Databases> {
     Ok(context.data::<AppState>()?.databases())
 }

@@ -20,7 +20,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "status" | "cluster" | "shards" | "backup") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
-        | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview")
+        | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview" | "copies")
         | ("Mutation", "cancelOperation" | "endSqlSession" | "purgeRemovedFields")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
@@ -30,9 +30,9 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "dropped" | "unfinishedRestore") | ("Mutation", "undrop" | "cancelRestore") => Privilege::Admin,
         ("Query", "jobStatus" | "jobs" | "functionLog")
         | ("Mutation", "retryJobs" | "dropJobs" | "pauseJobs" | "resumeJobs") => Privilege::Admin,
-        ("Query", "databases" | "encryption")
+        ("Query", "databases" | "databasePage" | "databaseCopy" | "encryption")
         | ("Mutation", "rotateEncryption" | "abandonMasterKey")
-        | ("Mutation", "compact")
+        | ("Mutation", "compact" | "copyDatabase")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")
         | ("Mutation", "removeMember" | "transferLeadership" | "preferRegions") => Privilege::ClusterAdmin,

@@ -43,16 +43,14 @@ impl SetupWarnings {
 
     /// Logs the warnings of one database.
     pub fn log_database<'a>(&'a self, name: &'a str, database: &'a Database) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            match database.catalog().await {
-                Ok(catalog) => {
-                    self.texts(name, &catalog).iter().for_each(|text| tracing::warn!(database = name, "{text}"))
-                }
-                Err(error) => {
-                    tracing::debug!(database = name, ?error, "cannot compare the schema with the configuration")
-                }
-            }
-        })
+        Box::pin(async move { self.log_catalog(name, database.catalog().await.as_deref()) })
+    }
+
+    fn log_catalog(&self, name: &str, catalog: Result<&Catalog, impl std::fmt::Debug>) {
+        match catalog {
+            Ok(catalog) => self.texts(name, catalog).iter().for_each(|text| tracing::warn!(database = name, "{text}")),
+            Err(error) => tracing::debug!(database = name, ?error, "cannot compare the schema with the configuration"),
+        }
     }
 
     /// Adds the warnings to the plan of a request's schema change. An empty plan stays empty.
@@ -74,10 +72,9 @@ impl SetupWarnings {
     }
 
     async fn log_each(&self, state: &AppState) -> Result<(), TransactionError> {
-        for info in state.databases().list_local()?.into_iter().filter(|info| info.dropped_at.is_none()) {
-            if let Some(database) = state.databases().get(&info.name).await? {
-                self.log_database(&info.name, &database).await;
-            }
+        for info in state.databases().list_local()?.into_iter().filter(|info| info.is_live()) {
+            self.log_catalog(&info.name, state.databases().local_catalog(info.id).await.as_ref());
+            tokio::task::yield_now().await;
         }
         Ok(())
     }

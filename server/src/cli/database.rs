@@ -1,11 +1,13 @@
 //! `vivarium database`: create, list, drop and undrop databases, and set their quotas.
 
+use super::database_copy::{COPY_FIELD, CopyArgs, CopyInfo};
 use super::quantity::{self, Limit};
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::terminal::{CliError, or_dash, output, table};
 use clap::{Args, Subcommand};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -17,10 +19,20 @@ const NEW_FIELD: &str = "sessions";
 /// Manage the databases of a cluster.
 #[derive(Subcommand)]
 pub enum Database {
-    /// Create an empty database
-    Create(WithQuotas),
+    /// Create an empty database, or a copy of another
+    Create {
+        #[command(flatten)]
+        copy: CopyArgs,
+        #[command(flatten)]
+        create: WithQuotas,
+    },
     /// List databases with their quotas
-    List(List),
+    List {
+        /// Only those whose names match, such as 'tenant-*'
+        pattern: Option<String>,
+        #[command(flatten)]
+        list: List,
+    },
     /// Change the quotas of a database; omitted quotas stay unchanged
     Quotas(WithQuotas),
     /// Take a database offline now, and delete its data after 7 days
@@ -84,6 +96,8 @@ struct DatabaseInfo {
     dropped_micros: Option<String>,
     purge_micros: Option<String>,
     quotas: Quotas,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    copy: Option<CopyInfo>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -95,6 +109,12 @@ struct Quotas {
     cost: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sessions: Option<u32>,
+}
+
+#[derive(Deserialize)]
+struct Page<T> {
+    databases: Vec<T>,
+    next: Option<String>,
 }
 
 /// What a mutation takes beside the name.
@@ -110,8 +130,13 @@ impl Database {
     /// When the server is unreachable or refuses.
     pub fn run(self) -> Result<(), CliError> {
         match self {
-            Database::List(list) => list.run(),
-            Database::Create(create) => {
+            Database::List { pattern, list } => list.run(pattern.as_deref()),
+            Database::Create { copy, create } if copy.is_given() => {
+                let Selection { name, options } = &create.selection;
+                let (database, hint) = copy.run(&options.client()?, name, &create.quotas(), FIELDS)?;
+                create.selection.print(database, Some(&hint))
+            }
+            Database::Create { create, .. } => {
                 let name = &create.selection.name;
                 let hint = format!(
                     "Its endpoint is /db/{name}/graphql. Give it a schema with `vivarium schema apply --database {name} FILE`."
@@ -134,9 +159,15 @@ impl Database {
 }
 
 impl List {
-    fn run(self) -> Result<(), CliError> {
-        let query = format!("{{ databases {{ {FIELDS} }} }}");
-        let databases: Vec<DatabaseInfo> = self.client()?.admin_query(&query, &[NEW_FIELD])?;
+    fn run(self, pattern: Option<&str>) -> Result<(), CliError> {
+        let (client, fields) = (self.client()?, format!("{FIELDS} {COPY_FIELD}"));
+        let databases: Vec<DatabaseInfo> = match select(&client, &fields, json!({ "matching": pattern })) {
+            // The servers of earlier releases have no pages.
+            Err(error) if pattern.is_none() && error.message.contains("databasePage") => {
+                client.admin_query(&format!("{{ databases {{ {fields} }} }}"), &[NEW_FIELD, COPY_FIELD])?
+            }
+            selected => selected?,
+        };
         if self.json { output::json(&databases) } else { output::data(&render(databases)) }
     }
 
@@ -171,6 +202,12 @@ impl Selection {
             format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
         let variables = json!({ "name": self.name, "quotas": quotas });
         let database: DatabaseInfo = self.options.client()?.admin_field_without(&mutation, &variables, &[NEW_FIELD])?;
+        // No hint applies to an unfinished copy, whose drop deletes it.
+        let is_kept = database.dropped_micros.is_none() || database.purge_micros.is_some();
+        self.print(database, hint.filter(|_| is_kept))
+    }
+
+    fn print(&self, database: DatabaseInfo, hint: Option<&str>) -> Result<(), CliError> {
         if self.options.json {
             return output::json(&database);
         }
@@ -182,13 +219,33 @@ impl Selection {
     }
 }
 
+/// These fields of all databases that the arguments `matching` and `active` select, read in pages.
+pub(super) fn select<T: DeserializeOwned>(
+    client: &Client,
+    fields: &str,
+    mut arguments: Value,
+) -> Result<Vec<T>, CliError> {
+    let query = format!(
+        "query ($matching: String, $active: Boolean, $after: String) {{
+           databasePage(first: 1000, matching: $matching, active: $active, after: $after) {{ databases {{ {fields} }} next }} }}"
+    );
+    let mut all = Vec::new();
+    loop {
+        let page: Page<T> = client.admin_field(&query, &arguments)?;
+        all.extend(page.databases);
+        let Some(next) = page.next else { return Ok(all) };
+        arguments["after"] = next.into();
+    }
+}
+
 fn render(databases: Vec<DatabaseInfo>) -> String {
-    let row = |DatabaseInfo { name, dropped_micros, purge_micros, quotas, .. }| {
+    let row = |DatabaseInfo { name, dropped_micros, purge_micros, quotas, copy, .. }| {
         let state = match (dropped_micros, purge_micros) {
             (None, _) => "active".to_owned(),
             (Some(_), Some(purge)) => format!("dropped, kept until {}", instant(&purge)),
             (Some(_), None) => "being deleted".to_owned(),
         };
+        let state = copy.map_or(state.clone(), |copy: CopyInfo| copy.describe(&state));
         let Quotas { bytes, requests_per_second, concurrency, cost, sessions } = quotas;
         [
             name,

@@ -1,11 +1,11 @@
 //! `vivarium expiry`: shows whether expired data is being deleted, and resumes that after a clock jump.
 
+use super::each_database::Targets;
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, output};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } clocksDisagree hasBacklog deleted } }";
 
@@ -21,7 +21,7 @@ pub enum Expiry {
         json: bool,
     },
     /// Confirm that the clock is correct after a jump; all data that has expired by the new time is then deleted
-    ConfirmClock(ServerArgs),
+    ConfirmClock(Targets),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -52,13 +52,11 @@ impl Expiry {
                 let status: Status = server.client()?.admin_query(STATUS, &["clocksDisagree"])?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
-            Expiry::ConfirmClock(server) => {
-                output::print_info(match server.client()?.admin_field("mutation { confirmClock }", &json!({}))? {
-                    true => "Confirmed the clock. Expired data is being deleted again.",
-                    false => "There is no clock jump to confirm.",
-                });
-                Ok(())
-            }
+            Expiry::ConfirmClock(targets) => targets.switch(
+                "confirmClock",
+                "Confirmed the clock. Expired data is being deleted again.",
+                "There is no clock jump to confirm.",
+            ),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `vivarium jobs`: the queue of a database's jobs and deliveries, and the log of its functions.
 
+use super::each_database::Targets;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, or_dash, output, printable, table};
 use clap::{ArgGroup, Args, Subcommand};
@@ -60,9 +61,9 @@ enum Action {
         selection: Selection,
     },
     /// Stop running jobs and sending requests; new ones are still queued
-    Pause(ServerArgs),
+    Pause(Targets),
     /// End a pause, such as that of a restored database
-    Resume(ServerArgs),
+    Resume(Targets),
     /// Show what functions have printed on this node, and how they failed, oldest first
     Log {
         #[command(flatten)]
@@ -171,19 +172,13 @@ impl Jobs {
                 output::print_info(&format!("Dropped {}.", counted(dropped, "job")));
                 Ok(())
             }
-            Action::Pause(server) => {
-                output::print_info(match server.client()?.admin_field("mutation { pauseJobs }", &json!({}))? {
-                    true => "Paused jobs and deliveries. `vivarium jobs resume` ends the pause.",
-                    false => "Jobs and deliveries are paused already.",
-                });
-                Ok(())
-            }
-            Action::Resume(server) => {
-                output::print_info(match server.client()?.admin_field("mutation { resumeJobs }", &json!({}))? {
-                    true => "Resumed jobs and deliveries.",
-                    false => "There is no pause to end.",
-                });
-                Status::fetch(&server).map(Status::mention_pause)
+            Action::Pause(targets) => targets.switch(
+                "pauseJobs",
+                "Paused jobs and deliveries. `vivarium jobs resume` ends the pause.",
+                "Jobs and deliveries are paused already.",
+            ),
+            Action::Resume(targets) => {
+                targets.switch("resumeJobs", "Resumed jobs and deliveries.", "There is no pause to end.")
             }
             Action::Log { report, limit } => {
                 let mut lines: Vec<LogLine> = report.server.client()?.admin_field(LOG, &json!({ "first": limit }))?;

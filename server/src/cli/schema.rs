@@ -1,5 +1,6 @@
 //! `vivarium schema`: print, diff, apply, purge, history, indexes, types, infer and convert.
 
+use super::each_database::{self, Format, Report, Targets};
 use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
@@ -79,7 +80,7 @@ pub struct Diff {
 #[derive(Args)]
 pub struct Apply {
     #[command(flatten)]
-    server: ServerArgs,
+    targets: Targets,
     /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
     /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: the applied module stays]
@@ -249,52 +250,75 @@ struct Files {
     name: String,
     sdl: String,
     module: Option<ModuleFile>,
+    /// The module is the blank one of a folder that has none.
+    is_module_absent: bool,
+}
+
+/// What a database has made of a schema.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Outcome {
+    version: u32,
+    dry_run: bool,
+    backfilled: String,
+    changes: Vec<Change>,
+}
+
+impl Outcome {
+    fn into_report(self) -> Report {
+        let state = match self.changes.len() {
+            0 => "unchanged".to_owned(),
+            count => format!("{}, {}", counted(count, "change"), if self.dry_run { "would be" } else { "now" }),
+        };
+        let text = format!("{state} at version {}", self.version);
+        Report { has_changes: !self.changes.is_empty(), text, json: json!(self) }
+    }
 }
 
 impl Files {
-    fn read(schema: &Path, module: Option<&Path>, server: &ServerArgs) -> Result<Files, CliError> {
+    fn read(schema: &Path, module: Option<&Path>) -> Result<Files, CliError> {
         if schema.is_dir() {
-            return Files::of_folder(schema, module, server);
+            return Files::of_folder(schema, module);
         }
         Ok(Files {
             name: schema.display().to_string(),
             sdl: read(schema)?,
             module: module.map(ModuleFile::read).transpose()?,
+            is_module_absent: false,
         })
     }
 
     /// The files of a folder as `vivarium dev` has it. One without a module removes the applied module.
-    fn of_folder(folder: &Path, module: Option<&Path>, server: &ServerArgs) -> Result<Files, CliError> {
-        let mut files = Files::read(&folder.join(project::SCHEMA), module, server)?;
-        // Even a blank module needs more than a database's admin, so it is sent only to remove one.
-        let has_module = || {
-            let schema = server.client()?.admin_field::<Value>("{ schema { functions { name } } }", &json!({}));
-            schema.map(|schema| !schema["functions"].is_null())
-        };
-        let own = project::module_in(folder);
-        if module.is_none() && (own.is_symlink() || own.exists() || has_module()?) {
+    fn of_folder(folder: &Path, module: Option<&Path>) -> Result<Files, CliError> {
+        let mut files = Files::read(&folder.join(project::SCHEMA), module)?;
+        if module.is_none() {
+            let own = project::module_in(folder);
+            files.is_module_absent = !own.is_symlink() && !own.exists();
             files.module = Some(ModuleFile::read_or_blank(&own)?);
         }
         Ok(files)
     }
 
     /// Adds the files to an operation. It names `functions` only for a module, because earlier releases lack that.
-    fn request(&self, operation: &str, mut variables: Value) -> (String, Value) {
+    fn request(&self, client: &Client, operation: &str, mut variables: Value) -> Result<(String, Value), CliError> {
         variables["sdl"] = self.sdl.as_str().into();
-        let Some(module) = self.module.as_ref().map(ModuleFile::module) else {
-            return (operation.to_owned(), variables);
+        // Even a blank module needs more than a database's admin, so it is sent only to remove one.
+        let is_needless = self.is_module_absent
+            && client.admin_field::<Value>("{ schema { functions { name } } }", &json!({}))?["functions"].is_null();
+        let Some(module) = self.module.as_ref().filter(|_| !is_needless).map(ModuleFile::module) else {
+            return Ok((operation.to_owned(), variables));
         };
         variables["functions"] = json!({ "name": module.name, "text": module.text });
         let operation = operation.replace("($sdl:", "($functions: ModuleInput, $sdl:");
-        (operation.replace("(sdl:", "(functions: $functions, sdl:"), variables)
+        Ok((operation.replace("(sdl:", "(functions: $functions, sdl:"), variables))
     }
 }
 
 impl Diff {
     fn run(self) -> Result<(), CliError> {
-        let files = Files::read(&self.file, self.functions.as_deref(), &self.server)?;
-        let (operation, variables) = files.request(DIFF, json!({}));
-        let diffed: DiffResponse = self.server.client()?.admin(&operation, &variables)?;
+        let (files, client) = (Files::read(&self.file, self.functions.as_deref())?, self.server.client()?);
+        let (operation, variables) = files.request(&client, DIFF, json!({}))?;
+        let diffed: DiffResponse = client.admin(&operation, &variables)?;
         let changes = match diffed.result {
             ChangeResult::SchemaDiff { changes } => changes,
             other => return Err(refusal(other, &files)),
@@ -315,40 +339,45 @@ impl Diff {
 
 impl Apply {
     fn run(self) -> Result<(), CliError> {
-        let files = Files::read(&self.file, self.functions.as_deref(), &self.server)?;
+        let (files, client) = (Files::read(&self.file, self.functions.as_deref())?, self.targets.server.client()?);
+        let Some(pattern) = &self.targets.databases else { return self.print(&self.send(&client, &files)?) };
+        let format = if self.json { Format::JsonLines } else { Format::Text };
+        each_database::run(&client, pattern, format, &|client| self.send(client, &files).map(Outcome::into_report))
+    }
+
+    fn send(&self, client: &Client, files: &Files) -> Result<Outcome, CliError> {
         let variables = json!({
             "dryRun": self.dry_run,
             "force": self.force,
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
-        let (operation, variables) = files.request(APPLY, variables);
-        let client = self.server.client()?;
+        let (operation, variables) = files.request(client, APPLY, variables)?;
         let ask = move |client: &Client| client.change::<ApplyResponse>(&operation, &variables, LOST_RESPONSE_ADVICE);
-        let applied = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
-        let (version, changes, backfilled) = match applied.result {
-            ChangeResult::AppliedSchema { version, changes, backfilled } => (version, changes, backfilled),
-            other => return Err(refusal(other, &files)),
-        };
-        if self.json {
-            return output::json(&json!({
-                "version": version,
-                "dryRun": self.dry_run,
-                "backfilled": backfilled,
-                "changes": changes,
-            }));
+        match schema_progress::follow(client, ask, || client.silent(LOST_RESPONSE_ADVICE))?.result {
+            ChangeResult::AppliedSchema { version, changes, backfilled } => {
+                Ok(Outcome { version, dry_run: self.dry_run, backfilled, changes })
+            }
+            other => Err(refusal(other, files)),
         }
+    }
+
+    fn print(&self, outcome: &Outcome) -> Result<(), CliError> {
+        if self.json {
+            return output::json(&json!(outcome));
+        }
+        let Outcome { version, changes, backfilled, .. } = outcome;
         if changes.is_empty() {
             output::print_info(&format!("Nothing to change: the schema is at version {version}."));
             return Ok(());
         }
-        output::data(&table(&changes))?;
+        output::data(&table(changes))?;
         output::print_info(&if self.dry_run {
             format!("Nothing was applied (dry run). The schema would be at version {version}.")
         } else {
             format!(
                 "The schema is at version {version}. Index entries were written for {}.",
-                counted(&backfilled, "document")
+                counted(backfilled, "document")
             )
         });
         Ok(())

@@ -7,7 +7,7 @@ use super::Violation;
 use vivarium_consensus::QueueDepths;
 
 /// Tasks of an idle member with only the database `main`, the harness's own included.
-const NODE_TASKS: usize = 22;
+const NODE_TASKS: usize = 24;
 /// The four background tasks of each further database, and the lane of its calls.
 const TASKS_PER_DATABASE: usize = 5;
 /// Tasks that end by themselves, such as the timer of a cache or the probe of an expiry.
@@ -98,9 +98,9 @@ mod tests {
         };
         assert_eq!(check("n1", 2, &fine), Ok(()));
         let class = |resources: ResourceCount| check("n1", 2, &resources).unwrap_err().class;
-        assert_eq!(class(ResourceCount { tasks: 34, ..fine }), "tasks");
-        assert_eq!(check("n1", 6, &ResourceCount { tasks: 34, ..fine }), Ok(()));
-        assert_eq!(check("n1", 2, &ResourceCount { tasks: 34, further_databases: 1, ..fine }), Ok(()));
+        assert_eq!(class(ResourceCount { tasks: NODE_TASKS + 12, ..fine }), "tasks");
+        assert_eq!(check("n1", 6, &ResourceCount { tasks: NODE_TASKS + 12, ..fine }), Ok(()));
+        assert_eq!(check("n1", 2, &ResourceCount { tasks: NODE_TASKS + 12, further_databases: 1, ..fine }), Ok(()));
         assert_eq!(class(ResourceCount { nameless_files: 9, ..fine }), "nameless-files");
         assert_eq!(class(ResourceCount { handles: 50, ..fine }), "handles");
         assert_eq!(class(ResourceCount { snapshots: 9, ..fine }), "snapshots");

@@ -4,17 +4,18 @@
 //! snapshot.
 
 use super::Snapshot;
+use super::shared_map::SharedMap;
 use crate::runtime::mutant;
 use crate::{CollectionId, DatabaseId, key};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 /// The key prefix of a collection's documents.
 type Prefix = [u8; 8];
 
-/// The change in each collection's count between opening the store and one snapshot, sorted by prefix.
+/// The change in each collection's count between opening the store and one snapshot.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CountDeltas(Arc<Vec<(Prefix, i64)>>);
+pub(super) struct CountDeltas(SharedMap<Prefix, i64>);
 
 /// Document counts at the time of opening, where known.
 #[derive(Debug, Default)]
@@ -29,15 +30,11 @@ impl CountDeltas {
             return;
         }
         let change = if is_there { 1 } else { -1 };
-        let all = Arc::make_mut(&mut self.0);
-        match all.binary_search_by_key(prefix, |(prefix, _)| *prefix) {
-            Ok(at) => all[at].1 += change,
-            Err(at) => all.insert(at, (*prefix, change)),
-        }
+        self.0.update(*prefix, |delta| *delta += change);
     }
 
     fn of(&self, prefix: &Prefix) -> i64 {
-        self.0.binary_search_by_key(prefix, |(prefix, _)| *prefix).map_or(0, |at| self.0[at].1)
+        self.0.get(prefix).copied().unwrap_or(0)
     }
 }
 

@@ -5,6 +5,7 @@
 mod ambiguous_times;
 mod batch_reads;
 mod cache;
+mod catalog_versions;
 mod cell;
 mod changes;
 mod checkpoint;
@@ -29,6 +30,7 @@ mod pending;
 mod ranges;
 mod retention;
 mod shards;
+mod shared_map;
 mod snapshot;
 mod store;
 #[cfg(test)]
@@ -57,7 +59,7 @@ pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;
-pub use retention::{RETENTION_PREFIX, Retention};
+pub use retention::{HistoryHold, RETENTION_PREFIX, Retention};
 pub use shards::{
     ChunkOutcome, ChunkRequest, ExportCursor, ExportPage, GatheringExport, Holdings, PinnedShards, ScanPage, Shard,
     ShardChunk, ShardReader, ShardRefusal, ShardSet,

@@ -1,5 +1,6 @@
 //! Turns the writes of committed entries into rows: newest cells, history, change rows and their retained copies.
 
+use super::catalog_versions::CatalogVersions;
 use super::cell::{Cell, history_key, past_key};
 use super::changes::ChangeRows;
 use super::counts::CountDeltas;
@@ -13,8 +14,7 @@ use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
 use super::{Apply, META_INTERNAL_END, Mutation, Space, catalog_database};
 use crate::runtime::mutant;
-use crate::{DatabaseId, MetaKind, Result, Version, key};
-use std::collections::BTreeMap;
+use crate::{MetaKind, Result, Version, key};
 use std::sync::Arc;
 
 /// The cells that are read ahead of their writes. Each may pin a block of a table.
@@ -28,7 +28,7 @@ pub(super) struct PendingWrites<'a> {
     newest: NewestWrites<'a>,
     pub batch: Batch,
     pub count_deltas: CountDeltas,
-    pub catalogs: Arc<BTreeMap<DatabaseId, Version>>,
+    pub catalogs: CatalogVersions,
     pub retained: Arc<Retained>,
     pub erasures: Erasures,
     pub format: u32,
@@ -141,7 +141,7 @@ impl<'a> PendingWrites<'a> {
             }
             Space::Meta if key == REQUIRED_LEVEL_KEY => self.format = format_for(new.as_ref()),
             Space::Meta => match catalog_database(key) {
-                Some(database) => drop(Arc::make_mut(&mut self.catalogs).insert(database, version)),
+                Some(database) => self.catalogs.set(database, version),
                 None => {
                     self.retained.update(key, old.as_ref(), new.as_ref())?;
                     new.iter().try_for_each(|cell| self.erasures.add(key, cell))?;

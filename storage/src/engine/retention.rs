@@ -3,10 +3,12 @@
 //! Invariant: `past` has every history row of a retained key that ended after that key's oldest version. The oldest
 //! version is a function of the collection's retention cell and the watermark, and never decreases.
 
-use super::Space;
 use super::cell::{Cell, split_past_key};
 use super::changes::change_row_collection;
 use super::fjall::{Table, Tables, View};
+use super::header::decode_version;
+use super::shared_map::SharedMap;
+use super::{Snapshot, Space};
 use crate::runtime::mutant;
 use crate::{CollectionId, DatabaseId, Error, IndexId, Key, MetaKind, Result, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +54,34 @@ impl Retention {
     }
 }
 
+/// Keeps the watermark from passing a version, for as long as its cell exists: `[11][database] -> [version u64]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HistoryHold {
+    /// The database that is being filled from that version.
+    pub database: DatabaseId,
+    /// What can be read at this version stays readable.
+    pub version: Version,
+}
+
+impl HistoryHold {
+    /// The key of a database's cell.
+    pub fn key(database: DatabaseId) -> Key {
+        [&[RETENTION_PREFIX][..], &database.0.to_be_bytes()].concat().into()
+    }
+
+    /// The value of its cell.
+    pub fn encode(self) -> Vec<u8> {
+        self.version.0.to_be_bytes().to_vec()
+    }
+}
+
+impl Snapshot {
+    /// All holds, by database. They are in memory.
+    pub fn history_holds(&self) -> impl Iterator<Item = HistoryHold> {
+        self.retained.holds.iter().map(|(&database, &version)| HistoryHold { database, version })
+    }
+}
+
 /// The versions of a collection that are retained.
 #[derive(Clone, Copy, Default)]
 struct Period {
@@ -63,9 +93,13 @@ struct Period {
 /// A space and the two numbers with which its keys begin: a collection, an index, or a database's link tombstones.
 pub(super) type KeyGroup = (Space, u32, u32);
 
-/// The retention cells of a snapshot, by the keys that they cover. Links and tombstones belong to several collections.
+/// The retention cells of a snapshot.
 #[derive(Clone, Default)]
-pub(super) struct Retained(BTreeMap<KeyGroup, BTreeMap<CollectionId, Period>>);
+pub(super) struct Retained {
+    /// By the keys that they cover. Links and tombstones belong to several collections.
+    groups: SharedMap<KeyGroup, BTreeMap<CollectionId, Period>>,
+    holds: BTreeMap<DatabaseId, Version>,
+}
 
 impl Retained {
     pub fn load(tables: &Tables, view: &View) -> Result<Arc<Retained>> {
@@ -79,24 +113,32 @@ impl Retained {
 
     /// Applies a write to [`Space::Meta`] if its key is that of a retention cell.
     pub fn update(self: &mut Arc<Retained>, key: &[u8], old: Option<&Cell>, new: Option<&Cell>) -> Result<()> {
+        if let [RETENTION_PREFIX, a, b, c, d] = *key {
+            let (holds, database) = (&mut Arc::make_mut(self).holds, DatabaseId(u32::from_be_bytes([a, b, c, d])));
+            let malformed = || Error::corrupt("hold of history", "its version is malformed");
+            match new {
+                Some(cell) => holds.insert(database, decode_version(&cell.value).ok_or_else(malformed)?),
+                None => holds.remove(&database),
+            };
+            return Ok(());
+        }
         let Some((database, number)) = key.strip_prefix(&[RETENTION_PREFIX]).and_then(numbers) else { return Ok(()) };
-        let (groups, collection) = (&mut Arc::make_mut(self).0, CollectionId(number));
+        let (groups, collection) = (&mut Arc::make_mut(self).groups, CollectionId(number));
         let covered = |indexes: BTreeSet<IndexId>| {
             let indexes = indexes.into_iter().map(|index| (Space::Index, database, index.0));
             indexes.chain([(Space::Document, database, number), tombstone_group(DatabaseId(database))])
         };
         if let Some((_, indexes)) = old.map(decode).transpose()? {
             for group in covered(indexes) {
-                let periods = groups.entry(group).or_default();
-                periods.remove(&collection);
-                if periods.is_empty() {
+                groups.update(group, |periods| periods.retain(|other, _| *other != collection));
+                if groups.get(&group).is_some_and(BTreeMap::is_empty) {
                     groups.remove(&group);
                 }
             }
         }
         if let Some((period, indexes)) = new.map(decode).transpose()? {
             for group in covered(indexes) {
-                groups.entry(group).or_default().insert(collection, period);
+                groups.update(group, |periods| periods.extend([(collection, period)]));
             }
         }
         Ok(())
@@ -104,13 +146,13 @@ impl Retained {
 
     /// True if the history rows of `key` are copied to `past`.
     pub fn covers(&self, space: Space, key: &[u8]) -> bool {
-        !self.0.is_empty() && key_group(space, key).is_some_and(|group| self.0.contains_key(&group))
+        !self.groups.is_empty() && key_group(space, key).is_some_and(|group| self.groups.get(&group).is_some())
     }
 
     /// The version after which `past` is complete for a group; `None` if the group is not retained.
     pub fn oldest(&self, group: KeyGroup, watermark: Version) -> Option<Version> {
         let oldest = |period: &Period| period.floor.max(Version(watermark.0.saturating_sub(period.retain_micros)));
-        self.0.get(&group)?.values().map(oldest).min()
+        self.groups.get(&group)?.values().map(oldest).min()
     }
 
     /// True if a read can still reach the row of `past` that ended at `end`.

@@ -1,6 +1,7 @@
 //! A view of the store at one position, including all retained earlier versions.
 
 use super::cache::Caches;
+use super::catalog_versions::CatalogVersions;
 use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::earlier::{HistoryRows, Merged};
@@ -15,7 +16,6 @@ use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::runtime::sometimes;
 use crate::{CollectionId, DatabaseId, Document, Error, Key, KeyRange, Result, Version};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -41,7 +41,7 @@ pub struct Snapshot {
     pub(super) header: Header,
     pub(super) retained: Arc<Retained>,
     pub(super) erasures: Erasures,
-    pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
+    pub(super) catalogs: CatalogVersions,
     pub(super) count_deltas: CountDeltas,
     pub(super) holdings: Arc<Holdings>,
     pub(super) gaps: Gaps,
@@ -55,10 +55,6 @@ impl Snapshot {
     /// Its log position.
     pub fn position(&self) -> Position {
         self.header.position
-    }
-    /// The commit that last changed the catalog of `database` (cell [`super::catalog_key`]), as of this snapshot.
-    pub fn catalog_version(&self, database: DatabaseId) -> Version {
-        self.catalogs.get(&database).copied().unwrap_or_default()
     }
     /// The approximate number of documents in all shards. Deleted documents count until they are compacted.
     pub fn documents(&self) -> u64 {

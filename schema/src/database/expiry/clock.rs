@@ -22,7 +22,7 @@ pub struct ClockJump {
 
 /// The stored cell. It exists while the database has data that will expire, or jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::database) struct Clock {
+pub(crate) struct Clock {
     trusted: i64,
     /// The latest time after an unconfirmed jump.
     unconfirmed: Option<i64>,
@@ -33,7 +33,7 @@ impl Clock {
         Clock { trusted: time, unconfirmed: None }
     }
 
-    pub(in crate::database) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
+    pub(crate) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
         meta::get(transaction, &meta::key(MetaKind::Expiry, database, &[CLOCK]))
     }
 
@@ -47,6 +47,18 @@ impl Clock {
 
     pub(in crate::database) fn jump(self) -> Option<ClockJump> {
         self.unconfirmed.map(|to| ClockJump { from: self.trusted, to })
+    }
+
+    /// When the cell is written next, unless the clock is set back.
+    pub(in crate::database) fn renewal(self) -> i64 {
+        self.unconfirmed.unwrap_or(self.trusted).saturating_add_unsigned(HOUR_MICROS)
+    }
+
+    /// Renews a database's cell as its sweeper would. Returns whether that has recorded a jump.
+    pub(crate) fn renew(transaction: &mut Transaction, database: DatabaseId, now: i64) -> Result<bool> {
+        let Some(old) = Clock::read(transaction, database)?.filter(|old| old.at(now) != *old) else { return Ok(false) };
+        Clock::write(Some(old.at(now)), transaction, database);
+        Ok(old.at(now).jump().is_some())
     }
 
     /// The cell after a clock reading. A jump clears automatically when the clock is set back.

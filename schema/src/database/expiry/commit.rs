@@ -78,7 +78,7 @@ impl Committer<'_> {
             })
         });
         let effect = effect.await?.ok_or(Error::Conflict)?;
-        self.database.inner.expiry.deleted.fetch_add(effect.deleted as u64, Ordering::Relaxed);
+        self.database.inner.lasting.expired.fetch_add(effect.deleted as u64, Ordering::Relaxed);
         Ok(effect)
     }
 
@@ -111,7 +111,7 @@ impl Committer<'_> {
                 let mut writer = Writer {
                     view,
                     runtime: database.node().runtime(),
-                    sequences: &database.inner.sequences,
+                    sequences: &database.inner.lasting.sequences,
                     now_micros: self.now,
                     deferred: &mut Deferred::default(),
                     origin: Origin::Application,

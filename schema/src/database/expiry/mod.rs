@@ -18,7 +18,7 @@ use crate::commit::begin;
 use crate::view::{Horizons, View};
 use crate::{Session, TransactionError};
 use lag::Lag;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use sweeper::{POLL_INTERVAL, Sweeper};
 use tokio::sync::Mutex;
@@ -26,7 +26,7 @@ use vivarium_consensus::{Consistency, Role};
 use vivarium_storage::runtime;
 use vivarium_storage::runtime::BoxFuture;
 
-pub(super) use clock::Clock;
+pub(crate) use clock::Clock;
 pub use clock::ClockJump;
 pub(super) use queue::Queue;
 
@@ -50,7 +50,6 @@ pub struct ExpiryStatus {
 #[derive(Default)]
 pub(super) struct Expiry {
     sweeper: Mutex<Sweeper>,
-    deleted: AtomicU64,
     lag: Lag,
 }
 
@@ -69,7 +68,7 @@ impl Database {
             Sweeper::default()
                 .read_heads(&mut View::new(self.node(), self.id(), &schema.catalog, &mut transaction))
                 .await?;
-            Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
+            Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.lasting.expired.load(Ordering::Relaxed) })
         })
     }
 

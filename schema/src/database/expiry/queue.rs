@@ -4,6 +4,7 @@ use crate::TransactionError;
 use crate::catalog::{Catalog, Ttl};
 use crate::kv::layout;
 use crate::view::{Expiring, IndexRef, View};
+use vivarium_consensus::Transaction;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Space, Value, ValueRef};
@@ -23,19 +24,19 @@ pub(in crate::database) struct Item {
 }
 
 impl Queue {
-    pub(super) fn all(catalog: &Catalog) -> Vec<Queue> {
+    pub(in crate::database) fn all(catalog: &Catalog) -> Vec<Queue> {
         let records = catalog.collections.iter().filter_map(|each| Some(Queue::Records(each.id, each.ttl?)));
         records.chain([Queue::Buckets]).collect()
     }
 
-    pub(super) fn data(self) -> Expiring {
+    pub(in crate::database) fn data(self) -> Expiring {
         match self {
             Queue::Records(collection, _) => Expiring::Collection(collection),
             Queue::Buckets => Expiring::Buckets,
         }
     }
 
-    pub(super) fn space(self) -> Space {
+    pub(in crate::database) fn space(self) -> Space {
         match self {
             Queue::Records(..) => Space::Index,
             Queue::Buckets => Space::KeyValue,
@@ -43,7 +44,7 @@ impl Queue {
     }
 
     /// The key before all items, which is after the entries of null.
-    pub(super) fn start(self, database: DatabaseId) -> Key {
+    pub(in crate::database) fn start(self, database: DatabaseId) -> Key {
         self.after(database, i64::MIN)
     }
 
@@ -69,7 +70,7 @@ impl Queue {
         match self {
             _ if scan.range.is_empty() => {}
             Queue::Records(collection, ttl) => {
-                let prefix = key::index(view.database(), ttl.index).len();
+                let database = view.database();
                 for entry in view
                     .including_hidden()
                     .entries(IndexRef::new(ttl.index, collection), &[scan])
@@ -77,12 +78,9 @@ impl Queue {
                     .iter()
                     .flatten()
                 {
-                    let Value::DateTime(time) = key::decode(&mut &entry.key()[prefix..], Direction::Ascending)? else {
-                        unreachable!("the range lies between two times")
-                    };
                     items.push(Item {
                         key: entry.key().into(),
-                        expiry: time.saturating_add(ttl.after_micros),
+                        expiry: self.expiry_of(database, entry.key())?,
                         record: Some(entry.id()?),
                     });
                 }
@@ -94,5 +92,26 @@ impl Queue {
             }
         }
         Ok(items)
+    }
+
+    /// The first expiry after `time`. It needs no catalog.
+    pub(in crate::database) async fn next_expiry(
+        self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        time: i64,
+    ) -> Result<Option<i64>, TransactionError> {
+        let range = KeyRange { start: self.after(database, time), end: self.after(database, i64::MAX) };
+        let first = transaction.scan_rows(self.space(), &Scan { range, reverse: false, limit: 1 }).await?.pop();
+        first.map(|(row, _)| self.expiry_of(database, &row)).transpose()
+    }
+
+    fn expiry_of(self, database: DatabaseId, row: &[u8]) -> Result<i64, TransactionError> {
+        let Queue::Records(_, ttl) = self else { return Ok(layout::split_queue_key(row)?.0) };
+        let prefix = key::index(database, ttl.index).len();
+        let Value::DateTime(time) = key::decode(&mut &row[prefix..], Direction::Ascending)? else {
+            unreachable!("the range lies between two times")
+        };
+        Ok(time.saturating_add(ttl.after_micros))
     }
 }

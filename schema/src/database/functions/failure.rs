@@ -75,7 +75,7 @@ impl Execution<'_> {
             (format!("before tx.verify had returned true: {}", cut(&thrown.message)), self.located(thrown.stack));
         let inner = &self.database.inner;
         let line = LogLine { text: text.clone(), stack, ..self.log_line(export) };
-        inner.functions.log.write_as(&inner.name, self.database.loggable(&text), line);
+        inner.lasting.log.write_as(&inner.name, self.database.loggable(&text), line);
     }
 
     /// A line without text.
@@ -111,7 +111,7 @@ impl Execution<'_> {
         #[cfg(madsim)]
         self.publish_exception(line.clone());
         self.database.counters().function_failures.fetch_add(1, Relaxed);
-        self.database.inner.functions.log.write_failure(&self.database.inner.name, &cut(logged), line.clone());
+        self.database.inner.lasting.log.write_failure(&self.database.inner.name, &cut(logged), line.clone());
         line
     }
 }

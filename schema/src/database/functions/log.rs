@@ -7,6 +7,8 @@ use std::sync::Mutex;
 
 /// For each database. A line has at most some kilobytes.
 const LINES_MAX: usize = 200;
+/// For each closed database of a node that has many.
+const SHORTENED_LINES_MAX: usize = 10;
 
 /// One call of `console`, or one failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +38,7 @@ pub enum LogLevel {
 }
 
 #[derive(Default)]
-pub(super) struct Log(Mutex<VecDeque<LogLine>>);
+pub(crate) struct Log(Mutex<VecDeque<LogLine>>);
 
 impl Log {
     pub(super) fn write(&self, database: &str, line: LogLine) {
@@ -61,6 +63,14 @@ impl Log {
         self.keep(line);
     }
 
+    /// Forgets all but the last lines.
+    pub(crate) fn shorten(&self) {
+        let mut lines = lock(&self.0);
+        let excess = lines.len().saturating_sub(SHORTENED_LINES_MAX);
+        lines.drain(..excess);
+        lines.shrink_to_fit();
+    }
+
     fn keep(&self, line: LogLine) {
         let mut lines = lock(&self.0);
         if lines.len() == LINES_MAX {
@@ -73,6 +83,6 @@ impl Log {
 impl Database {
     /// The newest lines of its functions on this node, oldest first. Only admins may see them.
     pub fn function_log(&self) -> Vec<LogLine> {
-        lock(&self.inner.functions.log.0).iter().cloned().collect()
+        lock(&self.inner.lasting.log.0).iter().cloned().collect()
     }
 }

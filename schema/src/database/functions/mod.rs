@@ -51,6 +51,7 @@ pub use exceptions::{Exception, observe_exceptions};
 pub(super) use fair_queue::Party;
 pub(super) use hook::header_object;
 pub use hook::{HookRequest, HookResponse};
+pub(super) use log::Log;
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
 pub use module::ModuleSource;
@@ -81,7 +82,6 @@ pub(super) struct Engines {
 pub(super) struct Functions {
     /// The module that was used last, with its digest.
     compiled: Mutex<Option<(String, vivarium_script::Module)>>,
-    log: Arc<log::Log>,
     current: Mutex<Option<pool::Current>>,
     /// By destination, each with the number of its permits.
     slots: Mutex<BTreeMap<String, (usize, Arc<Semaphore>)>>,
@@ -140,6 +140,6 @@ impl Database {
 }
 
 /// No holder of these locks leaves a state half changed.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -125,7 +125,7 @@ impl Tx {
             runtime: execution.runtime.clone(),
             catalog: execution.caller.schema.catalog.clone(),
             endpoints: execution.database.endpoints().unwrap_or_default(),
-            log: (inner.functions.log.clone(), inner.name.clone()),
+            log: (inner.lasting.log.clone(), inner.name.clone()),
         }
     }
 

@@ -2,22 +2,18 @@
 
 use super::attempt::now;
 use super::control::{Control, Pause};
-use super::lane::pause;
+use super::outlook::QueueSummary;
 use super::row::{self, Job, JobState, Place, Work};
 use super::selection::JobSelection;
 use crate::auth::Scope;
 use crate::catalog::{Schedule, Times};
 use crate::database::transact::Attempt;
-use crate::{Database, Session, TransactionError, commit, counted};
+use crate::{Database, Session, TransactionError, counted};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error};
+use vivarium_consensus::Error;
 use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::runtime::BoxFuture;
 
-/// Counting reads every key.
-const COUNTED_MAX: usize = 100_000;
-/// The rows of each lane that are opened to find one that is being retried.
-const OPENED_MAX: usize = 100;
 /// The rows and the bytes that one commit moves.
 const BATCH: usize = 500;
 const BATCH_BYTES: usize = 1 << 20;
@@ -89,25 +85,7 @@ impl Database {
     /// # Errors
     /// Node errors.
     pub fn job_status(&self) -> BoxFuture<'_, Result<JobStatus, TransactionError>> {
-        Box::pin(async move {
-            let mut snapshot = commit::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
-            snapshot.read_only();
-            let now = i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX);
-            let waiting = row::places(&mut snapshot, JobState::Waiting.range(self.id()), COUNTED_MAX).await?;
-            let failed = row::places(&mut snapshot, JobState::Failed.range(self.id()), COUNTED_MAX).await?;
-            let mut oldest = waiting.iter().map(|place| place.time_micros).fold(now, i64::min);
-            for lane in waiting.chunk_by(|one, next| one.lane == next.lane) {
-                // A row whose key is missing counts with its next attempt.
-                let jobs =
-                    lane.iter().take(OPENED_MAX).filter_map(|place| place.read(&mut snapshot, self.id()).ok()?);
-                oldest = jobs.map(|job| job.since_micros).fold(oldest, i64::min);
-            }
-            // The clock also jumps for data that expires.
-            let has_jobs = !waiting.is_empty() || !failed.is_empty();
-            let pause = pause(self, &mut snapshot, now)?.filter(|pause| *pause != Pause::ClockJump || has_jobs);
-            let lag = Duration::from_micros(now.abs_diff(oldest));
-            Ok(JobStatus { pause, waiting: waiting.len() as u64, failed: failed.len() as u64, lag })
-        })
+        Box::pin(async move { Ok(QueueSummary::read(self, self.id()).await?.status(self.node())) })
     }
 
     /// At most `limit` jobs: those that are due first, or those that were given up last.

@@ -23,7 +23,7 @@ const BACKOFF_MICROS_MIN: i64 = 10 * SECOND_MICROS;
 const BACKOFF_MICROS_MAX: i64 = 3_600 * SECOND_MICROS;
 /// An outage over a weekend loses nothing.
 const RETRY_MICROS_MAX: i64 = 3 * DAY_MICROS;
-const FAILED_RETENTION_MICROS: i64 = 14 * DAY_MICROS;
+pub(super) const FAILED_RETENTION_MICROS: i64 = 14 * DAY_MICROS;
 /// Rows that one commit deletes.
 const PRUNE_BATCH: usize = 500;
 

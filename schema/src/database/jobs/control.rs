@@ -31,8 +31,16 @@ pub(in crate::database) struct Control {
 impl Control {
     /// The pause that an admin can end, if any. The cell joins the read set.
     pub(in crate::database) fn pause(database: &Database, transaction: &mut Transaction) -> Result<Option<Pause>> {
-        let Some(control) = meta::get::<Control>(transaction, &key(database.id()))? else { return Ok(None) };
-        let is_copy = control.cluster != database.node().status().cluster;
+        Control::pause_of((database.node(), database.id()), transaction)
+    }
+
+    /// As [`Control::pause`], for a database that may be closed.
+    pub(super) fn pause_of(
+        (node, database): (&Node, DatabaseId),
+        transaction: &mut Transaction,
+    ) -> Result<Option<Pause>> {
+        let Some(control) = meta::get::<Control>(transaction, &key(database))? else { return Ok(None) };
+        let is_copy = control.cluster != node.status().cluster;
         if is_copy && MetaKind::Job.guards().copy == InCopy::Paused && !mutant("restored-copy-sends") {
             return Ok(Some(Pause::Restored));
         }
@@ -52,7 +60,11 @@ impl Control {
         Ok(())
     }
 
-    pub(super) fn write((node, database): (&Node, DatabaseId), transaction: &mut Transaction, pause: Option<Pause>) {
+    pub(in crate::database) fn write(
+        (node, database): (&Node, DatabaseId),
+        transaction: &mut Transaction,
+        pause: Option<Pause>,
+    ) {
         meta::put(transaction, key(database), &Control { cluster: node.status().cluster, is_paused: pause.is_some() });
         transaction.exempt(key(database));
     }

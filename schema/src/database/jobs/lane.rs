@@ -226,7 +226,7 @@ impl Drop for Running {
 }
 
 /// Why the queue stands still at the time `now`, if it does.
-pub(super) fn pause(database: &Database, transaction: &mut Transaction, now: i64) -> Result<Option<Pause>, Error> {
+fn pause(database: &Database, transaction: &mut Transaction, now: i64) -> Result<Option<Pause>, Error> {
     let has_jumped = Clock::read(transaction, database.id())?.is_some_and(|clock| clock.at(now).jump().is_some());
     Ok(Control::pause(database, transaction)?.or(has_jumped.then_some(Pause::ClockJump)))
 }

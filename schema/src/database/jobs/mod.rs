@@ -14,6 +14,7 @@ mod key_index;
 mod lane;
 mod lease;
 mod lineage;
+mod outlook;
 mod parked;
 mod reply;
 mod retries;
@@ -45,6 +46,7 @@ pub(super) use delivery::Outbox;
 #[cfg(madsim)]
 pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
+pub(super) use outlook::{QueueSummary, next_due};
 pub use reply::Reply;
 pub(super) use retries::Retries;
 pub use row::JobState;

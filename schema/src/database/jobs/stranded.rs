@@ -89,7 +89,7 @@ impl Search {
 
 impl Job {
     /// When it is due if its wait begins now, provided that this is clearly earlier than its place.
-    fn earlier_due(&self, place: &Place, now: i64) -> Option<i64> {
+    pub(super) fn earlier_due(&self, place: &Place, now: i64) -> Option<i64> {
         let due = match &self.work {
             _ if self.attempts > 0 => now + self.pause_micros(),
             _ if self.created_micros <= now + TOLERANCE_MICROS => return None,

@@ -2,15 +2,19 @@
 //!
 //! `main` always exists, and has a cell only once it has had quotas.
 
+mod journal;
+mod origin;
 mod ownership;
 mod registration;
 
+pub(crate) use journal::{Entries, changes_since};
+pub use origin::{CopyOrigin, CopyState};
 pub use ownership::backup_filter;
 pub(crate) use ownership::{quota_ranges, ranges};
 pub(super) use registration::Registration;
 
 use crate::auth::time::DAY;
-use crate::meta::{self, CLUSTER, Marker};
+use crate::meta::{self, CLUSTER};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::engine::Scan;
@@ -55,6 +59,9 @@ pub struct DatabaseInfo {
     pub purging: bool,
     /// Its limits.
     pub quotas: Quotas,
+    /// Set if it is a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<CopyOrigin>,
 }
 
 impl DatabaseInfo {
@@ -69,12 +76,17 @@ impl DatabaseInfo {
     }
 
     pub(crate) fn new(id: DatabaseId, name: &str, created_at: u64, quotas: Quotas) -> DatabaseInfo {
-        DatabaseInfo { id, name: name.to_owned(), created_at, dropped_at: None, purging: false, quotas }
+        DatabaseInfo { id, name: name.to_owned(), created_at, dropped_at: None, purging: false, quotas, origin: None }
     }
 
-    /// Whether it is not dropped.
+    /// Whether it is served: it is whole, and not dropped.
     pub fn is_live(&self) -> bool {
-        self.dropped_at.is_none()
+        self.dropped_at.is_none() && self.is_whole()
+    }
+
+    /// False for a copy that is unfinished, or has failed.
+    pub fn is_whole(&self) -> bool {
+        self.origin.as_ref().is_none_or(|origin| matches!(origin.state, CopyState::Whole(_)))
     }
 
     pub(crate) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
@@ -83,19 +95,25 @@ impl DatabaseInfo {
             meta::put(transaction, key(CLUSTER), &self.id);
         }
         meta::put(transaction, key(self.id), self);
-        Marker::Registry.touch(transaction);
+        journal::record(transaction, self.id);
         Ok(())
     }
 
     pub(crate) fn delete(&self, transaction: &mut Transaction) {
         transaction.delete(Space::Meta, key(self.id));
-        Marker::Registry.touch(transaction);
+        journal::record(transaction, self.id);
     }
 }
 
 /// All databases by id, dropped ones included.
 pub(crate) async fn all(transaction: &mut Transaction) -> Result<Vec<DatabaseInfo>, Error> {
     meta::get_all(transaction, entries()).await.map(with_main)
+}
+
+/// The entry of one database. It joins the read set.
+pub(crate) fn get(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<DatabaseInfo>, Error> {
+    let main = || (database == MAIN).then(|| DatabaseInfo::new(MAIN, MAIN_NAME, 0, Quotas::default()));
+    Ok(meta::get(transaction, &key(database))?.or_else(main))
 }
 
 /// As [`all`], outside a transaction.

@@ -43,7 +43,7 @@ impl<'a> Execution<'a> {
             caller,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
             runtime,
-            sequences: database.inner.sequences.clone(),
+            sequences: database.inner.lasting.sequences.clone(),
             deadline,
             deferred,
             lineage: None,

@@ -76,7 +76,7 @@ pub(super) fn apply_within<'f>(
     Box::pin(async move {
         let module = ModuleChange::check(options.functions.as_ref(), limits).await?;
         let applied = reach((node, database, report), Goal::Text(sdl, &module), &options).await?;
-        if options.dry_run || !node.keyrings().is_ok_and(|all| all.contains_key(&database)) {
+        if options.dry_run || !node.has_keyring(database) {
             return Ok(applied);
         }
         // The schema is applied whatever becomes of this step, and the next call takes it again.

@@ -114,7 +114,7 @@ impl BufferedChange {
         Ok(BufferedChange {
             schema: base.clone(),
             base,
-            sequences: database.inner.sequences.clone(),
+            sequences: database.inner.lasting.sequences.clone(),
             reported: Reported::default(),
             postponed: None,
             migrated: Migrated::default(),
@@ -204,6 +204,7 @@ impl BufferedChange {
         let (node, id, base, catalog) = (database.node(), database.id(), &*self.base.catalog, &*self.schema.catalog);
         sometimes("a transaction commits a schema change");
         self.sequences.store_uncommitted(transaction).await;
+        catalog_store::admit_deltas(node, transaction, catalog).await?;
         let delta = catalog_store::delta(transaction, id, (base, catalog))?;
         let encoded = match &delta {
             Some(delta) => catalog_store::json(delta),

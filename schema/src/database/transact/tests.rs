@@ -137,7 +137,7 @@ fn the_quota_holds_unless_a_transaction_is_exempt() {
         database.apply_schema("type Tag @collection { id: ID! name: String }", ApplyOptions::default()).await.unwrap();
         let full = |quotas| Quotas { bytes: Some(1), ..quotas };
         databases.set_quotas(&Session::admin(), "main", full).await.unwrap();
-        database.inner.measured_bytes.store(1, Ordering::Relaxed);
+        database.inner.lasting.measured_bytes.store(1, Ordering::Relaxed);
         for options in [options(), options().dry_run()] {
             let refused = database.transact(options, |attempt| Box::pin(increment(&mut attempt.transaction)));
             assert_eq!(refused.await.unwrap_err().into_failure().code, Code::Forbidden);

@@ -158,10 +158,9 @@ impl HttpService {
             loop {
                 tokio::time::sleep(MAINTENANCE_INTERVAL).await;
                 self.attempts().flush();
-                if let Ok(databases) = self.state().databases().list_local() {
-                    self.operations()
-                        .retain(|id| databases.iter().any(|info| info.id == id && info.dropped_at.is_none()));
-                }
+                let databases = self.state().databases();
+                self.operations()
+                    .retain(|id| databases.entry(id).ok().is_none_or(|it| it.is_some_and(|it| it.is_live())));
             }
         })
     }

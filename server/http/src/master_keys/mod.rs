@@ -6,7 +6,6 @@ mod source;
 
 pub use source::KeySource;
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -130,15 +129,14 @@ impl KeyLoader {
 /// How many master keys the stored data needs that the node would lack after a restart.
 pub fn missing_count(node: &Node) -> Option<usize> {
     let configured = node.master_keys().configured();
-    let needed = BTreeSet::from_iter(node.keyrings().ok()?.values().flat_map(|keyring| keyring.masters()));
-    Some(needed.iter().filter(|master| !configured.contains(master)).count())
+    Some(node.needed_masters().ok()?.all.iter().filter(|master| !configured.contains(master)).count())
 }
 
 /// Replaces the node's keys. Returns one that it keeps although `keys` lacks it.
 fn install(node: &Node, mut keys: MasterKeys) -> Option<Fingerprint> {
     let earlier = node.master_keys();
-    let mut needed = match node.keyrings() {
-        Ok(keyrings) => Vec::from_iter(keyrings.values().flat_map(|keyring| keyring.masters())),
+    let mut needed = match node.needed_masters() {
+        Ok(needed) => Vec::from_iter(needed.all.iter().copied()),
         Err(_) => earlier.fingerprints(),
     };
     needed.retain(|master| keys.adopt(&earlier, *master));

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use vivarium_schema::database::Counters;
 
 /// Bounds the number of series. Further databases are added up under [`OTHERS`].
-const LABELS_MAX: usize = 100;
+pub(super) const LABELS_MAX: usize = 100;
 /// No database can have this name.
-const OTHERS: &str = "(others)";
+pub(super) const OTHERS: &str = "(others)";
 
 type Labels = [(&'static str, String); 1];
 /// A metric's name, its help text, its counter, and how many of the counter's units make one of the metric's.
@@ -28,17 +28,22 @@ pub fn register(registry: &mut Registry, databases: &[(&str, &Counters)]) {
     register_sampled(registry.sub_registry_with_prefix("database"), &COUNTERS, databases);
 }
 
-/// The label of the database at a position.
-pub(super) fn label(position: usize, database: &str) -> (&'static str, String) {
-    ("database", if position < LABELS_MAX { database } else { OTHERS }.to_owned())
+/// The value of a counter for each label.
+pub(super) fn totals(
+    databases: &[(&str, &Counters)],
+    counter: fn(&Counters) -> &AtomicU64,
+) -> impl Iterator<Item = ((&'static str, String), u64)> {
+    let mut values = databases.iter().map(|(name, counters)| (*name, counter(counters).load(Relaxed)));
+    let mut totals = Vec::from_iter(values.by_ref().take(LABELS_MAX));
+    totals.extend(values.map(|(_, value)| value).reduce(u64::saturating_add).map(|sum| (OTHERS, sum)));
+    totals.into_iter().map(|(name, total)| (("database", name.to_owned()), total))
 }
 
 pub(super) fn register_sampled(registry: &mut Registry, metrics: &[Sampled], databases: &[(&str, &Counters)]) {
     for &(name, help, counter, unit) in metrics {
         let family = Family::<Labels, Counter<f64, AtomicU64>>::default();
-        for (position, (database, counters)) in databases.iter().enumerate() {
-            let value = counter(counters).load(Relaxed) as f64 / unit;
-            family.get_or_create(&[label(position, database)]).inc_by(value);
+        for (label, total) in totals(databases, counter) {
+            family.get_or_create(&[label]).inc_by(total as f64 / unit);
         }
         registry.register(name, help, family);
     }

@@ -309,12 +309,17 @@ fn register_round_trips(registry: &mut Registry, node: &Node) {
 
 /// Encodes the metrics whose series come and go, to be put before those of [`Metrics::encode`].
 pub async fn encode_transient(all: &Databases) -> String {
-    let (mut registry, opened) = (Registry::with_prefix("vivarium"), all.opened());
-    let mut queues = Vec::new();
-    for (name, database) in &opened {
-        queues.push((name.as_str(), database.job_status().await.ok()));
+    let (mut registry, statuses) = (Registry::with_prefix("vivarium"), all.statuses().await);
+    let queues = Vec::from_iter(statuses.iter().map(|status| (status.name.as_str(), status.jobs)));
+    let counters = Vec::from_iter(statuses.iter().map(|status| (status.name.as_str(), status.counters())));
+    for (name, help, count) in [
+        ("databases", "Databases that are served", statuses.len()),
+        ("databases_open", "Those of them that this node has open", all.opened().len()),
+    ] {
+        let gauge: Gauge = Gauge::default();
+        gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
+        registry.register(name, help, gauge);
     }
-    let counters = Vec::from_iter(opened.iter().map(|(name, database)| (name.as_str(), database.counters())));
     databases::register(&mut registry, &counters);
     functions::register_counters(&mut registry, &counters);
     functions::register_queues(&mut registry, &queues);

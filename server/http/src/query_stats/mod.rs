@@ -16,6 +16,8 @@ use vivarium_storage::DatabaseId;
 
 /// The most operations tracked per database. On overflow, the eighth with the least total time is evicted.
 const OPERATIONS_MAX: usize = 512;
+/// The most databases tracked. On overflow, the eighth with the least total time is evicted.
+const DATABASES_MAX: usize = 1_024;
 /// The size of the cache from raw to normalized documents.
 const TEXTS_MAX: usize = 4_096;
 /// Longer documents are truncated.
@@ -81,14 +83,23 @@ impl QueryStats {
     /// Records an execution.
     pub fn record(&self, call: &Execution<'_>) {
         let text = hash(call.document, call.name);
-        if let Some(operation) = self.lock().entry(call.database).or_default().lookup(text) {
+        if let Some(operation) = self.lock().get_mut(&call.database).and_then(|entries| entries.lookup(text)) {
             return operation.add(call);
         }
         // Normalized outside the lock, which every request takes.
         let document = strip_literals(call.document);
         let shape = hash(&document, call.name);
         let operation = OperationStats::new(document, call);
-        self.lock().entry(call.database).or_default().insert(text, shape, operation).add(call);
+        let mut databases = self.lock();
+        if databases.len() >= DATABASES_MAX && !databases.contains_key(&call.database) {
+            let total = |entries: &Entries| entries.operations.values().map(|each| each.total).sum::<Duration>();
+            let mut totals = Vec::from_iter(databases.iter().map(|(id, entries)| (total(entries), *id)));
+            totals.sort_unstable();
+            for (_, cheap) in &totals[..DATABASES_MAX / 8] {
+                databases.remove(cheap);
+            }
+        }
+        databases.entry(call.database).or_default().insert(text, shape, operation).add(call);
     }
 
     /// A database's operations that took the most time, the costliest first.

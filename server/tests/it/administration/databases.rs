@@ -66,3 +66,54 @@ fn the_demo_lets_a_local_page_sign_up_for_todos() {
         reply.text()
     );
 }
+
+#[test]
+fn a_schema_is_applied_to_all_that_match_and_each_is_reported() {
+    let instance = Instance::closed();
+    instance.add_notes("t-a");
+    for line in ["create t-b", "create t-gone", "drop t-gone", "create other"] {
+        instance.cli(&format!("database {line}")).succeed();
+    }
+    instance.dir.write("tags.graphql", "type Tag @collection { id: ID! }");
+    let apply = |options| instance.cli(&format!("schema apply tags.graphql --databases {options}"));
+    assert!(apply("t-b --dry-run").succeed().contains("would be at version 1"));
+    let (report, summary) = apply("t-*").exit(4);
+    assert!(report.starts_with("t-a: failed\n") && report.ends_with("t-b: 1 change, now at version 1"), "{report}");
+    assert!(report.contains("--accept Note") && summary.contains("2 databases: 1 with changes, 0 without, 1 failed."));
+    let lines = apply("t-* --accept Note --json").succeed();
+    let versions = lines.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let versions = Vec::from_iter(versions.map(|line| json!([line["database"], line["version"]])));
+    assert_eq!(json!(versions), json!([["t-a", 2], ["t-b", 1]]));
+    assert!(!instance.cli("schema print --database other").succeed().contains("Tag"));
+    instance.cli("jobs pause --databases t-*").succeed();
+    assert!(instance.cli("jobs resume --databases *").exit(0).1.contains("4 databases: 2 with changes"));
+    assert_eq!(
+        instance.cli("expiry confirm-clock --databases *b").succeed(),
+        "t-b: There is no clock jump to confirm."
+    );
+    apply("x*").fail(4, "No database matches");
+    apply("t-?").fail(4, "pattern");
+    apply("t-* --database other").fail(2, "leave one out");
+    assert_eq!(column(&instance.cli("database list t-*").json(), "name"), ["t-a", "t-b", "t-gone"]);
+}
+
+#[test]
+fn hundreds_of_databases_stay_closed_and_add_no_series() {
+    let instance = Instance::open();
+    let create = |numbers: std::ops::Range<usize>| {
+        for number in numbers {
+            assert_eq!(instance.server.post("/db", None, &json!({ "name": format!("t-{number}") })).status, 201);
+        }
+        instance.server.get("/metrics", None).text().to_owned()
+    };
+    let (before, after) = (create(0..110), create(110..270));
+    assert_eq!(before.matches("database=").count(), after.matches("database=").count());
+    assert!(after.contains("\nvivarium_databases 271\n") && after.contains("\nvivarium_databases_open 1\n"));
+    let list = |query: &str| instance.server.get(&format!("/db?{query}"), None);
+    let cursor = list("first=270").json()["pageInfo"]["endCursor"].as_str().unwrap().to_owned();
+    assert_eq!(
+        list(&format!("first=270&after={cursor}")).json(),
+        json!({ "nodes": [{ "name": "t-269" }], "pageInfo": { "hasNextPage": false, "endCursor": null } })
+    );
+    assert_eq!(["first=0", "after=x", "last=1"].map(|query| list(query).status), [400; 3]);
+}

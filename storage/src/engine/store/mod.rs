@@ -10,11 +10,11 @@ pub use memory::StoreMemory;
 pub use upkeep::{Compaction, Shrunk};
 
 use super::cache::Caches;
-use super::cell::Cell;
+use super::catalog_versions::CatalogVersions;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
 use super::erasure::Erasures;
-use super::fjall::{Table, TableOptions, Tables, View};
+use super::fjall::{Table, TableOptions, Tables};
 use super::gaps::{Committed, GapFinder, Gaps};
 use super::header::{Header, put_position, write_format};
 use super::live_rows::ScanSamples;
@@ -23,12 +23,11 @@ use super::pending::PendingWrites;
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
-use super::{Apply, CATALOG, Position, Space, StoreOptions, StoreUsage, catalog_database};
+use super::{Apply, Position, Space, StoreOptions, StoreUsage};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
-use crate::{DatabaseId, DiskActivity, Error, Result, Version};
+use crate::{DiskActivity, Error, Result, Version};
 use commit_counts::CommitCounters;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -88,7 +87,7 @@ impl Store {
         let view = tables.view();
         let retained = Retained::load(&tables, &view)?;
         let erasures = Erasures::load(&tables, &view)?;
-        let catalogs = catalogs(&tables, &view)?;
+        let catalogs = CatalogVersions::load(&tables, &view)?;
         let holdings = Arc::new(Holdings::load(&tables, &view).map_err(|error| error.within(dir))?);
         let skipped = SkippedWrites::new(header.position.index);
         // The journal of a killed process may have been read from the page cache, and not be durable yet.
@@ -108,7 +107,7 @@ impl Store {
             engine: engine.clone(),
             view,
             header,
-            catalogs: Arc::new(catalogs),
+            catalogs,
             retained,
             erasures,
             count_deltas: CountDeltas::default(),
@@ -416,15 +415,4 @@ fn open_tables(dir: &Path, options: &StoreOptions) -> Result<Tables> {
     }
     sync_parent(dir)?;
     Tables::open(dir, table_options(options))
-}
-
-fn catalogs(tables: &Tables, view: &View) -> Result<BTreeMap<DatabaseId, Version>> {
-    let mut catalogs = BTreeMap::new();
-    for row in tables.range(view, Table::Meta, &[CATALOG], &[CATALOG + 1]) {
-        let (key, row) = row?;
-        if let Some(database) = catalog_database(&key) {
-            catalogs.insert(database, Cell::decode(&row)?.version);
-        }
-    }
-    Ok(catalogs)
 }

@@ -1,16 +1,21 @@
 //! `/db`: lists, creates and drops the databases of the cluster.
 
 use super::answer::Answer;
+use super::parameters::{Parameters, invalid};
 use super::request::parse_object;
 use super::{Command, created};
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
 use crate::http::response::HttpError;
+use poem::Request;
 use poem::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use vivarium_schema::Code;
 use vivarium_schema::database::{DatabaseInfo, Quotas};
+use vivarium_schema::{Code, DatabaseSelection};
+
+/// As for records.
+const PAGE_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -19,18 +24,31 @@ struct NewDatabase {
 }
 
 /// Runs a command of a cluster admin.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Command) -> Result<Answer, HttpError> {
+pub async fn handle(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &Request,
+    command: Command,
+) -> Result<Answer, HttpError> {
     let (databases, session) = (context.service.state().databases(), &caller.session);
-    let live =
-        async || databases.list(session).await.map(|all| all.into_iter().filter(|info| info.dropped_at.is_none()));
     Ok(match command {
         Command::List => {
-            let nodes: Vec<Value> = live().await?.map(|info| describe(&info)).collect();
-            Answer::new(StatusCode::OK, json!({ "nodes": nodes }).to_string())
+            let parameters = Parameters::parse(request.uri().query().unwrap_or_default())?;
+            let first = parameters.get("first").map(page_size).transpose()?;
+            let after = parameters.get("after");
+            let selection =
+                DatabaseSelection { matching: "*", is_live: Some(true), after, first: first.unwrap_or(usize::MAX) };
+            let page = databases.page(session, selection).await?;
+            let mut body = json!({ "nodes": Vec::from_iter(page.databases.iter().map(describe)) });
+            if first.is_some() {
+                body["pageInfo"] = json!({ "hasNextPage": page.next.is_some(), "endCursor": page.next });
+            }
+            Answer::new(StatusCode::OK, body.to_string())
         }
         Command::Get(name) => {
             let missing = || HttpError::of(Code::NotFound, format!("There is no database named {name}."));
-            let info = live().await?.find(|info| info.name == name).ok_or_else(missing)?;
+            let info =
+                databases.named(session, &name).await?.into_iter().find(DatabaseInfo::is_live).ok_or_else(missing)?;
             Answer::new(StatusCode::OK, describe(&info).to_string())
         }
         Command::Create(body) => {
@@ -42,6 +60,11 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Comm
             Answer::new(StatusCode::NO_CONTENT, "")
         }
     })
+}
+
+fn page_size(text: &str) -> Result<usize, HttpError> {
+    let size = text.parse().ok().filter(|size| (1..=PAGE_MAX).contains(size));
+    size.ok_or_else(|| invalid("first", &format!("must be a number from 1 to {PAGE_MAX}.")))
 }
 
 fn describe(info: &DatabaseInfo) -> Value {

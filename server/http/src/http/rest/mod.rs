@@ -51,12 +51,12 @@ pub async fn handle(
         Resource::Records => return records::handle(context, &caller, request).await,
         Resource::OpenApi => return openapi::handle(context, &caller, &request).await,
         Resource::Collections => {
-            let command = Command::read(context, &mut caller, &mut request).await?;
+            let command = Command::read(context, &mut caller, &mut request, &[]).await?;
             Box::pin(collections::handle(context, &caller, &request, command)).await?
         }
         Resource::Databases => {
-            let command = Command::read(context, &mut caller, &mut request).await?;
-            Box::pin(databases::handle(context, &caller, command)).await?
+            let command = Command::read(context, &mut caller, &mut request, &["first", "after"]).await?;
+            Box::pin(databases::handle(context, &caller, &request, command)).await?
         }
     };
     Ok(answer.into_response(context.request_id))
@@ -67,9 +67,11 @@ impl Command {
         context: &RequestContext<'_>,
         caller: &mut Caller,
         request: &mut Request,
+        list_parameters: &[&str],
     ) -> Result<Command, HttpError> {
-        Parameters::parse(request.uri().query().unwrap_or_default())?.allow_only(&[])?;
         let name = context.route.split(request.uri().path()).1.to_owned();
+        let allowed = if is_get(request) && name.is_empty() { list_parameters } else { &[] };
+        Parameters::parse(request.uri().query().unwrap_or_default())?.allow_only(allowed)?;
         if is_get(request) {
             return Ok(if name.is_empty() { Command::List } else { Command::Get(name) });
         }
