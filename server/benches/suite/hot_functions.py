@@ -34,6 +34,11 @@ STATEMENTS = {
     "a block": "begin;\ninsert into artists (artist_id, name) values (:key, 'new');\n"
     "delete from artists where artist_id = :key;\ncommit",
 }
+CONTENDED_BLOCK = f"""begin;
+{STATEMENTS["an update"]};
+{STATEMENTS["a select by key"]};
+update tracks set milliseconds = milliseconds + 1 where track_id = 1;
+commit"""
 
 # A title, a node, and a function that sends it a number of requests.
 Case = tuple[str, Node, Callable[[int], object]]
@@ -91,6 +96,7 @@ def _open_database(run: Run) -> Iterator[Case]:
     yield _graphql(run, node, "a delete", lambda n: body(DELETE, n=first_key + n))
     for title, statement in STATEMENTS.items():
         yield _sql(node, title, statement)
+    yield _sql(node, "blocks that take turns", CONTENDED_BLOCK, connections=4)
 
 
 def _with_rules(run: Run) -> Iterator[Case]:
@@ -133,9 +139,9 @@ def _http(run: Run, node: Node, title: str, draw: Callable[[int], bytes]) -> Cas
     return title, node, send
 
 
-def _sql(node: Node, title: str, statement: str) -> Case:
+def _sql(node: Node, title: str, statement: str, connections: int = 1) -> Case:
     script = f"\\set n random(1, {chinook.TRACKS})\n\\set key :n + {chinook.ARTISTS}\n{statement}"
-    return f"SQL: {title}", node, lambda requests: Sql(node, script, warm_up_requests=requests).warm_up()
+    return f"SQL: {title}", node, lambda requests: Sql(node, script, connections, warm_up_requests=requests).warm_up()
 
 
 if __name__ == "__main__":
