@@ -1,13 +1,13 @@
 """The part `ddl`: statements on empty tables, each a transaction, in a small schema and in a large one."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import count
 
 from harness.postgres import session
 
 from .load import Slice, once
-from .run import POSTGRES, Run, Unit, in_turns
+from .run import NEW, POSTGRES, Run, Unit, in_turns
 from .sides import Execute, Sides
 
 TABLE_COUNTS, STATEMENTS = (20, 300), 20
@@ -16,33 +16,38 @@ CASES = {
     "CREATE INDEX": "create index on t{table} (name)",
     "ADD COLUMN": "alter table t{table} add c{number} int",
 }
+# The same cost with many tables as with few, within the noise of a run.
+SAME_COST = 0.8
+Sender = Callable[[str], Slice]
 
 
 def measure(run: Run) -> None:
-    sides, created = Sides(run), 0
-    for tables in map(run.scaled, TABLE_COUNTS):
-        sides.fill("".join(map(TABLE.format, range(created, tables))))
-        created = tables
-        _compare(sides, tables, tables * 1000, "")
-    # Only a store of format 9 takes catalogs as deltas, and this type gives it that.
-    sides.fill("create table hosts (address inet);")
-    _compare(sides, created, created * 2000, ", in format 9")
-
-
-def _compare(sides: Sides, tables: int, first_number: int, note: str) -> None:
-    run = sides.run
+    few, many = (_filled(run, run.scaled(tables)) for tables in TABLE_COUNTS)
+    small, large = (f"{tables} tables" for tables in TABLE_COUNTS)
     for case, statement in CASES.items():
-        numbers = {side: count(first_number) for side in sides.servers}
-        slices = in_turns(list(sides.servers), partial(_send, sides, statement, tables, numbers), run.size.rounds)
-        run.report(f"{case}, with {tables} tables{note}", Unit.CPU_MS, slices, {POSTGRES: None})
+        senders = {f"{side}, {small}": send for side, send in few.items()} | many
+        slices = in_turns(list(senders), partial(_send_to, senders, statement), run.size.rounds)
+        with_few = {side: slices[f"{side}, {small}"] for side in few}
+        run.report(f"{case}, with {small}", Unit.CPU_MS, with_few, {POSTGRES: None})
+        run.report(f"{case}, with {large}", Unit.CPU_MS, slices, {POSTGRES: None, f"{NEW}, {small}": SAME_COST})
 
 
-def _send(sides: Sides, statement: str, tables: int, numbers: Mapping[str, Iterator[int]], side: str) -> Slice:
+def _filled(run: Run, tables: int) -> dict[str, Sender]:
+    sides = Sides(run)
+    sides.fill("".join(map(TABLE.format, range(tables))))
+    return {side: partial(_send, sides, side, tables, count()) for side in sides.servers}
+
+
+def _send_to(senders: Mapping[str, Sender], statement: str, side: str) -> Slice:
+    return senders[side](statement)
+
+
+def _send(sides: Sides, side: str, tables: int, numbers: Iterator[int], statement: str) -> Slice:
     server, statements = sides.servers[side], sides.run.scaled(STATEMENTS)
 
     def send(execute: Execute) -> None:
         for _ in range(statements):
-            number = next(numbers[side])
+            number = next(numbers)
             execute(statement.format(table=number % tables, number=number))
 
     with session(server.url) as execute:

@@ -150,20 +150,33 @@ impl Draft {
     /// # Errors
     /// The error that PostgreSQL would return, or 0A000 with a hint. The draft is then unchanged.
     pub fn apply(&mut self, statement: &Statement) -> Result<DdlResult> {
-        let mut schema = self.schema.clone();
-        let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
+        let mut edited = self.clone();
+        edited.apply_in_place(statement).inspect(|_| *self = edited)
+    }
+
+    /// As [`Draft::apply`] without a copy, for a caller that drops the draft after an error.
+    pub(crate) fn apply_in_place(&mut self, statement: &Statement) -> Result<DdlResult> {
+        let schema = &mut self.schema;
+        let before = schema.is_guarded().then(|| schema.clone());
+        let tag = apply(schema, statement).map_err(namespace::readable)?;
         schema.forget_comments_of_dropped();
-        schema.check_protections(&self.schema).map_err(namespace::readable)?;
-        schema.note_fields_of_triggers(&self.schema);
+        if let Some(before) = &before {
+            schema.check_protections(before).map_err(namespace::readable)?;
+            schema.note_fields_of_triggers(before);
+        }
         let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
         let restart = schema.restart.take();
-        self.schema = schema;
         Ok(DdlResult { tag, notices, restart })
     }
 
     /// The SDL so far, which [`Draft::finish`] has yet to check.
     pub fn sdl(&self) -> String {
-        self.schema.outline.to_string()
+        schema::text_of(&self.schema.outline, &self.schema.first_text)
+    }
+
+    /// The SDL before its first statement.
+    pub(crate) fn first_sdl(&self) -> &str {
+        &self.schema.first_text
     }
 
     /// How many schema changes come before [`Draft::sdl`]. A statement can add one and leave the text as it was.

@@ -46,6 +46,11 @@ impl Draft {
 }
 
 impl Schema {
+    /// Whether it has a protection or a trigger, so that a statement's result must be compared with what was before.
+    pub(super) fn is_guarded(&self) -> bool {
+        !self.protections.0.is_empty() || self.module.is_some()
+    }
+
     /// Checks the statement that has led here from `before`.
     pub(super) fn check_protections(&mut self, before: &Schema) -> Result<()> {
         let Protections(all) = self.protections.clone();

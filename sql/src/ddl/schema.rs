@@ -6,6 +6,7 @@ use super::steps::Fill;
 use super::{DraftCache, Emptiness, Protections, invalid_schema};
 use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
 use std::sync::Arc;
 use vivarium_schema::catalog::{Module, RootFunction};
 use vivarium_schema::sdl::outline::{Item, Outline};
@@ -134,7 +135,7 @@ impl Schema {
             Some((names::key(&each.schema, &each.name), catalog.enum_type(each.id)?.name.clone()))
         };
         Ok(Schema {
-            first_text: outline.to_string().into(),
+            first_text: text_of(&outline, &catalog.sdl).into(),
             outline,
             tables: cache.entries(catalog, tables),
             enums: tables.enums.iter().filter_map(enum_name).collect(),
@@ -451,4 +452,11 @@ pub(super) fn has_dependents(what: &str, dependent: &str) -> Error {
         format!("cannot drop {what} because other objects depend on it"),
     )
     .with_detail(format!("{dependent} depends on {what}"))
+}
+
+/// Prints an outline that is about as long as an earlier text, into one allocation.
+pub(super) fn text_of(outline: &Outline, earlier: &str) -> String {
+    let mut text = String::with_capacity(earlier.len() + earlier.len() / 8);
+    write!(text, "{outline}").expect("a string takes any text");
+    text
 }

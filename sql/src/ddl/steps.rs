@@ -9,7 +9,7 @@
 
 use super::Draft;
 use super::default::is_sql_only;
-use super::schema::{Entry, Schema, is_required, named_type};
+use super::schema::{Entry, Schema, is_required, named_type, text_of};
 use std::sync::Arc;
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, SqlState};
@@ -110,7 +110,7 @@ impl Schema {
                 member.field_type.push('!');
             }
         }
-        outline.to_string()
+        text_of(&outline, &self.first_text)
     }
 
     /// Ends the step if it has dropped the name of a new type or field. The text must be valid at this point.

@@ -39,21 +39,13 @@ pub(super) struct SchemaChange {
     protections: Protections,
     /// Statements that have only added types, and wait for the DDL that follows in their text. Each change copies the
     /// whole catalog, which a script that creates hundreds of tables should not do for every statement.
-    gathered: Option<Rc<Edits>>,
+    gathered: Option<Rc<Draft>>,
 }
 
 /// The compiler of a session's DDL, with the memory of what it keeps for the next statement.
 pub(super) struct SessionCompiler {
     cache: DraftCache,
     memory: Held,
-}
-
-/// Edits of the transaction's current schema.
-#[derive(Clone)]
-struct Edits {
-    draft: Draft,
-    /// The SDL without them.
-    before: String,
 }
 
 impl SchemaChange {
@@ -105,7 +97,7 @@ impl Session<'_> {
         let taken = self.transaction.schema_change.take_if(|change| change.gathered.is_some());
         let Some(mut change) = taken else { return Ok(()) };
         let (edits, source) = (change.gathered.take(), self.snapshot_to_run(Mode::ReadWrite)?);
-        edits.map_or(Ok(()), |edits| self.apply_edits(&source, &edits.draft, change, ROWS_MAX))
+        edits.map_or(Ok(()), |edits| self.apply_edits(&source, &edits, change, ROWS_MAX))
     }
 
     fn define_in_transaction(
@@ -130,26 +122,26 @@ impl Session<'_> {
                     change.online = Some(Rc::new(draft.clone()));
                 }
                 let unwritten = change.online.as_deref().filter(|_| !self.transaction.has_written);
-                Edits { before: draft.sdl(), draft: draft.atomic(unwritten) }
+                draft.atomic(unwritten)
             }
         };
         if matches!(statement, ast::Statement::CreateIndex(create) if create.using.is_some())
             && source.wait(async |open| open.has_older_members().await)?
         {
-            edits.draft.respect_older_members();
+            edits.respect_older_members();
             change.online.iter_mut().for_each(|online| Rc::make_mut(online).respect_older_members());
         }
-        let outcome = self.edit(&mut edits.draft, statement)?;
+        let outcome = self.edit(&mut edits, statement)?;
         change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
-        let text = (edits.draft.earlier_steps() == 0).then(|| edits.draft.sdl());
-        if text.as_ref() == Some(&edits.before) {
+        let text = (edits.earlier_steps() == 0).then(|| edits.sdl());
+        if text.as_deref() == Some(edits.first_sdl()) {
             self.transaction.schema_change = (!is_first).then_some(change);
-        } else if text.is_some_and(|text| text.starts_with(edits.before.trim_end())) && self.is_ddl_next() {
+        } else if text.is_some_and(|text| text.starts_with(edits.first_sdl().trim_end())) && self.is_ddl_next() {
             self.transaction.schema_change = Some(SchemaChange { gathered: Some(Rc::new(edits)), ..change });
         } else {
             // Online, only the first of several steps may fail on rows.
-            let records_max = if is_alone && edits.draft.earlier_steps() == 0 { ROWS_ALONE_MAX } else { ROWS_MAX };
-            self.apply_edits(&source, &edits.draft, change, records_max)?;
+            let records_max = if is_alone && edits.earlier_steps() == 0 { ROWS_ALONE_MAX } else { ROWS_MAX };
+            self.apply_edits(&source, &edits, change, records_max)?;
         }
         Ok(outcome)
     }
@@ -194,7 +186,7 @@ impl Session<'_> {
         draft.set_search_path(self.context.search_path());
         draft.set_database(&self.context.database_name);
         draft.set_zone(&self.context.settings().zone());
-        draft.apply(statement)
+        draft.apply_in_place(statement)
     }
 
     fn explain_refusal(&self, source: &TableSource, step: &SchemaChangeStep, refusal: SchemaRefusal) -> Error {

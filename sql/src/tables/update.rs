@@ -28,8 +28,10 @@ impl Tables {
         let mut next = Tables::of_some(catalog, catalog, &|id| outdated.contains(&id));
         next.tables.retain(|table| is_outdated(table));
         let kept = Vec::from_iter(self.tables.iter().filter(|table| !is_outdated(table)));
-        let taken = BTreeSet::from_iter(next.all().flat_map(relation_names));
-        let has_clash = kept.iter().flat_map(|table| relation_names(table)).any(|name| taken.contains(&name))
+        let known = BTreeSet::from_iter(self.all().filter(|table| is_outdated(table)).flat_map(relation_names));
+        let taken = BTreeSet::from_iter(next.all().flat_map(relation_names).filter(|name| !known.contains(name)));
+        let has_clash = !taken.is_empty()
+            && kept.iter().flat_map(|table| relation_names(table)).any(|name| taken.contains(&name))
             && !mutant("updated-tables-share-a-name");
         // A new enum may take the name of an old one, which defaults show.
         if has_clash || !next.has_independent_names || self.enums.iter().any(|each| !next.enums.contains(each)) {
@@ -40,8 +42,10 @@ impl Tables {
         if kept.iter().flat_map(|table| &table.foreign_keys).any(|key| renamed.contains(&key.target)) {
             return None;
         }
-        next.tables.extend(kept.into_iter().cloned());
-        next.tables.sort_by(|one, other| (&one.name, &one.schema).cmp(&(&other.name, &other.schema)));
+        for table in std::mem::replace(&mut next.tables, kept.into_iter().cloned().collect()) {
+            let at = next.tables.partition_point(|each| (&each.name, &each.schema) < (&table.name, &table.schema));
+            next.tables.insert(at, table);
+        }
         Some(next)
     }
 
