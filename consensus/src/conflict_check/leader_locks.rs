@@ -3,7 +3,7 @@
 //! Invariant: a commit's check against the locks, its entry in the window and the release of its own locks are one step.
 //! So whoever is granted a row learns of every commit that has written or guarded it.
 
-use super::lock_table::{HolderId, LockClaim, LockMode, LockTable, RowLockCounts, Tenure, space_of};
+use super::lock_table::{HolderId, LockClaim, LockMode, LockTable, RowLockCounts, Tenure, spaces_of};
 use super::read_set::ReadSet;
 use super::window::SharedWindow;
 use crate::{Error, LockFailure, Result};
@@ -234,7 +234,7 @@ impl TermLocks {
     fn last_change<'k>(&self, rows: impl IntoIterator<Item = &'k Key>, mut since: Version) -> Version {
         let mut keys = ReadSet::default();
         for row in rows {
-            keys.key(space_of(row), row);
+            spaces_of(row).iter().for_each(|space| keys.key(*space, row));
             keys.key(Space::Meta, &guard_mark(row));
         }
         keys.normalize();

@@ -9,8 +9,9 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::oneshot;
+use vivarium_storage::key::DOCUMENT_KEY_BYTES;
 use vivarium_storage::runtime::{Instant, mutant, now, sometimes};
-use vivarium_storage::{DocumentId, Key, Space};
+use vivarium_storage::{Key, Space};
 
 /// The rows that one transaction can lock.
 pub const LOCKED_ROWS_MAX: usize = 1 << 16;
@@ -246,7 +247,7 @@ impl LockTable {
             return None;
         }
         let is_blocked = |row: &Row| row.holders.iter().any(|holder| Some(*holder) != id);
-        let rows = written.iter().filter(|(space, key)| *space == space_of(key));
+        let rows = written.iter().filter(|(space, key)| spaces_of(key).contains(space));
         rows.map(|(_, key)| key).find(|key| self.rows.get(*key).is_some_and(is_blocked))
     }
 
@@ -334,10 +335,10 @@ impl LockTable {
     }
 }
 
-/// The space in which a commit writes a row. A row is a document, its deletion mark, or an index entry of a link. Only
-/// that has room for two ids.
-pub(super) fn space_of(row: &[u8]) -> Space {
-    if row.len() > 2 * size_of::<DocumentId>() { Space::Index } else { Space::Document }
+/// The spaces in which a commit may write a row. A row is a document, its deletion mark, or the index entry of a link or
+/// a unique key. An entry with the very bytes of a document's key shares its lock.
+pub(super) fn spaces_of(row: &[u8]) -> &'static [Space] {
+    if row.len() > DOCUMENT_KEY_BYTES + 1 { &[Space::Index] } else { &[Space::Document, Space::Index] }
 }
 
 #[cfg(test)]

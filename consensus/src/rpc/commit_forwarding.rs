@@ -101,6 +101,9 @@ impl LeaderClient {
         let within = |space| conflict.contended.as_ref().filter(|contended| contended.space == space);
         let rows = within(Space::Document).map(|contended| &contended.range);
         rows.into_iter().for_each(|rows| self.locks.contention.note(&rows.start));
+        if let Some((holder, entries)) = holder.as_ref().zip(within(Space::Index)) {
+            holder.note_conflict_in(&entries.range);
+        }
         holder.take_if(|holder| holder.claim().tenure.is_none() && !rows.is_some_and(|rows| holder.has_row_in(rows)));
         // A transaction that has met a new catalog may go on under it.
         if holder.is_some() || contender.is_none() && within(Space::Meta).is_some() {

@@ -43,10 +43,10 @@ impl Contention {
         }
     }
 
-    /// Lists rows of one collection as written without a lock. False, and it lists none, if there is contention.
+    /// Lists rows as written without a lock. False, and it lists none, if there is contention.
     pub(super) fn admit(&self, rows: &[Key], id: HolderId, writer: &Weak<RowLocks>) -> bool {
         let mut seen = self.seen();
-        let until = rows.first().and_then(|row| seen.collections.get(&collection_of(row)?));
+        let until = rows.iter().filter_map(|row| seen.collections.get(&collection_of(row)?)).max();
         let has_rival = |row: &Key| seen.unlocked.get(row).is_some_and(|(other, _)| *other != id);
         if until.is_some_and(|until| now() < *until) || rows.iter().any(has_rival) {
             return false;
@@ -84,6 +84,7 @@ impl Contention {
     }
 }
 
+/// For an index entry, the id of its index stands in for that of a collection.
 fn collection_of(row: &[u8]) -> Option<(DatabaseId, CollectionId)> {
     document_owner(row).map(|owner| (owner.database, owner.collection))
 }

@@ -183,6 +183,12 @@ impl RowLocks {
         self.state().unlocked.keys().for_each(|row| self.leader.locks.contention.note(row));
     }
 
+    /// Notes a conflict in a range of index entries, if it has written one of them without a lock.
+    pub(super) fn note_conflict_in(&self, range: &KeyRange) {
+        let state = self.state();
+        state.unlocked.keys().filter(|row| range.covers(row)).for_each(|row| self.leader.locks.contention.note(row));
+    }
+
     /// Whether it has locked a row in this range.
     pub fn has_row_in(&self, range: &KeyRange) -> bool {
         self.state().rows.keys().any(|row| range.covers(row))

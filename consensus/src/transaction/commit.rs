@@ -75,7 +75,7 @@ impl Transaction {
         deadline: Instant,
     ) -> Result<CommitOutcome> {
         let CommitOptions { idempotency, answer } = options;
-        if self.writes.is_empty() && idempotency.is_none() {
+        if self.writes.is_empty() && idempotency.is_none() && !self.is_always_validated {
             if self.locks.is_some() {
                 self.confirm_locks(deadline).await?;
             }

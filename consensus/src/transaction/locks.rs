@@ -2,7 +2,7 @@
 //!
 //! Invariant: a transaction that has been granted a lock commits only if it still has it, also without a write.
 
-use super::Transaction;
+use super::{CommitOptions, Transaction};
 use crate::conflict_check::{LockMode, LockPolicy, deletion_mark};
 use crate::rpc::{LeaderLocation, RowLocks, Wanted};
 use crate::{Error, LockFailure, Result};
@@ -55,10 +55,15 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::lock_rows`], but not merely because no lock can be had.
-    pub fn lock_for_write<'f>(&'f mut self, rows: &'f [Key], deadline: Instant) -> BoxFuture<'f, Result<()>> {
+    pub fn lock_for_write<'f>(
+        &'f mut self,
+        space: Space,
+        rows: &'f [Key],
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<()>> {
         Box::pin(async move {
             let rows = &rows[..rows.len().min(WRITE_LOCKS_MAX.saturating_sub(self.locked_rows()))];
-            if rows.is_empty() || !self.is_worth_locking(rows) {
+            if rows.is_empty() || !self.is_worth_locking(space, rows) {
                 return Ok(());
             }
             match self.acquire(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
@@ -97,12 +102,27 @@ impl Transaction {
         self.locks.as_ref().map_or(Ok(()), |locks| locks.check())
     }
 
+    /// Makes its end validate its reads even if it has no write, in place of a lock that the leader cannot grant.
+    pub fn validate_without_writes(&mut self) {
+        self.is_always_validated = true;
+    }
+
     /// Ends a transaction without a write, as its commit would.
     ///
     /// # Errors
-    /// `Lock` unless it has had its locks until now; `DeadlineExceeded`.
+    /// `Lock` unless it has had its locks until now; `DeadlineExceeded`. After
+    /// [`Transaction::validate_without_writes`], those of a commit with a known outcome.
     pub fn confirm_locks(&self, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
+            if self.is_always_validated {
+                // An empty commit, which the leaders of all releases validate.
+                let empty = Transaction { is_always_validated: true, ..self.duplicate() };
+                assert!(empty.is_read_only(), "it has no write");
+                return match empty.commit(CommitOptions::default(), deadline).await {
+                    Err(Error::UnknownOutcome) => Err(Error::Conflict),
+                    committed => committed.map(drop),
+                };
+            }
             let Some(locks) = &self.locks else { return Ok(()) };
             locks.confirm(deadline).await
         })
@@ -138,7 +158,7 @@ impl Transaction {
     }
 
     /// Always if a lock needs no round trip, and otherwise under contention.
-    fn is_worth_locking(&mut self, rows: &[Key]) -> bool {
+    fn is_worth_locking(&mut self, space: Space, rows: &[Key]) -> bool {
         let leader = &self.node.leader;
         match leader.location() {
             LeaderLocation::Local => true,
@@ -146,18 +166,18 @@ impl Transaction {
             // In this order: an earlier writer of this node stays listed until the store has its commit.
             LeaderLocation::Remote(_) => {
                 !self.locks.get_or_insert_with(|| RowLocks::new(leader)).write_unlocked(rows)
-                    || self.is_outdated(&rows[..rows.len().min(COMPARED_ROWS_MAX)])
+                    || self.is_outdated(space, &rows[..rows.len().min(COMPARED_ROWS_MAX)])
             }
         }
     }
 
-    /// Whether this node's store shows that one of the documents has changed since the snapshot.
-    fn is_outdated(&self, rows: &[Key]) -> bool {
+    /// Whether this node's store shows that one of the rows has changed since the snapshot.
+    fn is_outdated(&self, space: Space, rows: &[Key]) -> bool {
         let newest = self.node.store.snapshot();
         newest.version() > self.version
             && newest.holdings().is_complete()
             && newest
-                .get_many(Space::Document, rows, newest.version())
+                .get_many(space, rows, newest.version())
                 .is_ok_and(|cells| cells.iter().flatten().any(|cell| cell.version > self.version))
     }
 }

@@ -82,6 +82,8 @@ pub struct Transaction {
     lock_timeout: Option<std::time::Duration>,
     /// [`Transaction::depend_on_existence`] was called.
     reads_existence: bool,
+    /// [`Transaction::validate_without_writes`] was called.
+    is_always_validated: bool,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -115,6 +117,7 @@ impl Transaction {
             locks: None,
             lock_timeout: None,
             reads_existence: false,
+            is_always_validated: false,
         }
     }
 

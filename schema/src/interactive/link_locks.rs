@@ -40,7 +40,7 @@ impl Interactive {
             let skipping = if matches!(how.1, LockPolicy::Skip(_)) { self.mark_reads() } else { None };
             let Lockable { target, positions, keys } = self.lockable((collection, field), links).await?;
             skipping.into_iter().for_each(|mark| self.forget_reads(mark));
-            let held = self.transaction.lock_rows(&keys, how, self.deadline).await?;
+            let held = self.take_locks(&keys, how).await?;
             held.iter().for_each(|at| self.transaction.depend_on(Space::Index, &keys[*at]));
             let held = Vec::from_iter(held.into_iter().map(|at| positions[at]));
             if skipping.is_some() {
@@ -50,7 +50,8 @@ impl Interactive {
             // The deletion of a record with many links writes none of their entries.
             let ends = held.iter().flat_map(|at| [(collection, links[*at].0), (target, links[*at].1)]);
             let ends = BTreeSet::from_iter(ends.map(|(end, id)| key::document(self.database.id(), end, id)));
-            self.transaction.lock_existence(&Vec::from_iter(ends), self.deadline).await?;
+            let locked = self.transaction.lock_existence(&Vec::from_iter(ends), self.deadline).await;
+            locked.or_else(|error| self.go_on_unlocked(error, how.1))?;
             Ok(held)
         })
     }
@@ -71,7 +72,7 @@ impl Interactive {
             let mut keys = self.lockable((collection, field), links).await?.keys;
             // So that two such statements cannot deadlock.
             keys.sort_unstable();
-            Ok(self.transaction.lock_for_write(&keys, self.deadline).await?)
+            Ok(self.transaction.lock_for_write(Space::Index, &keys, self.deadline).await?)
         })
     }
 

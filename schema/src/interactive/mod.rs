@@ -51,7 +51,7 @@ use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::{Error, ReadLimit, ReadSet, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
-use vivarium_storage::{CollectionId, FieldId, Version};
+use vivarium_storage::{CollectionId, FieldId, Key, Space, Version};
 
 /// What a transaction may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +85,10 @@ pub struct Interactive {
     /// The reads before each open [`ReadMark`].
     marked_reads: Vec<ReadSet>,
     has_read_catalog: bool,
+    /// The keys that [`Interactive::lock_new_keys`] has yet to lock.
+    new_keys: Vec<(Space, Key)>,
+    /// See [`Interactive::end_with_statement`].
+    ends_with_statement: bool,
 }
 
 impl Interactive {
@@ -146,6 +150,8 @@ impl Interactive {
                 references: DeferredReferences::default(),
                 marked_reads: Vec::new(),
                 has_read_catalog: false,
+                new_keys: Vec::new(),
+                ends_with_statement: false,
             })
         })
     }

@@ -55,7 +55,7 @@ impl Interactive {
             let mut reads = self.take_piece(mark);
             let mut fetched = Vec::new();
             for (collection, fields) in used {
-                if self.view().shows_as_stored(*collection) {
+                if self.view().shows_as_stored(*collection).await? {
                     fetched.push((
                         *collection,
                         fields,
@@ -89,7 +89,7 @@ impl Interactive {
         Box::pin(async move {
             let may_narrow = self.mode == Mode::ReadWrite && self.change.is_none();
             let mut view = self.view();
-            if !may_narrow || !view.shows_as_stored(collection) {
+            if !may_narrow || !view.shows_as_stored(collection).await? {
                 return view.records(collection, ids).await;
             }
             let mut sorted = ids.to_vec();

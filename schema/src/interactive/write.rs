@@ -36,13 +36,14 @@ impl Interactive {
         Box::pin(async move {
             self.offering(collection, "create", |collection| collection.operations.create)?;
             let (mut deferred, mut ids) = (self.references.for_writer(), Vec::with_capacity(data.len()));
+            deferred.new_keys_max = self.lockable_keys();
             for data in data.chunks(CREATED_AT_ONCE) {
                 let mut writer = self.writer(&mut deferred)?;
                 ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
                 writer.check_deferred().await?;
                 self.check_bounds()?;
             }
-            self.drawn = Vec::from_iter(deferred.drawn);
+            (self.drawn, self.new_keys) = (Vec::from_iter(deferred.drawn), deferred.new_keys);
             Ok(ids)
         })
     }
@@ -67,12 +68,13 @@ impl Interactive {
                 .into());
             }
             let (mut deferred, conflict) = (self.references.for_writer(), Conflict { key, overwrite: None });
+            deferred.new_keys_max = self.lockable_keys();
             let mut writer = self.writer(&mut deferred)?;
             let collection = writer.view.collection(collection);
             let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
             writer.check_deferred().await?;
             self.check_bounds()?;
-            self.drawn = Vec::from_iter(deferred.drawn);
+            (self.drawn, self.new_keys) = (Vec::from_iter(deferred.drawn), deferred.new_keys);
             Ok(if created.affected == 0 { Inserted::Existing(created.ids[0]) } else { Inserted::New(created.ids[0]) })
         })
     }

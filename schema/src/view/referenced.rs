@@ -7,7 +7,7 @@ use super::View;
 use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement, Scalar};
 use crate::{TransactionError, compute};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, ValueRef, key};
 
 /// The documents that are held at once only to find their keys.
 const DOCUMENTS_AT_ONCE: usize = 256;
@@ -17,8 +17,11 @@ pub(crate) type EntryOf<'a> = &'a (dyn Fn(&Collection, &Index, DocumentId, Docum
 
 impl View<'_> {
     /// Whether the existence and the stored fields of a record are all that decides what the caller sees of it.
-    pub(crate) fn shows_as_stored(&self, collection: CollectionId) -> bool {
-        !self.hides(collection) && self.policy.is_none_or(|policy| policy.read_conditions(collection).next().is_none())
+    /// Only a horizon hides an expired record, and the transaction then depends on the horizons.
+    pub(crate) async fn shows_as_stored(&mut self, collection: CollectionId) -> Result<bool, TransactionError> {
+        let has_rules = self.rules_hide(collection)
+            || self.policy.is_some_and(|policy| policy.read_conditions(collection).next().is_some());
+        Ok(!has_rules && self.backlog(collection).await?.is_none())
     }
 
     /// Stored documents of a collection that [it shows as stored](View::shows_as_stored). The caller may use only
@@ -38,7 +41,9 @@ impl View<'_> {
                 let cells = self.transaction.peek_documents(&keys).await?;
                 for ((id, key), cell) in ids.iter().zip(&keys).zip(&cells) {
                     let entry = |(index, cell): (&Index, &Cell)| {
-                        entry_of(collection, index, *id, Document::trusted(&cell.value))
+                        let document = Document::trusted(&cell.value);
+                        entry_of(collection, index, *id, document)
+                            .filter(|_| has_one_spelling(collection, index, document))
                     };
                     match index.zip(cell.as_ref()).and_then(entry) {
                         _ if mutant("reference-not-in-read-set") => {}
@@ -59,13 +64,20 @@ pub(crate) fn document_keys(database: DatabaseId, collection: CollectionId, ids:
     ids.iter().map(|id| key::document(database, collection, *id)).collect()
 }
 
-/// The narrowest unique index whose entry changes whenever one of the fields does.
+/// Whether no write can spell a document's key otherwise and keep its entry, as 1.0 for 1.00, or -0 for 0.
+fn has_one_spelling(collection: &Collection, index: &Index, document: Document<'_>) -> bool {
+    let mut fields = index.elements.iter().filter_map(|element| collection.field(element.path[0]));
+    fields.all(|field| match document.field(field.id) {
+        ValueRef::Decimal(number) => field.precision.is_some_and(|precision| precision.scale == number.scale()),
+        ValueRef::Float(number) => number != 0.0,
+        _ => true,
+    })
+}
+
+/// The narrowest unique index whose entry changes whenever the value of one of the fields does.
 fn covering_index<'c>(collection: &'c Collection, fields: &[FieldId]) -> Option<&'c Index> {
-    // Equal numbers may be spelled differently.
-    let is_exact = |field: &Field| {
-        !compute::is_virtual(field)
-            && !matches!(field.kind, FieldKind::Scalar(Scalar::Decimal | Scalar::Float | Scalar::Json))
-    };
+    let is_exact =
+        |field: &Field| !compute::is_virtual(field) && !matches!(field.kind, FieldKind::Scalar(Scalar::Json));
     let is_plain = |element: &IndexElement| {
         let field = if let [id] = element.path[..] { collection.field(id) } else { None };
         !element.each && element.json.is_empty() && field.is_some_and(is_exact)

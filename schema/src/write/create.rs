@@ -18,12 +18,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
-use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Value};
+use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Space, Value, key};
 
 pub(super) use change::Link;
 
 /// The memory of the revisions that are prepared in advance, to look up their unique keys in one batch.
 const PREPARED_BYTES_MAX: usize = 8 << 20;
+/// A longer key is not locked: the leader bounds its locks by their number.
+const LOCKED_KEY_BYTES_MAX: usize = 256;
 
 /// A record that is about to be created.
 pub(super) struct PendingRecord<'c, 'p> {
@@ -254,6 +256,7 @@ fn write<'f>(
             put_own_links(working_set, id, link, &first_links);
             working_set.confirm_revision(&permit, &revision, &place).await?;
         }
+        note_new_keys(working_set, &draft, &revision);
         working_set.write(revision, &place).await?;
         if let Some(Link::Pair(indexes, from)) = link
             && !mutant("nested-create-not-linked")
@@ -275,6 +278,26 @@ fn write<'f>(
         let effect = change::apply(working_set, collection, id, &draft.changes).await?;
         Ok(if has_upserts { change::ChangeEffect::Records } else { effect })
     })
+}
+
+/// Lists the keys at which a new record can meet another. A drawn number cannot, nor a key with a null, which ends in the id.
+fn note_new_keys(working_set: &mut WorkingSet<'_>, draft: &Draft, revision: &Revision<'_>) {
+    let room = working_set.deferred.new_keys_max - working_set.deferred.new_keys.len();
+    if room == 0 {
+        return;
+    }
+    let chosen = draft.id.is_some().then(|| key::document(working_set.database, revision.collection.id, revision.id));
+    let entries = revision.added.iter().filter(|(key, _, index)| {
+        index.unique
+            && key.len() <= LOCKED_KEY_BYTES_MAX
+            && !key.ends_with(&revision.id.0)
+            && !index.elements.iter().any(|element| draft.numbered.contains(&element.path[0]))
+    });
+    let entries = entries.map(|(key, ..)| (Space::Index, key.clone()));
+    working_set
+        .deferred
+        .new_keys
+        .extend(chosen.map(|key| (Space::Document, key)).into_iter().chain(entries).take(room));
 }
 
 /// Removes the many-to-many links from a restricted caller's draft. They are permitted before the record exists, and

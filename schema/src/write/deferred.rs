@@ -11,7 +11,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{CollectionId, DocumentId, FieldId, Key, key};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Key, Space, key};
 
 /// The pending violations of one mutation.
 #[derive(Debug, Default)]
@@ -32,6 +32,10 @@ pub struct Deferred {
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
     /// The last number that each `@autoIncrement` field was given.
     pub(crate) drawn: BTreeMap<(CollectionId, FieldId), i64>,
+    /// The first keys of new records that another transaction may be inserting too.
+    pub(crate) new_keys: Vec<(Space, Key)>,
+    /// How many of those the caller wants.
+    pub(crate) new_keys_max: usize,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
 }

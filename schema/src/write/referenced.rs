@@ -1,4 +1,4 @@
-//! The targets of an SQL transaction's new references. It depends on their existence and their keys only.
+//! The targets of an SQL transaction's new references and links. It depends on their existence and their keys only.
 
 use super::coerce::Draft;
 use super::entries;
@@ -32,16 +32,23 @@ pub(super) fn load_connected<'f>(
     Box::pin(async move {
         let mut wanted: BTreeMap<(CollectionId, Vec<FieldId>), BTreeSet<DocumentId>> = BTreeMap::new();
         for (holder, draft) in drafts {
+            // SQL changes only links in this way. It has looked up the keys of their ends itself.
+            for target in draft.changes.iter().flat_map(|change| change.action.targets()) {
+                if let RecordKey::Id(id) = target.record {
+                    wanted.entry((target.collection, Vec::new())).or_default().insert(id);
+                }
+            }
             for (field, target) in &draft.connects {
-                if let (Some(field), RecordKey::Id(id)) = (holder.field(*field), &target.record)
-                    && working_set.view.shows_as_stored(target.collection)
-                {
+                if let (Some(field), RecordKey::Id(id)) = (holder.field(*field), &target.record) {
                     let key = field.referenced_key(working_set.catalog).to_vec();
                     wanted.entry((target.collection, key)).or_default().insert(*id);
                 }
             }
         }
         for ((collection, key), ids) in wanted {
+            if !working_set.view.shows_as_stored(collection).await? {
+                continue;
+            }
             let ids = Vec::from_iter(ids);
             let cells = referenced_documents(&mut working_set.view, (collection, &key), &ids).await?;
             ids.into_iter().zip(cells).for_each(|(id, cell)| working_set.cache_referenced((collection, id), cell));

@@ -92,7 +92,7 @@ pub(super) fn update_one<'f>(
         for reference in &draft.references {
             working_set.load_documents(reference.target, [reference.id]).await?;
         }
-        if working_set.deferred.is_for_sql() && !draft.connects.is_empty() {
+        if working_set.deferred.is_for_sql() && !(draft.connects.is_empty() && draft.changes.is_empty()) {
             super::referenced::load_connected(working_set, vec![(collection, draft)]).await?;
         }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());

@@ -46,6 +46,14 @@ impl TableSource {
         self.wait_for_locks(table, async |open| open.lock_for_write((table.collection, operation), ids).await)
     }
 
+    /// Lets a block wait for those that have inserted a key of the rows that it has just inserted.
+    pub fn lock_new_keys(&self, table: &Table) -> Result<()> {
+        if !self.with(|open| Ok(open.has_new_keys()))? {
+            return Ok(());
+        }
+        self.wait_for_locks(table, async |open| open.lock_new_keys().await)
+    }
+
     /// Releases the row locks after `kept`, and returns when others can have them.
     pub fn unlock_rows(&self, kept: LockMark) {
         // A transaction that has ended has no locks.

@@ -15,7 +15,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
-use vivarium_schema::interactive::Mode;
+use vivarium_schema::interactive::{Interactive, Mode};
 use vivarium_sql_engine::{Result, Row, SqlState};
 use vivarium_storage::runtime::WorkMeter;
 
@@ -23,7 +23,7 @@ impl Session<'_> {
     /// Whether a statement has to run through [`Session::run_locking`].
     pub(super) fn locks_rows(&self, statement: &Statement, plan: &Plan) -> bool {
         statement.has_locking_clause()
-            || self.transaction.block != Block::None && matches!(plan, Plan::Write(write) if write.changes_rows())
+            || self.transaction.block != Block::None && matches!(plan, Plan::Write(write) if write.takes_turns())
     }
 
     /// `is_alone` says that it is the only statement of its transaction and writes nothing, so its locks end at once.
@@ -72,6 +72,9 @@ impl Session<'_> {
     ) -> Result<StatementResult, SessionError> {
         if statement.has_locking_clause() {
             source = self.snapshot_to_lock(statement, source)?;
+            if self.is_last_statement() {
+                source.change(Interactive::end_with_statement);
+            }
             // No commit validates the rows that `SKIP LOCKED` has passed over, or has not found.
             self.context.refuse_if_speculative()?;
         }

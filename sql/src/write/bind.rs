@@ -69,7 +69,13 @@ impl Insert {
                 defaults.push((at, bind_text(text, &column.sql, binder)?));
             }
         }
-        Ok(Insert { columns: Vec::new(), rows: Rows::Values(vec![Vec::new()]), defaults, conflict: None })
+        Ok(Insert {
+            columns: Vec::new(),
+            rows: Rows::Values(vec![Vec::new()]),
+            defaults,
+            conflict: None,
+            may_meet: false,
+        })
     }
 }
 
@@ -143,7 +149,10 @@ fn bind_insert(
         Some(ast::OnInsert::OnConflict(conflict)) => Some(on_conflict(conflict, (schema, table), scope, binder)?),
         Some(_) => return Err(Error::unsupported("ON DUPLICATE KEY").with_hint("Use ON CONFLICT (...) DO UPDATE.")),
     };
-    Ok(Insert { columns, rows, conflict, ..Insert::of_table(table, binder)? })
+    let is_drawn =
+        |at: &usize| matches!(table.columns[*at].filled, Filled::Id | Filled::Numbered(_)) && !columns.contains(at);
+    let may_meet = table.indexes.iter().any(|index| index.is_unique() && !index.columns.iter().any(is_drawn));
+    Ok(Insert { columns, rows, conflict, may_meet, ..Insert::of_table(table, binder)? })
 }
 
 fn bare_values(query: &ast::Query) -> Option<&ast::Values> {

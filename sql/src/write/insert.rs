@@ -24,6 +24,8 @@ pub(crate) struct Insert {
     /// The defaults that SQL evaluates, by column. The writer fills in all others.
     pub(super) defaults: Vec<(usize, Expression)>,
     pub(super) conflict: Option<OnConflict>,
+    /// It has a unique key that the server does not draw, so another insert may have the same.
+    pub(super) may_meet: bool,
 }
 
 pub(super) enum Rows {
@@ -215,6 +217,7 @@ impl Target<'_> {
             let created = self.write(async |transaction| transaction.create(self.table.collection, &inputs).await);
             let is_last = ids.len() + ready == rows.len();
             ids.extend(created.map_err(|error| if is_last { error } else { self.unless_in_later_batch(error) })?);
+            self.source.lock_new_keys(self.table)?;
             self.settle(&ids[ids.len() - ready..])?;
             self.source.note_drawn()?;
             size = BATCH.min(2 * ready);
@@ -273,6 +276,7 @@ impl Target<'_> {
         let inserted = self.write(async |open| open.create_unless(self.table.collection, &input, key).await)?;
         self.source.note_drawn()?;
         if let Inserted::New(id) = inserted {
+            self.source.lock_new_keys(self.table)?;
             self.settle(&[id])?;
         }
         Ok(inserted)

@@ -9,6 +9,7 @@ use crate::scan::TableSource;
 use crate::tables::{Links, Start, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Input;
+use vivarium_schema::catalog::AccessOperation;
 use vivarium_schema::interactive::Link;
 use vivarium_schema::write::Edit;
 use vivarium_sql_engine::{Error, Result, Row, SqlState};
@@ -81,6 +82,7 @@ impl Target<'_> {
         for (owner, other) in pairs {
             keys.entry(*owner).or_default().push(key_input(links.target, *other));
         }
+        self.source.lock_for_write(self.table, AccessOperation::Update, keys.keys().copied().collect())?;
         let edit = |keys: &[Input]| Edit::of(object(&field.name, object(action, Input::List(keys.to_vec()))));
         let edits = keys.iter().flat_map(|(owner, keys)| keys.chunks(BATCH).map(|keys| (*owner, edit(keys))));
         let edits: Vec<_> = edits.collect();

@@ -100,11 +100,11 @@ impl WriteStatement {
         }
     }
 
-    /// Whether it may update or delete rows.
-    pub fn changes_rows(&self) -> bool {
+    /// Whether it may write a row or a key that others write too.
+    pub fn takes_turns(&self) -> bool {
         self.parts.iter().any(|(part, _)| match part {
             Part::Write(write) => match &write.action {
-                Action::Insert(insert) => matches!(insert.conflict, Some(OnConflict::Update(..))),
+                Action::Insert(insert) => insert.conflict.is_some() || insert.may_meet,
                 Action::Update(..) | Action::Delete(_) => true,
             },
             Part::Query(_) => false,

@@ -31,6 +31,18 @@ async fn a_transaction_without_writes_validates_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_transaction_without_writes_is_validated_in_place_of_a_lock() {
+    let (_dir, node) = new_node().await;
+    let mut reader = begin(&node).await;
+    get(&mut reader, "a").await;
+    reader.validate_without_writes();
+    write(&node, "b", "1").await;
+    reader.confirm_locks(soon()).await.unwrap();
+    write(&node, "a", "1").await;
+    assert!(matches!(reader.confirm_locks(soon()).await, Err(Error::Conflict)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_seen_before_it_commits_and_nothing_is_left_when_it_does_not() {
     let (_dir, node) = new_node().await;
     let mut writer = begin(&node).await;

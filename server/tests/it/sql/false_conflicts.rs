@@ -3,6 +3,7 @@
 use super::client::Client;
 use super::fixture::{ACCOUNTS, SqlServer};
 use crate::app::{create_key, first_key};
+use crate::harness::cluster::until;
 use std::sync::Barrier;
 use std::thread::scope;
 
@@ -114,6 +115,53 @@ fn a_foreign_key_depends_on_the_existence_and_the_key_of_its_row() {
         other.run(change);
         assert_eq!(block.query("COMMIT").code(), code, "{change}");
     }
+}
+
+#[test]
+fn a_foreign_key_to_a_number_depends_on_its_row_only_if_that_can_spell_it_otherwise() {
+    let server = SqlServer::start();
+    let (mut block, mut other) = (server.session(""), server.session(""));
+    for (ty, change, code) in [
+        ("numeric(6,2)", "views = 1", ""),
+        ("numeric(6,2)", "id = 2", "40001"),
+        ("float8", "views = 1", ""),
+        ("numeric", "id = 1.50", "40001"),
+    ] {
+        other.run(&format!("CREATE TABLE sizes (id {ty} PRIMARY KEY, views int); INSERT INTO sizes VALUES (1.5)"));
+        other.run(&format!("CREATE TABLE shoes (size {ty} REFERENCES sizes)"));
+        block.run("BEGIN; INSERT INTO shoes VALUES (1.5) RETURNING *");
+        other.run(&format!("UPDATE sizes SET {change}"));
+        assert_eq!(block.query("COMMIT").code(), code, "{ty}: {change}");
+        other.run("DROP TABLE shoes, sizes");
+    }
+}
+
+#[test]
+fn a_foreign_key_to_a_row_that_can_expire_conflicts_only_with_its_expiry() {
+    let server = SqlServer::with(
+        r#"type Topic @collection @table(key: "name") @ttl(field: "ends")
+             { id: ID! name: String! @unique views: Int ends: DateTime }
+           type Reply @collection { id: ID! topic: Topic! @relation(onDelete: CASCADE) }"#,
+        "",
+    );
+    let (mut block, mut other) = (server.session("INSERT INTO topics (name) VALUES ('a')"), server.session(""));
+    let reply = "BEGIN; INSERT INTO replies (topic_id) VALUES ('a') RETURNING *";
+    block.run(reply);
+    other.run("UPDATE topics SET views = 1");
+    block.run("COMMIT");
+    block.run(reply);
+    other.run("UPDATE topics SET ends = now()");
+    until("it has expired", || (other.rows("SELECT count(*) FROM topics") == "0").then_some(()));
+    block.fails("COMMIT", "40001");
+}
+
+#[test]
+fn upserts_of_one_new_key_need_no_retry() {
+    let server = SqlServer::start();
+    let mut session = server.session(BLOG);
+    let upsert = "INSERT INTO posts VALUES (9, 1) ON CONFLICT (id) DO UPDATE SET views = posts.views + 1";
+    run_together(&server, 2, &["INSERT INTO jobs VALUES (0, $) ON CONFLICT DO NOTHING", upsert]);
+    assert_eq!(session.rows("SELECT views FROM posts WHERE id = 9"), (2 * CLIENTS).to_string());
 }
 
 #[test]

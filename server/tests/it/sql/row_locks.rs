@@ -56,6 +56,51 @@ fn a_waiter_goes_on_with_what_the_holder_has_committed() {
 }
 
 #[test]
+fn an_insert_waits_for_the_block_that_has_inserted_its_key() {
+    let server = SqlServer::start();
+    let mut holder = server.session("CREATE TABLE tags (id serial PRIMARY KEY, name text UNIQUE, n int DEFAULT 1)");
+    let mut waiter = server.session("");
+    // Its entry is shorter than the key of a document, as long, or longer.
+    for name in [1, 13, 14, 40].map(|length| "x".repeat(length)) {
+        for (clause, end, expected) in [
+            ("ON CONFLICT (name) DO UPDATE SET n = tags.n + 1", "COMMIT", ["", "1 2", "2|3"]),
+            ("ON CONFLICT (name) DO NOTHING", "COMMIT", ["", "1", "2|2"]),
+            ("ON CONFLICT DO NOTHING", "COMMIT", ["", "1", "2|2"]),
+            ("", "COMMIT", ["23505", "", "1|1"]),
+            ("", "ROLLBACK", ["", "1 1", "2|2"]),
+        ] {
+            holder.run(&format!("DELETE FROM tags; COMMIT; BEGIN; INSERT INTO tags (name) VALUES ('{name}')"));
+            let text = format!("BEGIN; INSERT INTO tags (name) VALUES ('own'), ('{name}') {clause} RETURNING n");
+            start_waiting(&server, &mut waiter, &text);
+            holder.run(end);
+            let answer = waiter.answer();
+            let stored = waiter.rows("COMMIT; SELECT count(*), sum(n) FROM tags");
+            assert_eq!([answer.code(), answer.rows(), stored], expected, "{text}");
+        }
+    }
+    holder.run("BEGIN; INSERT INTO tags (name) VALUES (NULL)");
+    await_gauge(&server, "row_locks", 0);
+    holder.run("INSERT INTO tags (name) VALUES ('lone')");
+    start_waiting(&server, &mut waiter, "INSERT INTO tags (name) VALUES ('lone')");
+    holder.run("COMMIT");
+    assert_eq!(waiter.answer().code(), "23505");
+}
+
+#[test]
+fn a_block_finds_a_key_that_is_newer_than_its_snapshot_unless_it_has_seen_none() {
+    let server = SqlServer::start();
+    let (mut other, mut block) = (server.session(ACCOUNTS), server.session(""));
+    block.run("BEGIN; UPDATE accounts SET balance = 1 WHERE id = 1; SAVEPOINT a");
+    other.run("INSERT INTO accounts VALUES (4, 4)");
+    block.fails("INSERT INTO accounts VALUES (4, 0)", "23505");
+    assert_eq!(block.rows(&format!("ROLLBACK TO a; {BALANCES}; COMMIT")), "1 100 100 4");
+
+    block.run("BEGIN; SELECT 1 FROM accounts WHERE id = 5");
+    other.run("INSERT INTO accounts VALUES (5, 5)");
+    block.fails("INSERT INTO accounts VALUES (5, 0) ON CONFLICT DO NOTHING", "40001");
+}
+
+#[test]
 fn a_lock_shows_the_other_rows_that_its_last_holder_has_written() {
     let server = SqlServer::start();
     let (mut holder, mut waiter) =
@@ -269,6 +314,39 @@ fn the_rows_of_a_link_table_are_locked_one_by_one() {
     await_gauge(&server, "row_locks", 0);
 }
 
+#[test]
+fn the_writers_of_links_take_turns_with_those_of_their_first_record() {
+    let server = SqlServer::with(
+        r#"type Post @collection @table(key: "number") { id: ID! number: Int! @unique views: Int
+             tags: [Tag!]! @relation(inverse: "posts") }
+           type Tag @collection { id: ID! views: Int posts: [Post!]! @relation(inverse: "tags") }"#,
+        "",
+    );
+    let (mut holder, mut other) = (server.session("INSERT INTO posts (number) VALUES (1)"), server.session(""));
+    let [a, b, c] = [(); 3].map(|()| holder.rows("INSERT INTO tags (views) VALUES (0) RETURNING id"));
+    let link = |tag: &str| format!("INSERT INTO posts_tags VALUES (1, '{tag}') ON CONFLICT DO NOTHING");
+    let unlink = |tag: &str| format!("DELETE FROM posts_tags WHERE post_id = 1 AND tag_id = '{tag}'");
+    let view = || "UPDATE posts SET views = coalesce(views, 0) + 1".to_owned();
+    for (first, second, links) in [
+        (link(&a), link(&b), "2"),
+        (unlink(&a), unlink(&b), "0"),
+        (link(&a), link(&a), "1"),
+        (view(), unlink(&a), "0"),
+        (view(), format!("INSERT INTO posts_tags VALUES (1, '{a}')"), "1"),
+        (link(&b), view(), "2"),
+    ] {
+        holder.run(&format!("BEGIN; {first}"));
+        start_waiting(&server, &mut other, &format!("BEGIN; {second}; COMMIT"));
+        holder.run("COMMIT");
+        assert_eq!([other.answer().code(), other.rows("SELECT count(*) FROM posts_tags")], ["", links], "{second}");
+    }
+    for (change, code) in [("UPDATE tags SET views = 1", ""), ("DELETE FROM tags", "40001")] {
+        holder.run(&format!("DELETE FROM posts_tags; COMMIT; BEGIN; {}", link(&c)));
+        other.run(change);
+        assert_eq!(holder.query("COMMIT").code(), code, "{change}");
+    }
+}
+
 fn with_more_jobs_than_can_be_locked(server: &SqlServer) -> Client {
     let mut session = server.session("CREATE TABLE jobs (id int PRIMARY KEY)");
     for first in (0..66_000).step_by(6_000) {
@@ -282,6 +360,8 @@ fn a_lone_query_returns_more_rows_than_can_be_locked() {
     let server = SqlServer::start();
     let mut session = with_more_jobs_than_can_be_locked(&server);
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
+    let counted = "INSERT INTO jobs SELECT count(*) FROM (SELECT id FROM jobs FOR UPDATE) all_jobs RETURNING id";
+    assert_eq!(session.rows(counted), "66000");
     session.fails("BEGIN; SELECT id FROM jobs FOR UPDATE", "54000");
 }
 
@@ -424,10 +504,14 @@ fn the_first_blocks_that_meet_on_a_follower_take_turns() {
         seen.push(second.query(&take(&g)).code());
         first.query("ROLLBACK TO s");
         seen.push(second.query(&take(&g)).rows());
-        first.query("ROLLBACK");
+        let upsert = format!("INSERT INTO {f} VALUES (3, 1) ON CONFLICT (id) DO UPDATE SET n = 7 RETURNING n");
+        first.query(&format!("ROLLBACK; BEGIN; {upsert}"));
+        second.start(&format!("BEGIN; {upsert}; COMMIT"));
+        until("it waits", || (gauge("row_lock_waiters").ends_with('1') || gauge("term") != term).then_some(()));
+        seen.extend([first.query("COMMIT").code(), second.answer().rows()]);
         let turns = ["1", "vivarium_node_row_locks 0", "", "2"].repeat(3);
         (gauge("term") == term)
-            .then(|| assert_eq!(seen, [&[""][..], &turns, &["2", "40001", "2", "0", "55P03", "0"]].concat()))
+            .then(|| assert_eq!(seen, [&[""][..], &turns, &["2", "40001", "2", "0", "55P03", "0", "", "7"]].concat()))
     });
 }
 

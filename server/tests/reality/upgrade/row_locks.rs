@@ -42,8 +42,13 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
     session.run(&format!("BEGIN; INSERT INTO replies (topic_id) VALUES ('{id}')"));
     cluster.with(OLD, |server| server.data(delete, json!({})));
     session.fails("COMMIT", "40001");
-    session.fails("SELECT 1 FROM topics FOR UPDATE", "0A000");
-    session.run("BEGIN; UPDATE topics SET views = 1; COMMIT");
+    assert_eq!(session.rows("SELECT 1 FROM topics FOR UPDATE SKIP LOCKED"), "1");
+    session.fails("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT", "0A000");
+    session.run("ROLLBACK; BEGIN; SELECT 1 FROM topics FOR UPDATE; UPDATE topics SET views = 1; COMMIT");
+    session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE; COMMIT; BEGIN; SELECT views FROM topics FOR UPDATE");
+    let view = r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 7 }) { __typename } }"#;
+    cluster.with(OLD, |server| server.data(view, json!({})));
+    session.fails("COMMIT", "40001");
 
     lead(NEW);
     session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE");
