@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::database::DatabaseInfo;
 
 /// The databases that the operator has created, by id.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct DatabaseModel {
     databases: BTreeMap<u32, Tenant>,
     /// Every record has a number of its own, across all databases.
@@ -26,7 +26,7 @@ pub enum Life {
     Purged,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Tenant {
     name: String,
     life: Life,
@@ -73,6 +73,14 @@ impl DatabaseModel {
             Some(earlier) => violation("id-reused", format!("{name} has the id {id}, which {} had", earlier.name)),
             None => Ok(()),
         }
+    }
+
+    /// The purge of a database that was not known so far has begun.
+    ///
+    /// # Errors
+    /// As [`DatabaseModel::create`].
+    pub fn discard(&mut self, id: u32, name: &str) -> Result<(), Violation> {
+        self.create(id, name).map(|()| self.enter(id, Life::Purged))
     }
 
     /// A change of a database was acknowledged.

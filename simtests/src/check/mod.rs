@@ -6,6 +6,7 @@ pub mod canary;
 pub mod cells;
 pub mod certificate;
 pub mod content;
+pub mod copies;
 pub mod databases;
 pub mod dump;
 pub mod elle;

@@ -81,6 +81,13 @@ impl Tenants {
         session.await.unwrap_or(Ok(()))
     }
 
+    /// Drops and purges a copy, whole or not. The audit then looks for its remains.
+    pub async fn discard(&self, id: u32, name: &str) -> Result<(), Violation> {
+        self.send(name, DatabaseChange::Drop).await;
+        self.send(name, DatabaseChange::Purge).await;
+        self.model.get().discard(id, name)
+    }
+
     /// Waits for the purges, which must leave nothing. Then brings the dropped databases back, for the audit.
     pub async fn finish(&self) -> Result<(), Violation> {
         if !self.model.get().all(Life::Purged).is_empty() {
@@ -162,11 +169,12 @@ impl Tenants {
     }
 
     async fn check_registry(&self) -> Result<(), Violation> {
-        let registry = self.registry().await;
-        self.model.get().check_registry(&registry)
+        // Copies are discarded meanwhile.
+        let before = self.model.get().clone();
+        before.check_registry(&self.registry().await)
     }
 
-    async fn registry(&self) -> Vec<DatabaseInfo> {
+    pub async fn registry(&self) -> Vec<DatabaseInfo> {
         let list = async |handle: NodeHandle| {
             handle.run(|databases| async move { databases.list(&Session::admin()).await.ok() }).await?
         };

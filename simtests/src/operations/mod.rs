@@ -3,6 +3,7 @@
 //! An operator waits for every answer until the node dies, so no request of theirs arrives after its successor.
 
 mod backups;
+mod copies;
 mod databases;
 mod erasure;
 mod features;
@@ -78,11 +79,12 @@ impl Operators {
     pub fn start(&self, plan: &Plan) {
         let began = Instant::now();
         let (mut changes, mut steps) = (Vec::new(), Vec::new());
-        let mut erasures = Vec::new();
+        let (mut erasures, mut copies) = (Vec::new(), Vec::new());
         for scheduled in &plan.operations {
             let (at, operators) = (began + Duration::from_millis(scheduled.at_ms), self.clone());
             match scheduled.operation {
                 Operation::Database { name, change } => changes.push((at, name, change)),
+                Operation::Copy { kind } => copies.push((at, kind)),
                 Operation::Vault { step } => steps.push((at, step)),
                 Operation::Erasure { step } => erasures.push((at, step)),
                 operation => self.spawn(async move {
@@ -102,6 +104,9 @@ impl Operators {
         }
         if !erasures.is_empty() {
             self.spawn(erasure::run(self.nodes.clone(), erasures));
+        }
+        if !copies.is_empty() {
+            self.spawn(copies::run(self.nodes.clone(), self.tenants.clone(), copies));
         }
         if changes.is_empty() {
             return;
@@ -183,6 +188,7 @@ impl Operators {
             Operation::Search { step } => self.blog.as_ref().expect("the plan has its steps").take(step).await,
             // Each kind of ordered steps has its own task, and the cluster starts its machines.
             Operation::Database { .. }
+            | Operation::Copy { .. }
             | Operation::Vault { .. }
             | Operation::Erasure { .. }
             | Operation::OlderRelease { .. }

@@ -16,7 +16,7 @@ pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, Schedu
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
 pub use geography::Geography;
 pub use operations::{
-    DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
+    CopyKind, DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
 };
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};

@@ -39,6 +39,11 @@ pub enum Operation {
         /// The change.
         change: DatabaseChange,
     },
+    /// Copies a database that is being written. Copies are made in order.
+    Copy {
+        /// How.
+        kind: CopyKind,
+    },
     /// A session on one node writes to a further database, and reads it after each write.
     Write {
         /// The number in its name.
@@ -140,6 +145,18 @@ pub enum DatabaseChange {
     Undrop,
     /// Deletes a dropped one for good.
     Purge,
+}
+
+/// How a database is copied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CopyKind {
+    /// As it is, while records are also erased.
+    Present,
+    /// As it was before a write and an erasure.
+    Past,
+    /// The copy is dropped after some writes.
+    Cancelled,
 }
 
 /// What happens in the database with encrypted fields.
@@ -368,6 +385,10 @@ fn draw_databases(draft: &mut Draft) {
                 shift_ms += 300;
             }
         }
+    }
+    let second = *draft.rng.pick(&[CopyKind::Past, CopyKind::Past, CopyKind::Cancelled]);
+    for kind in [CopyKind::Present, second] {
+        draft.scatter(Operation::Copy { kind });
     }
 }
 
