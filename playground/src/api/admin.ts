@@ -117,7 +117,7 @@ export interface ApplyOptions {
 }
 
 /** Applies a schema, or tries how that would go. The applied module stays. */
-export const applySchema = async (sdl: string, options: ApplyOptions) =>
+export const applySchema = async (sdl: string, options: ApplyOptions, database?: string) =>
   (
     await admin<{ applySchema: Applied }>(
       `mutation ($sdl: String!, $dryRun: Boolean!, $force: Boolean!, $accept: [String!]!, $expectedVersion: Int) {
@@ -127,6 +127,8 @@ export const applySchema = async (sdl: string, options: ApplyOptions) =>
           ... on RefusedChange { reason }
           ... on VersionMismatch { expected found } } }`,
       { sdl, ...options },
+      undefined,
+      database,
     )
   ).applySchema;
 

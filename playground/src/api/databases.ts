@@ -2,7 +2,7 @@
 //! They go through `main`, which stays when the selected database is dropped.
 
 import { admin, type Size } from './admin';
-import { MAIN } from './connection';
+import { MAIN, database as selected } from './connection';
 
 /** Null: no limit. */
 export interface Quotas {
@@ -21,16 +21,62 @@ export interface Database {
   /** Until when a dropped database can be brought back; null once its deletion has begun. */
   purgeMicros: string | null;
   quotas: Quotas;
+  copy: Copy | null;
 }
 
-export const isActive = (database: Database): boolean => database.droppedMicros === null;
+/** Where a copy comes from, and how far it is. */
+export interface Copy {
+  source: string;
+  state: 'UNFINISHED' | 'WHOLE' | 'FAILED';
+  version: string | null;
+  failure: string | null;
+  progress: { copiedBytes: string; totalBytes: string } | null;
+}
 
-const ask = <T>(query: string, variables?: Record<string, unknown>) => admin<T>(query, variables, undefined, MAIN);
+export const COPY = 'copy { source state version failure progress { copiedBytes totalBytes } }';
 
-export async function loadDatabases(): Promise<Database[]> {
+/** False for a copy that is unfinished or has failed. */
+export const isWhole = ({ copy }: Database): boolean => !copy || copy.state === 'WHOLE';
+
+export const isActive = (database: Database): boolean => database.droppedMicros === null && isWhole(database);
+
+export const ask = <T>(query: string, variables?: Record<string, unknown>) =>
+  admin<T>(query, variables, undefined, MAIN);
+
+/** Of the active databases, and of the others. */
+const LOADED_MAX = 256;
+
+export interface FoundDatabases {
+  /** The one with exactly that name, or else the selected one, comes first. Then the oldest. */
+  databases: Database[];
+  /** These count those that were not loaded too. */
+  activeCount: number;
+  inactiveCount: number;
+}
+
+/** The databases that have a text in their names. */
+export async function findDatabases(text = ''): Promise<FoundDatabases> {
+  const part = text.trim().toLowerCase();
+  if (!/^[a-z0-9_-]{0,63}$/.test(part)) return { databases: [], activeCount: 0, inactiveCount: 0 };
   const fields =
     'name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost sessions }';
-  return (await ask<{ databases: Database[] }>(`{ databases { ${fields} } }`)).databases;
+  type Page = { databases: Database[]; totalCount: number };
+  // The inactive ones first: a copy that becomes whole meanwhile is then in both lists, not in neither.
+  const { exact, active, inactive } = await ask<Record<'exact' | 'active' | 'inactive', Page>>(
+    `query ($name: String!, $pattern: String!) {
+      inactive: databasePage(matching: $pattern, active: false, first: ${LOADED_MAX}) { ...page }
+      exact: databasePage(matching: $name, active: true) { ...page }
+      active: databasePage(matching: $pattern, active: true, first: ${LOADED_MAX}) { ...page }
+    }
+    fragment page on DatabasePage { totalCount databases { ${fields} ${COPY} } }`,
+    { name: part || selected, pattern: `*${part}*` },
+  );
+  const others = active.databases.filter(one => one.name !== exact.databases[0]?.name);
+  return {
+    databases: [...exact.databases, ...others, ...inactive.databases],
+    activeCount: active.totalCount,
+    inactiveCount: inactive.totalCount,
+  };
 }
 
 export const changeDatabase = (change: 'create' | 'drop' | 'undrop' | 'purge', name: string) =>

@@ -1,12 +1,16 @@
 //! The database switcher. Only a cluster admin may list databases; other callers type a name.
 
+import { useState } from 'preact/hooks';
 import { database, homeOf } from '../api/connection';
-import { isActive, loadDatabases } from '../api/databases';
+import { findDatabases, isActive } from '../api/databases';
 import { href, route } from '../router';
 import { privileges } from '../state/session';
 import { FormDialog, TextField } from '../ui/FormDialog';
 import { useLoaded } from '../ui/useLoaded';
+import { counted } from '../words';
 import { closeDialog } from './dialogs';
+
+const SHOWN_MAX = 20;
 
 function open(name: string): void {
   if (name === database) closeDialog();
@@ -15,8 +19,11 @@ function open(name: string): void {
 
 export function DatabaseDialog() {
   const canList = privileges.value?.clusterAdmin;
-  const { value: all, error } = useLoaded(async () => (canList ? loadDatabases() : undefined), [canList]);
-  const names = all?.filter(isActive).map(one => one.name);
+  const [typed, setTyped] = useState('');
+  const { value: found, error } = useLoaded(async () => (canList ? findDatabases(typed) : undefined), [canList, typed]);
+  const shown = found?.databases.filter(isActive).slice(0, SHOWN_MAX);
+  const names = shown?.map(one => one.name);
+  const hidden = (found?.activeCount ?? 0) - SHOWN_MAX;
   return (
     <FormDialog
       title="Switch database"
@@ -24,7 +31,7 @@ export function DatabaseDialog() {
       onSubmit={values => open(values('database').trim())}
       onClose={closeDialog}
     >
-      <TextField label="Name" name="database" suggestions={names} />
+      <TextField label="Name" name="database" onInput={event => setTyped(event.currentTarget.value)} />
       {names && (
         <ul class="entries" aria-label="Databases">
           {names.map(name => (
@@ -37,6 +44,7 @@ export function DatabaseDialog() {
           ))}
         </ul>
       )}
+      {hidden > 0 && <p class="muted">Type to find the other {counted(hidden, 'database')}.</p>}
       {error && <p class="bad">{error}</p>}
       <p class="muted">
         {canList ? (

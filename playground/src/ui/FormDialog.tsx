@@ -68,6 +68,7 @@ type FieldProps = Pick<InputHTMLAttributes, 'name' | 'defaultValue' | 'readOnly'
   label: string;
   secret?: boolean;
   suggestions?: readonly string[];
+  onInput?: (event: { currentTarget: HTMLInputElement }) => void;
 };
 
 /** A required line of text. */

@@ -216,6 +216,22 @@ describe('overview, databases and palette', () => {
     await dialog.waitFor({ state: 'detached' });
   });
 
+  test('any of hundreds of databases is found on the page and in the switcher', async () => {
+    for (let number = 269; number >= 0; number--) {
+      await server.admin(`mutation { createDatabase(name: "t-${number}") { name } }`);
+    }
+    await page.goto(`${server.url}${PREFIX}/#/databases`);
+    await page.getByText('Find the other 251 databases by name.').waitFor();
+    await page.getByLabel('Find a database').fill('T-1');
+    await card(page, 't-1').waitFor();
+    await button(page, 'Database: main. Switch database').click();
+    await dialog.getByText('Type to find the other 251 databases.').waitFor();
+    assert.equal(await dialog.getByRole('listitem').count(), 20);
+    await dialog.getByLabel('Name').fill('-0');
+    await button(dialog, 't-0').click();
+    await button(page, 'Database: t-0. Switch database').waitFor();
+  });
+
   if (IS_LONG) {
     test("long: a database's admin and a monitor see what their keys open", async () => {
       const signIn = async (roles, cluster) => {

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { type ErasureCount, erasurePreview } from '../../api/admin';
+import { copyNames } from '../../api/copies';
 import { messageOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
@@ -10,6 +11,7 @@ import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
+import { useLoaded } from '../../ui/useLoaded';
 import { counted, countedRecords } from '../../words';
 import { again } from './browse';
 import { withdrawUndo } from './commit';
@@ -28,6 +30,7 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
   const [counts, setCounts] = useState<ErasureCount[]>();
   const [fault, setFault] = useState('');
   const [isBusy, setBusy] = useState(false);
+  const { value: copies = [], error: unlisted } = useLoaded(copyNames);
   useEffect(() => {
     if (isPending(row)) setFault(PENDING);
     else erasurePreview(collection.name, [row.id]).then(setCounts, error => setFault(messageOf(error)));
@@ -70,6 +73,10 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
             <p class="muted">
               Their bytes leave a node's disk with <code>vivarium compact</code>. Older backups keep them.
             </p>
+            {copies.length > 0 && (
+              <p class="note warn-note">Copies of this database may have them too: {copies.join(', ')}.</p>
+            )}
+            {unlisted && <p class="bad">The copies of this database cannot be listed: {unlisted}</p>}
           </>
         )}
       </div>

@@ -3,13 +3,14 @@
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
 import { homeOf, MAIN, database as selected, urlOf } from '../../api/connection';
-import { type Database, isActive, loadCollections, loadDatabases } from '../../api/databases';
+import { type Database, findDatabases, isActive, isWhole, loadCollections } from '../../api/databases';
 import { href, replace, route } from '../../router';
 import { Amounts } from '../../ui/Amounts';
 import { Card } from '../../ui/Card';
 import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
 import { counted } from '../../words';
+import { Copies, CopyDialog } from './Copies';
 import { CreateDialog, DropDialog, type Props, PurgeDialog, QuotasDialog, UndropDialog } from './DatabaseDialogs';
 import { QUOTAS, quotaText } from './quotas';
 import './databases.css';
@@ -23,29 +24,32 @@ const ADDRESSES = { GraphQL: '/graphql', REST: '/rest', OpenAPI: '/openapi.json'
 type Ask = (Dialog: ComponentType<Props>, database: Database) => void;
 
 export default function Databases() {
-  const { value: all, error, reload } = useLoaded(loadDatabases);
+  // Undefined until something is typed. From then on the field stays, whatever is found.
+  const [filter, setFilter] = useState<string>();
+  const { value: found, error, reload } = useLoaded(() => findDatabases(filter), [filter]);
+  const { databases: all, activeCount = 0, inactiveCount = 0 } = found ?? {};
   const [asked, setAsked] = useState<{ Dialog: ComponentType<Props>; database: Database }>();
-  const [filter, setFilter] = useState('');
   const ask: Ask = (Dialog, database) => setAsked({ Dialog, database });
   const close = () => {
     setAsked(undefined);
     if (route.value.rest) replace('databases');
     reload();
   };
-  const named = all?.filter(one => one.name.includes(filter.trim().toLowerCase())) ?? [];
-  const active = named.filter(isActive).sort((a, b) => Number(b.name === selected) - Number(a.name === selected));
-  const dropped = named.filter(one => !isActive(one));
+  const named = all ?? [];
+  const active = named.filter(isActive);
+  const unloaded = inactiveCount - (named.length - active.length);
+  const dropped = named.filter(one => one.droppedMicros && (isWhole(one) || one.purgeMicros));
   return (
     <div class="sheet">
       <div class="page-head">
         <h1>Databases</h1>
         <p>Each has its own schema, records, keys and users. They share the cluster's log and disk.</p>
-        {(filter || (all && all.length > COUNTED_MAX)) && (
+        {(filter !== undefined || (all && all.length > COUNTED_MAX)) && (
           <input
             type="search"
             aria-label="Find a database"
             placeholder="Find a database"
-            value={filter}
+            value={filter ?? ''}
             onInput={event => setFilter(event.currentTarget.value)}
           />
         )}
@@ -61,6 +65,7 @@ export default function Databases() {
       {!all && !error && <p class="muted">Loading</p>}
       {all && (
         <div class="cards databases">
+          <Copies databases={all.filter(one => !isWhole(one))} reload={reload} />
           {active.slice(0, CARDS_MAX).map(one => (
             <Active
               key={`${one.name} ${one.createdMicros}`}
@@ -69,12 +74,13 @@ export default function Databases() {
               ask={ask}
             />
           ))}
-          {active.length > CARDS_MAX && (
-            <p class="whole muted">Find the other {counted(active.length - CARDS_MAX, 'database')} by name.</p>
+          {activeCount > CARDS_MAX && (
+            <p class="whole muted">Find the other {counted(activeCount - CARDS_MAX, 'database')} by name.</p>
           )}
           {filter && active.length === 0 && <p class="whole muted">No active database has this in its name.</p>}
           {all.filter(isActive).length <= 2 && !filter && <Another />}
-          <Dropped databases={dropped} taken={all.filter(isActive).map(one => one.name)} ask={ask} />
+          <Dropped databases={dropped} taken={all.filter(one => !one.droppedMicros).map(one => one.name)} ask={ask} />
+          {unloaded > 0 && <p class="whole muted">Find the other {counted(unloaded, 'inactive database')} by name.</p>}
         </div>
       )}
       {route.value.rest === 'new' && <CreateDialog onClose={close} />}
@@ -84,7 +90,7 @@ export default function Databases() {
 }
 
 function Active({ database, withSizes, ask }: { database: Database; withSizes: boolean; ask: Ask }) {
-  const { name, createdMicros, quotas } = database;
+  const { name, createdMicros, quotas, copy } = database;
   const { value: collections, error } = useLoaded(() => loadCollections(name, { withSizes }), [withSizes]);
   const aside = (
     <>
@@ -99,6 +105,9 @@ function Active({ database, withSizes, ask }: { database: Database; withSizes: b
           Drop
         </button>
       )}
+      <button type="button" class="ghost" aria-label={`Copy ${name}`} onClick={() => ask(CopyDialog, database)}>
+        Copy
+      </button>
       <button type="button" class="ghost" aria-label={`Quotas of ${name}`} onClick={() => ask(QuotasDialog, database)}>
         Quotas
       </button>
@@ -129,6 +138,14 @@ function Active({ database, withSizes, ask }: { database: Database; withSizes: b
             ])}
             <dt>Created</dt>
             <dd>{createdMicros ? <Time of={createdMicros} /> : 'with the cluster'}</dd>
+            {copy?.version && (
+              <>
+                <dt>Copy of</dt>
+                <dd>
+                  {copy.source}, <Time of={copy.version} />
+                </dd>
+              </>
+            )}
           </dl>
         </div>
         <div>
@@ -174,12 +191,16 @@ function Dropped({ databases, taken, ask }: { databases: Database[]; taken: stri
           <li key={`${one.name} ${one.droppedMicros}`}>
             <b>{one.name}</b>
             <span class="muted">
-              dropped <Time of={one.droppedMicros ?? ''} />, {one.purgeMicros ? 'kept until ' : 'being deleted'}
+              {isWhole(one) ? 'dropped' : 'failed'} <Time of={one.droppedMicros ?? ''} />,{' '}
+              {one.purgeMicros ? 'kept until ' : 'being deleted'}
               {one.purgeMicros && <Time of={one.purgeMicros} />}
               {one.purgeMicros && !isNewest(one) && '; undrop or purge the later one of this name first'}
-              {isNewest(one) && taken.includes(one.name) && '; it cannot come back while its name is taken'}
+              {isNewest(one) &&
+                isWhole(one) &&
+                taken.includes(one.name) &&
+                '; it cannot come back while its name is taken'}
             </span>
-            {isNewest(one) && !taken.includes(one.name) && (
+            {isNewest(one) && isWhole(one) && !taken.includes(one.name) && (
               <button
                 type="button"
                 class="plain"

@@ -2,7 +2,7 @@
 
 import { type GraphQLSchema, parse, validate } from 'graphql';
 import { database, MAIN } from '../../api/connection';
-import { isActive, loadCollections, loadDatabases } from '../../api/databases';
+import { findDatabases, isActive, loadCollections } from '../../api/databases';
 import { ask } from '../../api/http';
 import { requestOk } from '../../api/request';
 import type { Collection } from '../../collection';
@@ -234,7 +234,7 @@ export async function loadSteps(schema: GraphQLSchema | undefined, all: readonly
   const steps = STEPS.filter(step => fits(step) && (hasFunctions || step.needs !== 'functions'));
   const own = steps.filter(step => step.tour === 'shop');
   if (!(await ask('{ product(by: { sku: "ZZ-14" }) { id } }')).product) return [];
-  const hasTodos = (await loadDatabases()).some(one => one.name === 'todos' && isActive(one));
+  const hasTodos = (await findDatabases('todos')).databases.some(one => one.name === 'todos' && isActive(one));
   return database === MAIN && hasTodos ? steps : own;
 }
 

@@ -1,4 +1,4 @@
-//! What the text would change, each change with what it costs; and the two things to do about it: try, apply.
+//! What the text would change, each change with what it costs; and what to do about it: try, rehearse, apply.
 
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
@@ -6,6 +6,7 @@ import { type Change, isOfModule } from '../../api/admin';
 import { tellProgress } from '../../progress';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
+import { privileges } from '../../state/session';
 import { moduleHref } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
 import { CostBadge } from './CostBadge';
@@ -33,6 +34,7 @@ import {
 import { isReady, queueReady, staged } from './files';
 import { NextSteps } from './NextSteps';
 import { collectionsIn, type Outline } from './outline';
+import { Rehearsal } from './Rehearsal';
 import { withRename } from './rename';
 
 /** Whether the first schema of the database was applied in this window. */
@@ -83,6 +85,7 @@ export interface ChangesProps {
 
 export function Changes({ draft, onFault, onText }: ChangesProps) {
   const [force, setForce] = useState(false);
+  const [isRehearsing, setRehearsing] = useState(false);
   const breaking = changes.value.filter(change => change.safety === 'BREAKING');
   const isBlank = text.value.trim() === '';
   const blocked = isBlocked() || (unaccepted().length > 0 && !force);
@@ -147,6 +150,11 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
         >
           Dry run
         </button>
+        {privileges.value?.clusterAdmin && base.value > 0 && (
+          <button type="button" class="plain" aria-disabled={isBlocked()} onClick={() => setRehearsing(!isBlocked())}>
+            Rehearse
+          </button>
+        )}
         <button
           type="button"
           class={breaking.length > 0 ? 'run writes' : 'run'}
@@ -158,6 +166,7 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
           {imports && ' and import'}
         </button>
       </div>
+      {isRehearsing && <Rehearsal force={force} onClose={() => setRehearsing(false)} />}
     </>
   );
 }

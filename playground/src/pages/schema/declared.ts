@@ -241,7 +241,7 @@ export async function apply(options: { dryRun: boolean; force: boolean }): Promi
   }
 }
 
-function tell(result: Applied, dryRun: boolean): { good: boolean; text: string } {
+export function tell(result: Applied, dryRun: boolean): { good: boolean; text: string } {
   switch (result.__typename) {
     case 'AppliedSchema': {
       const written =

@@ -1,0 +1,1 @@
+import{T as e,Tt as t}from"./app.js";function n({copy:{source:n,progress:r}}){let[i,a]=[Number(r?.copiedBytes),Number(r?.totalBytes)];return t(`span`,{class:`muted`,children:[t(`progress`,{"aria-label":`Copying ${n}`,...a>0&&{value:i,max:a}}),` Copying `,n,a>0&&`: ${e(i)} of ${e(a)}`]})}export{n as t};

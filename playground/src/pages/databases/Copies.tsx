@@ -1,0 +1,73 @@
+//! The dialog that copies a database, and the card of the copies that are unfinished or have failed.
+
+import { useEffect } from 'preact/hooks';
+import { COPY_POLL_MS, copyDatabase } from '../../api/copies';
+import { changeDatabase, type Database } from '../../api/databases';
+import { messageOf } from '../../api/errors';
+import { Card } from '../../ui/Card';
+import { CopyProgress } from '../../ui/CopyProgress';
+import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
+import { toast } from '../../ui/Toast';
+import type { Props } from './DatabaseDialogs';
+
+export function CopyDialog({ database: { name }, onClose }: Props) {
+  const copy = (values: FormValues) =>
+    copyDatabase(values('name').trim(), {
+      database: name,
+      atMicros: values('at') ? String(Math.max(0, Date.parse(values('at'))) * 1000) : undefined,
+      schemaOnly: values('schemaOnly') !== '',
+    });
+  return (
+    <FormDialog title={`Copy ${name}`} action="Copy" onSubmit={copy} onClose={onClose}>
+      <TextField label="Name of the copy" name="name" defaultValue={`${name}-copy`} autofocus />
+      <label class="column">
+        <span>
+          Schema and records as of <span class="muted">(local time, optional)</span>
+        </span>
+        <input type="datetime-local" name="at" step={1} />
+      </label>
+      <label class="check">
+        <input type="checkbox" name="schemaOnly" /> Only the schema and the functions
+      </label>
+      <p class="muted">
+        Buckets and passwords are copied as they are now. The copy has no API key, session or job of {name}, and its
+        queue begins paused.
+      </p>
+    </FormDialog>
+  );
+}
+
+/** Asks for a reload for as long as one of them is running. */
+export function Copies({ databases, reload }: { databases: Database[]; reload(): void }) {
+  const shown = databases.filter(one => !one.droppedMicros || one.purgeMicros);
+  useEffect(() => {
+    if (shown.every(one => one.droppedMicros)) return;
+    const timer = setTimeout(reload, COPY_POLL_MS);
+    return () => clearTimeout(timer);
+  }, [databases]);
+  const cancel = (name: string) => changeDatabase('drop', name).then(reload, error => toast(messageOf(error)));
+  if (shown.length === 0) return null;
+  return (
+    <Card title="Unfinished copies" whole>
+      <ul class="entries database-dropped">
+        {shown.map(({ name, createdMicros, copy }) => (
+          <li key={`${name} ${createdMicros}`}>
+            <b>{name}</b>
+            {copy?.state === 'UNFINISHED' ? (
+              <>
+                <CopyProgress copy={copy} />
+                <button type="button" class="ghost" aria-label={`Cancel ${name}`} onClick={() => void cancel(name)}>
+                  Cancel
+                </button>
+              </>
+            ) : (
+              <span class="bad">
+                The copy of {copy?.source} has failed. {copy?.failure}
+              </span>
+            )}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
