@@ -228,10 +228,21 @@ fn is_short(field: &Field) -> bool {
 
 /// For each row, whether it has one of the ascending ids.
 fn rows_of(segment: &Segment, ids: &[DocumentId]) -> Vec<bool> {
-    let mut ids = ids.iter().peekable();
-    let is_wanted = |own: &DocumentId| {
-        while ids.next_if(|id| *id < own).is_some() {}
-        ids.peek() == Some(&own)
-    };
-    segment.ids().iter().map(is_wanted).collect()
+    /// The rows that are searched without a branch. The gaps between the ids are too irregular to be predicted.
+    const WINDOW: usize = 16;
+    let (own, mut row) = (segment.ids(), 0);
+    let mut rows = vec![false; own.len()];
+    for id in ids {
+        while own.get(row + WINDOW).is_some_and(|it| it <= id) {
+            row += WINDOW;
+        }
+        row += match own[row..].first_chunk::<WINDOW>() {
+            Some(window) => window.partition_point(|it| it < id),
+            None => own[row..].partition_point(|it| it < id),
+        };
+        if own.get(row) == Some(id) {
+            rows[row] = true;
+        }
+    }
+    rows
 }

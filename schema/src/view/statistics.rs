@@ -6,7 +6,7 @@
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use vivarium_consensus::Node;
-use vivarium_storage::engine::{ErasedIndexes, ErasedRecord, Scan, ShardSet};
+use vivarium_storage::engine::{ErasedIndexes, ErasedRecord, PostingListBuilder, PostingLookup, Scan, ShardSet};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Snapshot, Space, key};
 
 /// The most entries that one probe counts: about a tenth of a millisecond.
@@ -25,6 +25,9 @@ const RECORDS_MIN: f64 = 10_000.0;
 const COUNTED_MAX: usize = 2_000_000;
 /// The cost of opening a range, in entries.
 const SEEK_COST: usize = 8;
+
+/// Counts the keys of a scan. `None` after an error, which the reader will report when it reads the same range.
+type Probe = fn(&Snapshot, Space, &Scan) -> Option<usize>;
 
 /// The result of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +67,11 @@ impl<'n> Statistics<'n> {
     /// The number of entries in the ranges; `None` if probing is over budget or fails.
     pub(crate) fn entries(&self, ranges: &[KeyRange]) -> Option<EntryCount> {
         self.count(Space::Index, ranges)
+    }
+
+    /// As [`Statistics::entries`] for one trigram. A short range becomes its posting list, so that it is read only once.
+    pub(crate) fn listed_entries(&self, range: &KeyRange) -> Option<EntryCount> {
+        self.count_by(Space::Index, std::slice::from_ref(range), probe_into_list)
     }
 
     /// Extrapolates from some of the ranges; `None` if they are few, or if probing is over budget or fails.
@@ -143,6 +151,10 @@ impl<'n> Statistics<'n> {
     }
 
     fn count(&self, space: Space, ranges: &[KeyRange]) -> Option<EntryCount> {
+        self.count_by(space, ranges, probe)
+    }
+
+    fn count_by(&self, space: Space, ranges: &[KeyRange], probe: Probe) -> Option<EntryCount> {
         if ranges.len() > RANGES_MAX || self.left.get() < PROBE_ENTRIES_MAX + SEEK_COST * ranges.len() {
             return None;
         }
@@ -160,9 +172,7 @@ impl<'n> Statistics<'n> {
             if let Some(count) = is_whole.then(|| snapshot.postings().count(range, limit)).flatten() {
                 found += count;
             } else {
-                let scan = Scan { range: range.clone(), reverse: false, limit };
-                // The reader will report the error when it reads the same range.
-                snapshot.visit_keys(space, &scan, snapshot.version(), &mut |_| found += 1).ok()?;
+                found += probe(snapshot, space, &Scan { range: range.clone(), reverse: false, limit })?;
             }
             if found > PROBE_ENTRIES_MAX {
                 break;
@@ -175,4 +185,28 @@ impl<'n> Statistics<'n> {
             EntryCount::Exactly(found * scale)
         })
     }
+}
+
+fn probe(snapshot: &Snapshot, space: Space, scan: &Scan) -> Option<usize> {
+    let mut found = 0;
+    snapshot.visit_keys(space, scan, snapshot.version(), &mut |_| found += 1).ok()?;
+    Some(found)
+}
+
+fn probe_into_list(snapshot: &Snapshot, space: Space, scan: &Scan) -> Option<usize> {
+    let (lists, at) = (snapshot.postings(), snapshot.version());
+    if !snapshot.holdings().is_complete()
+        || !matches!(lists.find(&scan.range, at, scan.limit), PostingLookup::Missing(_))
+    {
+        return probe(snapshot, space, scan);
+    }
+    let mut list = PostingListBuilder::default();
+    let mut is_intact = true;
+    let rest =
+        snapshot.visit_keys(space, scan, at, &mut |key| is_intact &= list.push(&key[scan.range.start.len()..])).ok()?;
+    let found = is_intact.then_some(list.count())?;
+    if rest.is_none() {
+        lists.add(&scan.range, &Arc::new(list.finish()), at);
+    }
+    Some(found)
 }

@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from .corpus import Corpus
@@ -78,7 +78,7 @@ def _texts(corpus: Corpus, records: int) -> Workload:
         "insert of 1 kB of text",
         "mutation($body:String!){createPost(data:{no:0,team:0,body:$body}){post{no}}}",
         lambda rng: {"body": corpus.text(rng)},
-        {GIN: ("insert into items values (0, 0, $1) returning no", 1 / 2)},
+        {GIN: ("insert into items values (0, 0, $1) returning no", 1)},
         requests=2500,
         growth=1,
     )
@@ -142,15 +142,18 @@ def _places(corpus: Corpus) -> Workload:
             pass
         return {"part": name[1:7]}
 
+    contains = Case(
+        "contains, on names",
+        "query($part:String!){places(where:{name:{contains:$part}},orderBy:{no:ASC},first:100){nodes{no}}}",
+        part_of_name,
+        {TRIGRAMS: ("select no from items where name like '%' || $1 || '%' order by no limit 100", 1)},
+        requests=1000,
+        equal_to=TRIGRAMS,
+    )
     cases = [
-        Case(
-            "contains, on names",
-            "query($part:String!){places(where:{name:{contains:$part}},orderBy:{no:ASC},first:100){nodes{no}}}",
-            part_of_name,
-            {TRIGRAMS: ("select no from items where name like '%' || $1 || '%' order by no limit 100", 1)},
-            requests=1000,
-            equal_to=TRIGRAMS,
-        ),
+        contains,
+        # The first round, which does not count, then meets nearly all trigrams.
+        replace(contains, title="contains, once most lists are cached", requests=10_000),
         Case(
             "places within 25 km",
             "query($at:GeoPoint!){places(where:{at:{near:{point:$at,meters:25000}}},orderBy:{no:ASC},first:100){nodes{no}}}",

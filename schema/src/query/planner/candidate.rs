@@ -192,7 +192,11 @@ impl<'a> PathEnumerator<'a> {
                 continue;
             }
             let ranges = key_ranges(key::index(self.planner.database, *index), elements, None);
-            match self.planner.statistics.entries(&ranges) {
+            let entries = match ranges.as_slice() {
+                [range] if candidate.is_trigram => self.planner.statistics.listed_entries(range),
+                _ => self.planner.statistics.entries(&ranges),
+            };
+            match entries {
                 Some(EntryCount::Exactly(entries)) => candidate.rows = entries as f64,
                 Some(EntryCount::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
                 None => match self.planner.statistics.sample(&ranges) {

@@ -109,6 +109,7 @@ impl Reader<'_> {
                 let posting = |likeness| Posting { id: DocumentId::MIN, term, likeness, field, count, length_class };
                 of_heads.push(likeness.map(posting));
             }
+            postings.reserve(list.count());
             list.for_each(|id, head| postings.extend(of_heads[head].map(|posting| Posting { id, ..posting })));
             self.view.charge(list.count()).await?;
         }
