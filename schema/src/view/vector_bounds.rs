@@ -73,6 +73,13 @@ impl VectorBounds {
         changed
     }
 
+    /// Announces a call of [`VectorBounds::fine`].
+    pub(super) fn prefetch(&self, segment: &Segment, slot: usize) {
+        if slot < segment.ids.len() {
+            self.probe.prefetch(&segment.stored().codes, slot);
+        }
+    }
+
     /// The tightest bound of a slot; `None` if that is the one of [`VectorBounds::scan`], and takes a scan.
     pub(super) fn fine(&self, segment: &Segment, slot: usize) -> Option<f32> {
         match slot.checked_sub(segment.ids.len()) {

@@ -14,6 +14,8 @@ use vivarium_storage::{DocumentId, Space, key};
 const REFINED_EACH: usize = 24;
 /// The same once a page is full. Nearly all that are within its reach then have to be.
 const REFINED_EACH_WITHIN_REACH: usize = 128;
+/// The records whose fine codes are loaded from memory side by side.
+const REFINED_AT_ONCE: usize = 16;
 /// A segment is not scanned for less than this share of its records: looking them up is quicker.
 const SCANNED_SHARE_MIN: usize = 12;
 /// Bounds that are skipped together if none of them is low enough.
@@ -84,7 +86,8 @@ impl<'b> VectorCandidates<'b> {
             let wanted = count.saturating_mul(if reach.is_finite() { REFINED_EACH_WITHIN_REACH } else { REFINED_EACH });
             let least = least(&self.scanned, wanted, limit);
             self.is_drained = least.len() < wanted;
-            view.repeat(least.len(), |at| self.refine(least[at].1, limit)).await?;
+            let groups = Vec::from_iter(least.chunks(REFINED_AT_ONCE));
+            view.repeat(groups.len(), |at| self.refine(groups[at], limit)).await?;
         }
         let rest = self.refined.len().saturating_sub(count);
         if rest > 0 {
@@ -114,8 +117,10 @@ impl<'b> VectorCandidates<'b> {
         let is_current = |id: &DocumentId| changed.binary_search(id).is_err();
         if ids.len() * SCANNED_SHARE_MIN < segment.slots() && !segment.is_coarse() {
             meter::charge(ids.len() * FINE_STEPS);
-            for id in ids {
-                match segment.slot(*id).filter(|_| is_current(id)).and_then(|slot| bounds.fine(segment, slot)) {
+            let slot_of =
+                |id| segment.slot(id).filter(|_| is_current(&id)).inspect(|slot| bounds.prefetch(segment, *slot));
+            for (id, slot) in ids.iter().zip(Vec::from_iter(ids.iter().copied().map(slot_of))) {
+                match slot.and_then(|slot| bounds.fine(segment, slot)) {
                     Some(bound) => self.refined.push((bound, *id)),
                     None => self.unbounded.push(*id),
                 }
@@ -138,13 +143,20 @@ impl<'b> VectorCandidates<'b> {
         }
     }
 
-    fn refine(&mut self, position: usize, limit: f32) {
-        meter::charge(FINE_STEPS);
-        let (first, segment) = self.segments[self.segments.partition_point(|(first, _)| *first <= position) - 1];
-        let scanned = std::mem::replace(&mut self.scanned[position], f32::NAN);
-        let bound = self.bounds.fine(segment, position - first).unwrap_or(scanned);
-        if bound <= limit {
-            self.refined.push((bound, segment.id(position - first)));
+    /// Refines some scanned bounds, each of which comes with its position.
+    fn refine(&mut self, scanned: &[(f32, usize)], limit: f32) {
+        meter::charge(scanned.len() * FINE_STEPS);
+        let slots = Vec::from_iter(scanned.iter().map(|(_, position)| {
+            let (first, segment) = self.segments[self.segments.partition_point(|(first, _)| first <= position) - 1];
+            self.bounds.prefetch(segment, position - first);
+            (segment, position - first)
+        }));
+        for (&(scanned, position), (segment, slot)) in scanned.iter().zip(slots) {
+            self.scanned[position] = f32::NAN;
+            let bound = self.bounds.fine(segment, slot).unwrap_or(scanned);
+            if bound <= limit {
+                self.refined.push((bound, segment.id(slot)));
+            }
         }
     }
 }

@@ -18,11 +18,11 @@ use vivarium_sql_engine::{Ascent, DataSource, Demand, Filter, Result, Scan, Surp
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, ValueRef};
 
-/// A round passes over all cached vectors, which costs more than some hundred records do.
-const GROWTH: usize = 8;
+/// A round passes over all cached vectors, which costs as much as some dozen records do for each 100,000.
+const GROWTH: usize = 4;
 /// The first round under conditions that only the engine can test: so many times the limit, within these bounds.
-const FILTERED_FACTOR: usize = 16;
-const FILTERED_COUNT_MIN: usize = 64;
+const FILTERED_FACTOR: usize = 5;
+const FILTERED_COUNT_MIN: usize = 32;
 const FILTERED_COUNT_MAX: usize = 256;
 /// The most that [`interactive::Interactive::scan_nearest`] returns in order.
 const COUNT_MAX: usize = 10_000;

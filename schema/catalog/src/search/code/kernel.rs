@@ -70,6 +70,20 @@ pub(super) fn nibble_dots(rows: &[Lanes], target: &[Lanes], dots: &mut [f32]) {
     dots.iter_mut().zip(rows.chunks(target.len() / 2)).for_each(|(dot, row)| *dot = plain_dot(row, target) as f32);
 }
 
+/// Has the processor begin to load these values.
+#[inline]
+pub(super) fn prefetch<T>(values: &[T]) {
+    for value in values {
+        #[cfg(target_arch = "x86_64")]
+        #[expect(unsafe_code, reason = "every such processor has the instruction, which cannot fault")]
+        unsafe {
+            std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(std::ptr::from_ref(value).cast());
+        }
+        #[cfg(not(target_arch = "x86_64"))]
+        let _ = value;
+    }
+}
+
 pub(super) fn plain_sign_sums(block: &[Lanes], tables: &[Table]) -> [u16; BLOCK_ROWS] {
     let mut sums = [0; BLOCK_ROWS];
     for (lanes, [low, high]) in block.iter().zip(tables.as_chunks::<2>().0) {
@@ -121,17 +135,23 @@ mod avx2 {
 
     #[target_feature(enable = "avx2")]
     pub(super) fn nibble_dots(rows: &[Lanes], target: &[Lanes], dots: &mut [f32]) {
+        if let [out] = dots {
+            *out = dot::<false>(rows, target) as f32;
+            return;
+        }
         for (out, row) in dots.iter_mut().zip(rows.chunks(target.len() / 2)) {
-            *out = dot(row, target) as f32;
+            *out = dot::<true>(row, target) as f32;
         }
     }
 
     #[inline]
     #[target_feature(enable = "avx2")]
-    fn dot(row: &[Lanes], target: &[Lanes]) -> i32 {
+    fn dot<const IS_SCAN: bool>(row: &[Lanes], target: &[Lanes]) -> i32 {
         let mut sums = _mm256_setzero_si256();
         for (lanes, [of_low, of_high]) in row.iter().zip(target.as_chunks::<2>().0) {
-            prefetch_after(lanes);
+            if IS_SCAN {
+                prefetch_after(lanes);
+            }
             let (low, high) = nibbles(lanes);
             let pairs =
                 _mm256_add_epi16(_mm256_maddubs_epi16(low, load(of_low)), _mm256_maddubs_epi16(high, load(of_high)));

@@ -117,6 +117,18 @@ impl Probe {
         Some(bound[0])
     }
 
+    /// Begins to load what [`Probe::fine_bound`] reads. That lies in several places, and would miss the cache in each.
+    pub fn prefetch(&self, codes: &Codes, row: usize) {
+        let Some(fine) = &codes.fine else { return };
+        if self.tables.is_none() {
+            kernel::prefetch(kernel::nibbles_of(&codes.scanned.lanes, self.width, row));
+        }
+        kernel::prefetch(kernel::nibbles_of(&fine.lanes, self.width, row));
+        for factors in [&codes.squares, &fine.scales, &fine.errors] {
+            kernel::prefetch(&factors[row..=row]);
+        }
+    }
+
     /// Turns the sums of the rows from `first` on into their bounds.
     #[inline]
     fn finish(&self, estimator: Estimator, (codes, rounded): (&Codes, &Rounded), first: usize, values: &mut [f32]) {
