@@ -19,8 +19,9 @@ use vivarium_storage::{DatabaseId, Snapshot, Version};
 
 /// Up to so many databases, a node forgets nothing of those that are closed, and closes none before its time.
 pub(super) const FEW_DATABASES: usize = 256;
-/// Beyond those, one database may be open for so much of the memory budget: some times a compiled API with its plans.
-const BUDGET_BYTES_PER_DATABASE: usize = 8 << 20;
+/// Beyond those, one database may be open for so much of the memory budget. That is far more than a compiled API with
+/// its plans, because the allocator keeps most of their peak after they have closed.
+const BUDGET_BYTES_PER_DATABASE: usize = 32 << 20;
 
 pub(super) struct Directory {
     /// That of the registry's marker.
