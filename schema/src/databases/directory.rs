@@ -190,6 +190,6 @@ impl Hosted {
 
     /// With more databases open, unused ones close before their time.
     pub(super) fn open_max(&self) -> usize {
-        (self.main.memory().bytes_max() / BUDGET_BYTES_PER_DATABASE).max(FEW_DATABASES)
+        (self.main.memory().bytes_max() / BUDGET_BYTES_PER_DATABASE).clamp(FEW_DATABASES, OPEN_MAX)
     }
 }

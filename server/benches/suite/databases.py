@@ -24,6 +24,8 @@ APPLY = "mutation ($sdl: String!, $module: ModuleInput) { applySchema(sdl: $sdl,
 USE = 'mutation { createOrder(data: { total: 1, ends: "2100-01-01T00:00:00Z" }) { order { id } } }'
 # The period of the slowest poll of an idle node.
 IDLE_SECONDS = 5
+# The first hourly cleanup and the last measurement of the quotas may each fall into a round after the load.
+ROUNDS_AFTER_USE = 5
 
 
 def measure(run: Run) -> None:
@@ -43,7 +45,7 @@ def measure(run: Run) -> None:
 
     if not run.is_smoke():
         many.wait_until(has_closed_all)
-    of_empty, of_few, of_many = _idle_percents(run, empty, few, many)
+    of_empty, of_few, of_many = _idle_percents(run, ROUNDS_AFTER_USE, empty, few, many)
     run.notes.append(f"A node with only main uses {of_empty:.2f} % of a core.")
     run.limit(f"% of a core with {run.scaled(FEW)} databases", of_few, 0.3)
     limit("after each was used", of_many)
@@ -56,7 +58,7 @@ def measure(run: Run) -> None:
     run.limit("seconds from a start to the answer of the last database", time.monotonic() - began, 2)
     many.wait_until_idle()
     run.notes.append(f"It is idle {time.monotonic() - began:.1f} s after a start.")
-    limit("after a start", *_idle_percents(run, many))
+    limit("after a start", *_idle_percents(run, run.size.rounds, many))
     if many.metric('vivarium_jobs_waiting{database="tenant-0"}') != 1:
         raise Failure("the schedule of a closed database is not reported")
 
@@ -80,10 +82,10 @@ def _fill(node: Node, count: int) -> None:
         list(clients.map(add_every_nth, range(CLIENTS)))
 
 
-def _idle_percents(run: Run, *nodes: Node) -> list[float]:
-    """The median of the rounds: the hourly cleanup, or the last measurement of the quotas, may fall into one."""
+def _idle_percents(run: Run, count: int, *nodes: Node) -> list[float]:
+    """The median of so many rounds, which leaves out work that is done once."""
     seconds, rounds = IDLE_SECONDS / run.size.divisor, []
-    for _ in range(run.size.rounds):
+    for _ in range(count):
         before = [cpu_seconds([node]) for node in nodes]
         time.sleep(seconds)
         rounds.append([100 * (cpu_seconds([node]) - spent) / seconds for node, spent in zip(nodes, before)])
