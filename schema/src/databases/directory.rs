@@ -22,6 +22,8 @@ pub(super) const FEW_DATABASES: usize = 256;
 /// Beyond those, one database may be open for so much of the memory budget. That is far more than a compiled API with
 /// its plans, because the allocator keeps most of their peak after they have closed.
 const BUDGET_BYTES_PER_DATABASE: usize = 32 << 20;
+/// It bounds that peak on the largest machines.
+const OPEN_MAX: usize = 1_024;
 
 pub(super) struct Directory {
     /// That of the registry's marker.
