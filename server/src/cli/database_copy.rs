@@ -91,10 +91,12 @@ impl CopyArgs {
             format!("`vivarium database list` shows its progress, and `vivarium database drop {name}` cancels it.");
         if !self.no_wait {
             database = wait(client, &database, fields)?;
+            let content = if self.schema_only { "only the schema" } else { "the state" };
+            let version = database["copy"]["version"].as_str().unwrap_or_default();
             hint = format!(
-                "Its endpoint is /db/{name}/graphql. It has the state of {}, and no API key or session.\n\
+                "Its endpoint is /db/{name}/graphql. It has {content} of version {version} ({}), and no API key or session.\n\
                  Its queue is paused until `vivarium jobs resume --database {name}`.",
-                instant(database["copy"]["version"].as_str().unwrap_or_default())
+                instant(version)
             );
         }
         if self.at.is_some() && !self.schema_only {

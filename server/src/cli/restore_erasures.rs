@@ -41,7 +41,7 @@ impl ErasureArgs {
                 None => "this backup".to_owned(),
             };
             output::print_info(&format!(
-                "\nRecords that were erased after {end} are back. To keep them erased, restore it with \
+                "\nAny records that were erased after {end} are back. To keep them erased, restore it with \
                  --erasures-from and a newer backup."
             ));
         }
