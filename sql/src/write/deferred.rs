@@ -140,14 +140,41 @@ impl<'a> Target<'a> {
             if rekeyed.is_empty() || !can_dangle(self.source, referrer.table, referrer.key)? {
                 continue;
             }
-            let new_key = |(row, cells): &(&Row, &Cells)| {
-                Row::from_iter(referrer.shown.iter().map(|at| cells[*at].as_ref().unwrap_or(&row[*at]).clone()))
-            };
+            let new_key = |(row, cells): &(&Row, &Cells)| referrer.new_key_of(row, cells);
             let (taken, defers) =
                 (BTreeSet::from_iter(rekeyed.iter().map(new_key)), is_unchecked || self.defers(&referrer)?);
             let detached =
                 rekeyed.iter().map(|(row, _)| *row).filter(|row| defers || taken.contains(&referrer.key_of(row)));
             self.detach(&referrer, &Vec::from_iter(detached), &BTreeSet::new())?;
+        }
+        Ok(())
+    }
+
+    /// Refuses an update that sets a foreign key to a key which it also changes. The reference would be looked up before
+    /// that change, and follow it as under `CASCADE`.
+    pub fn refuse_references_to_old_keys(&self, rows: &[Row], changes: &[Cells]) -> Result<()> {
+        for referrer in self.referrers().filter(|it| it.field.0 == self.table.collection) {
+            let key = referrer.key;
+            let is_unchecked = self.is_unchecked()?;
+            if key.on_update == ReferentialAction::Cascade && !is_unchecked {
+                continue;
+            }
+            let keys =
+                rows.iter().zip(changes).map(|(row, cells)| (referrer.key_of(row), referrer.new_key_of(row, cells)));
+            let (old, new): (BTreeSet<Row>, BTreeSet<Row>) = keys.filter(|(old, new)| old != new).unzip();
+            let written = |cells: &Cells| -> Option<Row> {
+                key.columns.iter().map(|at| cells[*at].clone().filter(|value| !value.is_null())).collect()
+            };
+            let Some(values) = changes.iter().filter_map(written).find(|values| old.contains(values)) else { continue };
+            let is_violation = match key.on_update {
+                ReferentialAction::NoAction => !new.contains(&values) && !self.defers(&referrer)?,
+                action => action == ReferentialAction::Restrict,
+            };
+            if is_violation && !is_unchecked {
+                return Err(still_referenced(self.table, key, Some(&values)));
+            }
+            return Err(Error::unsupported("setting a foreign key to a key that the same statement changes")
+                .with_hint("Change the key and the foreign key in two statements."));
         }
         Ok(())
     }
@@ -226,6 +253,10 @@ impl<'a> Target<'a> {
 impl Referrer<'_> {
     fn key_of(&self, row: &[Value]) -> Row {
         self.shown.iter().map(|at| row[*at].clone()).collect()
+    }
+
+    fn new_key_of(&self, row: &[Value], cells: &Cells) -> Row {
+        self.shown.iter().map(|at| cells[*at].as_ref().unwrap_or(&row[*at]).clone()).collect()
     }
 }
 

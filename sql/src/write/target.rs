@@ -58,6 +58,7 @@ impl Target<'_> {
             self.check_nulls(cells, |_| false)?;
             self.check_referrers(row, cells)?;
         }
+        self.refuse_references_to_old_keys(rows, &changes)?;
         self.detach_rekeyed(rows, &changes)?;
         let referenced = self.referenced(&changes)?;
         let edit = |(row, cells): (&Row, &Cells)| Ok((self.id(row), self.edit(row, cells, &referenced)?));

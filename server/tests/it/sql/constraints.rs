@@ -15,6 +15,22 @@ fn code(server: &SqlServer, mutation: &str) -> String {
 }
 
 #[test]
+fn a_new_reference_follows_a_key_that_its_statement_changes_only_by_a_cascade() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE staff (no int PRIMARY KEY, boss bigint REFERENCES staff,
+            coach int REFERENCES staff ON UPDATE SET NULL, deputy int REFERENCES staff ON UPDATE CASCADE);
+         INSERT INTO staff VALUES (1), (2)",
+    );
+    session.fails("UPDATE staff SET no = 3, boss = 1 WHERE no = 1", "23503");
+    session.fails("UPDATE staff SET no = no + 10, boss = nullif(no - 1, 0)", "23503");
+    session.fails("UPDATE staff SET no = no - 1, boss = 1", "0A000");
+    session.fails("UPDATE staff SET no = 3, coach = 1 WHERE no = 1", "0A000");
+    session.run("UPDATE staff SET no = 3, boss = 2, deputy = 1 WHERE no = 1");
+    assert_eq!(session.rows("SELECT * FROM staff ORDER BY no"), "2|NULL|NULL|NULL 3|2|NULL|3");
+}
+
+#[test]
 fn what_sql_declares_holds_in_graphql() {
     let server = SqlServer::start();
     let mut session = server.session(
