@@ -371,6 +371,12 @@ pub(crate) fn invalid_schema(errors: &[SchemaError]) -> Error {
     /// The number of errors to report; clients display more poorly.
     const SHOWN_MAX: usize = 5;
     let sentences = Vec::from_iter(errors.iter().take(SHOWN_MAX).map(|error| error.message.as_str()));
+    // PostgreSQL keeps such a default, as that of a foreign key whose key becomes a foreign key too.
+    if errors.iter().all(|error| error.rule == "default") {
+        return Error::unsupported("keeping a column's default through this statement")
+            .with_detail(sentences.join("\n"))
+            .with_hint("Drop that default first, with ALTER COLUMN ... DROP DEFAULT.");
+    }
     Error::new(SqlState::INVALID_TABLE_DEFINITION, "the statement does not fit the rest of the schema")
         .with_detail(sentences.join("\n"))
         .with_hint("Change the SDL itself: `vivarium schema print` shows it.")

@@ -31,6 +31,19 @@ fn a_new_reference_follows_a_key_that_its_statement_changes_only_by_a_cascade() 
 }
 
 #[test]
+fn a_key_that_a_default_names_cannot_become_a_foreign_key() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE people (no int PRIMARY KEY); CREATE TABLE staff (no int UNIQUE);
+         CREATE TABLE tasks (owner int DEFAULT 1 REFERENCES staff (no))",
+    );
+    let chain = "ALTER TABLE staff ADD FOREIGN KEY (no) REFERENCES people";
+    session.fails(chain, "0A000");
+    session.run("ALTER TABLE tasks ALTER owner DROP DEFAULT");
+    session.run(chain);
+}
+
+#[test]
 fn what_sql_declares_holds_in_graphql() {
     let server = SqlServer::start();
     let mut session = server.session(
