@@ -14,7 +14,7 @@ use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DataFolder, Error, Replacement, Snapshot};
 
 /// Bound on learned addresses: more than a cluster has nodes.
-const LEARNED_MAX: usize = 32;
+const LEARNED_MAX: usize = 96;
 
 /// The address book of a node.
 pub(crate) struct AddressBook {

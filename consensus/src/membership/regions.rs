@@ -1,6 +1,6 @@
 //! Changes the row of regions: each node records its own, and an operator the preferred ones.
 
-use super::{all_members_run, members_below, read_table};
+use super::{all_members_run, check_members_run, read_table};
 use crate::running_node::RunningNode;
 use crate::shards::Regions;
 use crate::state_machine::{FeatureLevel, MemberTable};
@@ -36,7 +36,7 @@ pub(crate) async fn record_region(node: &Arc<RunningNode>) -> Result<()> {
 /// See [`crate::Node::prefer_regions`].
 pub(crate) async fn prefer_regions(node: &Arc<RunningNode>, preferred: &[String], deadline: Instant) -> Result<()> {
     if !preferred.is_empty() {
-        check_level(node).await?;
+        check_members_run(node, LEVEL, "regions").await?;
         record_region(node).await?;
     }
     let prefer = |regions: &mut Regions| {
@@ -67,17 +67,6 @@ fn check_names(regions: &Regions, preferred: &[String]) -> Result<()> {
     Ok(())
 }
 
-async fn check_level(node: &Arc<RunningNode>) -> Result<()> {
-    let outdated = Vec::from_iter(members_below(node, LEVEL).await?.iter().map(|id| format!("node {id}")));
-    if outdated.is_empty() {
-        return Ok(());
-    }
-    let outdated = outdated.join(", ");
-    Err(Error::Refused(format!(
-        "regions need a newer release on every node; upgrade or remove these first: {outdated}"
-    )))
-}
-
 /// Changes the row, with retries, and drops the removed members from it. `change` must be idempotent.
 async fn update(
     node: &Arc<RunningNode>,
@@ -94,7 +83,7 @@ async fn update(
         if regions == before {
             return Ok(());
         }
-        check_level(node).await?;
+        check_members_run(node, LEVEL, "regions").await?;
         transaction.require_level(LEVEL)?;
         transaction.put(Space::Meta, Regions::KEY.into(), regions.encode());
         match transaction.commit(CommitOptions::default(), deadline).await {

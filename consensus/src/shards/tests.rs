@@ -168,6 +168,16 @@ impl Cluster {
 }
 
 #[test]
+fn three_nodes_grow_to_48_with_equal_shares() {
+    let mut cluster = Cluster::new("abc", Replicas::Three);
+    "abc".repeat(15).chars().for_each(|zone| cluster.add(zone));
+    assert_eq!(cluster.settle(), 45 * 4, "no shard moves twice");
+    assert_eq!(cluster.loads(), [4; 48]);
+    cluster.assert_balanced();
+    cluster.assert_covers(ShardSet::ALL, 48);
+}
+
+#[test]
 fn every_step_is_safe_and_the_steps_end_in_balance() {
     for seed in 0..24 {
         let runtime = Runtime::seeded(seed);

@@ -26,6 +26,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 /// How long the replicas may take to vote.
 const VOTE_TIME_MAX: Duration = Duration::from_secs(2);
+/// Further nodes do not lower the threshold for two phases. At 48 nodes, a commit of 1.5 kB would take them.
+const COUNTED_NODES_MAX: usize = 8;
 
 /// A transaction that is split into its values and its decision.
 pub(super) struct TwoPhaseCommit {
@@ -41,7 +43,7 @@ impl Transaction {
         idempotency: Option<(&IdempotencyKey, &[u8])>,
     ) -> Result<Option<Box<TwoPhaseCommit>>> {
         let Some(current) = self.node.address_book.shard_map() else { return Ok(None) };
-        let (nodes, options) = (current.members.len(), self.node.two_phase);
+        let (nodes, options) = (current.members.len().min(COUNTED_NODES_MAX), self.node.two_phase);
         let is_worthwhile = |bytes: usize| bytes * (nodes - current.replicas.on(nodes)) > options.surplus_bytes_max;
         if !is_worthwhile(self.writes.bytes()) {
             return Ok(None);

@@ -19,7 +19,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use vivarium_storage::runtime::{Task, Threads, reset_due, sleep, sometimes, spawn};
 
 /// The maximum number of open connections: many times the cluster size, to allow for reconnects and joins.
-const CONNECTIONS_MAX: usize = 128;
+const CONNECTIONS_MAX: usize = 256;
 /// How long to wait when the operating system runs out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 

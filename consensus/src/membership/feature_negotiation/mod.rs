@@ -3,11 +3,11 @@
 //! A reachable member is probed, which detects a downgrade. For an unreachable member, its recorded level applies.
 
 use super::members::{Member, members};
-use crate::Result;
 use crate::rpc::LeaderLocation;
 use crate::running_node::RunningNode;
 use crate::state_machine::FeatureLevel;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
+use crate::{Error, Result};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,6 +49,21 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
     let levels = probed.into_iter().zip(recorded).map(level);
     let outdated = members.iter().zip(levels).filter(|(_, level)| *level < required);
     Ok(outdated.map(|(member, _)| member.node).collect())
+}
+
+/// Fails if a member runs a release below `required`. `features` names what needs it, in the plural.
+///
+/// # Errors
+/// `Refused`, and as [`crate::Node::members_below`].
+pub(crate) async fn check_members_run(node: &Arc<RunningNode>, required: FeatureLevel, features: &str) -> Result<()> {
+    let outdated = Vec::from_iter(members_below(node, required).await?.iter().map(|id| format!("node {id}")));
+    if outdated.is_empty() {
+        return Ok(());
+    }
+    let outdated = outdated.join(", ");
+    Err(Error::Refused(format!(
+        "{features} need a newer release on every node; upgrade or remove these first: {outdated}"
+    )))
 }
 
 /// See [`crate::Node::all_members_run`].

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Node;
-use crate::membership::changes::{admit_member, mark_removed};
+use crate::membership::changes::{admit_member, mark_removed, replace_member};
 use crate::membership::fixture::{free_address, options};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -46,5 +46,42 @@ async fn a_release_below_the_required_level_cannot_join() {
     let admit = async |level| admit_member(&node.running().unwrap(), [7; 16], &address, level, deadline).await;
     assert!(admit(FeatureLevel::CONVERSIONS).await.unwrap_err().to_string().contains("would misread"));
     assert!(admit(FeatureLevel::ACCESS_CONTROL).await.is_ok());
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_seventeenth_member_needs_a_new_release_everywhere_and_48_are_the_most() {
+    let dir = TempDir::new().unwrap();
+    let deadline = now() + Duration::from_secs(60);
+    let options = options(&dir, 1, &free_address());
+    initialise(&options.dir, &options.runtime).unwrap();
+    let node = Node::open(options).await.unwrap();
+    while node.members().unwrap()[0].address.is_none() {
+        vivarium_storage::runtime::sleep(Duration::from_millis(20)).await;
+    }
+    // The other members never answer, so their recorded levels apply.
+    let listeners = [(); 50].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let address = |nth: u8| listeners[usize::from(nth)].local_addr().unwrap().to_string();
+    let running = || node.running().unwrap();
+    let admit = async |nth, level| admit_member(&running(), [nth; 16], &address(nth), level, deadline).await;
+    let required = async || node.begin(crate::Consistency::Strong, deadline).await.unwrap().required_level().unwrap();
+    let (old, new) = (FeatureLevel(8), FeatureLevel::EXACT_RESULTS);
+    for nth in 2..=16 {
+        admit(nth, if nth == 16 { old } else { new }).await.unwrap();
+    }
+    assert_eq!(admit(16, old).await.unwrap(), 16, "a repeated request adds no member");
+    assert!(admit(17, new).await.unwrap_err().to_string().ends_with("upgrade or remove these first: node 16"));
+    replace_member(&running(), 16, [1; 16], &address(1), new, deadline).await.unwrap();
+    assert!(admit(17, old).await.unwrap_err().to_string().ends_with("also on the one that joins"));
+    assert!(required().await < new, "sixteen nodes can go back");
+    while node.members().unwrap().len() > 16 {
+        vivarium_storage::runtime::sleep(Duration::from_millis(20)).await;
+    }
+    admit(17, new).await.unwrap();
+    assert_eq!(required().await, new);
+    for nth in 18..=48 {
+        admit(nth, new).await.unwrap();
+    }
+    assert!(admit(49, new).await.unwrap_err().to_string().contains("has 48 nodes, which is the most"));
     node.close().await.unwrap();
 }

@@ -246,9 +246,9 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
     let settings = resolve("listen = \"a:1\"\njoin = [\"a:1\", \"b:1\"]").unwrap();
     assert_eq!(settings.join_token.unwrap().to_string(), token.to_string());
     assert_eq!(settings.cluster.unwrap().others, ["a:1", "b:1"]);
-    let seventeen = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 17]);
+    let too_many = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 49]);
     for (rest, advice) in
-        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&seventeen, "at most 16")]
+        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&too_many, "at most 48")]
     {
         let failure = resolve(rest).unwrap_err();
         assert!(matches!(failure, SettingsError::Invalid(_)) && failure.to_string().contains(advice), "{failure}");

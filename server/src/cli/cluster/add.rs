@@ -247,7 +247,7 @@ mod tests {
             tls: &tls,
         };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
-        Cluster c has 3 of at most 16 nodes. Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file `token` on the new node's machine, replace HOST:PORT with the address at which other nodes reach the new node, and run there:
+        Cluster c has 3 of at most 48 nodes. Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file `token` on the new node's machine, replace HOST:PORT with the address at which other nodes reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen HOST:PORT
@@ -256,7 +256,7 @@ mod tests {
         ");
         let commands = NodeCommands { cluster_listen: "six:1", ..commands };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", true), @r"
-        Cluster c has 3 of at most 16 nodes. The line below is its join token. Anyone with it can join and read all data, so treat it as a password. Save it in a file `token` on the new node's machine and run there:
+        Cluster c has 3 of at most 48 nodes. The line below is its join token. Anyone with it can join and read all data, so treat it as a password. Save it in a file `token` on the new node's machine and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen six:1 --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen six:1

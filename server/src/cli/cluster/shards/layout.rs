@@ -13,6 +13,9 @@ use vivarium_storage::runtime::mutant;
 const SHARDS: &str = "{ shards { replicas paused settled underReplicated unavailable
   nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes writtenRows appliedIndex } } }";
 
+/// From so many nodes on, fewer replicas and voters are suggested.
+const SUGGESTION_NODES_MIN: usize = 6;
+
 /// The control plane's `Shards`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -103,6 +106,21 @@ impl Layout {
             }
         };
         [format!("{replicas} {moves}")].into_iter().chain(self.warnings(membership)).collect::<Vec<_>>().join("\n")
+    }
+
+    /// How a large cluster in which every node holds everything could commit more.
+    pub(super) fn suggestion(&self, membership: &Membership) -> Option<String> {
+        let is_healthy = self.settled && self.warnings(membership).is_empty();
+        let (voters, cost) = match membership.voters_max > 3 {
+            true => (", and serve every node with `--voters-max 3`", ", and only one voter may be down"),
+            false => ("", ""),
+        };
+        (is_healthy && self.replicas.is_none() && self.nodes.len() >= SUGGESTION_NODES_MIN).then(|| {
+            format!(
+                "To commit more, run `vivarium cluster shards --replicas 3`{voters}. The data then survives the loss \
+                 of two nodes{cost}."
+            )
+        })
     }
 
     /// The shards that keep the log from being purged. Replicas that a shard is about to lose do not count.

@@ -113,6 +113,9 @@ fn print_table(client: &Client) -> Result<(), CliError> {
     let membership = Membership::fetch(client)?;
     output::data(&layout.table(&membership, &earlier, elapsed))?;
     output::print_info(&layout.summary(&membership));
+    if let Some(suggestion) = layout.suggestion(&membership) {
+        output::print_info(&suggestion);
+    }
     Ok(())
 }
 

@@ -179,3 +179,18 @@ fn the_planted_bugs_are_detected() {
         );
     }
 }
+
+#[test]
+fn six_healthy_nodes_that_hold_everything_get_a_suggestion() {
+    let suggestion = |count: u8, replicas, voters_max, reachable| {
+        let nodes = (1..=count).map(|number| node(number, 0..64, 0..64)).collect();
+        let membership = Membership { voters_max, ..membership(&vec!["VOTER"; count.into()], reachable) };
+        Layout { replicas, settled: true, ..layout(nodes) }.suggestion(&membership)
+    };
+    assert!(suggestion(6, None, 7, 6).unwrap().contains("--replicas 3`, and serve every node with `--voters-max 3`"));
+    assert!(!suggestion(6, None, 3, 6).unwrap().contains("voter"));
+    assert_eq!(
+        [suggestion(5, None, 7, 5), suggestion(6, Some(5), 7, 6), suggestion(6, None, 7, 2)],
+        [None, None, None]
+    );
+}
