@@ -40,7 +40,7 @@ run() { # run OPTIONS...
 
 run_profiles() {
   for profile in shards procedures databases backups upgrades encryption erasure functions search drawn found recover rot machine clocks \
-    regions; do
+    regions learners; do
     run --time 20s --images 2 --profile $profile
   done
   for workloads in access live,stream past,expiry,kv interactive,ledger; do

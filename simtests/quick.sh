@@ -35,7 +35,7 @@ stage_swarm() {
 stage_profiles() {
   short_runs 8 --profile mix
   for profile in cluster-calm cluster-crash cluster-disk rot machine partition membership recover cluster found shards \
-    procedures databases backups upgrades encryption erasure functions clocks lag outage; do
+    procedures databases backups upgrades encryption erasure functions clocks lag outage learners; do
     short_runs 2 --profile $profile
   done
   for profile in search drawn; do short_runs 1 --profile $profile; done

@@ -48,8 +48,9 @@ impl Cluster {
         let topology = self.topology();
         let broken: BTreeSet<usize> = resolve(&broken_minority.broken, &topology).into_iter().collect();
         let others: BTreeSet<usize> = self.members.difference(&broken).copied().collect();
+        let missing = self.members.len() - others.len();
         // A damaged disk is repaired from the other nodes, and all of them may be needed.
-        if !self.atlas.is_clear() || others.len() <= self.members.len() / 2 || others.len() == self.members.len() {
+        if !self.atlas.is_clear() || 2 * missing >= self.voter_count() || missing == 0 {
             return Ok(());
         }
         // Every shard must keep a replica.
@@ -73,7 +74,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits, with a timeout, until the nodes of all members are up, agree on a leader and are all voters.
+    /// Waits, with a timeout, until the nodes of all members are up, and agree on a leader and on the members.
     pub(super) async fn recover(&mut self) -> Result<(), Violation> {
         self.recover_these(&self.members.clone()).await
     }
@@ -89,11 +90,9 @@ impl Cluster {
             let is_up = |index: &usize| self.slots[*index].handle().is_some();
             let all = these.iter().all(is_up) && statuses.len() == these.len();
             let agreed = |status: &NodeStatus| {
-                let voters: BTreeSet<u64> = status.voters.iter().copied().collect();
                 status.leader.is_some_and(|leader| numbers.contains(&leader))
                     && (status.leader, status.term) == (statuses[0].leader, statuses[0].term)
-                    && voters.is_superset(&numbers)
-                    && voters.len() == self.members.len()
+                    && self.is_configured(status, &numbers)
             };
             if all && statuses.iter().all(agreed) {
                 return Ok(());

@@ -148,7 +148,9 @@ impl Cluster {
 
     /// Damages the disk of a running node, if the cluster can tolerate it. During a membership change it may not.
     fn rot(&mut self, index: usize, damage: Damage, down: Duration) {
-        let bearable = self.slots[index].handle().is_some() && self.is_membership_stable();
+        // The atlas counts members, and a minority of those may be a majority of the voters.
+        let spares_voters = self.atlas.is_clear() || self.voter_count() == self.members.len();
+        let bearable = self.slots[index].handle().is_some() && self.is_membership_stable() && spares_voters;
         // A founder without `peers` and `started` cannot be told from a new one, see docs/internals/format.md.
         let detectable = damage != Damage::NoLogStoreAndMarker || self.slots[index].machine.knows_others();
         if bearable && detectable && self.atlas.admits(index, &self.members) {

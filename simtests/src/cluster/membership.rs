@@ -14,7 +14,7 @@ use madsim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_consensus::Token;
+use vivarium_consensus::{NodeStatus, Token, VOTERS_MAX};
 
 /// The product's maximum number of voters.
 const MEMBERS_MAX: usize = 7;
@@ -154,13 +154,24 @@ impl Cluster {
         self.membership.removals.is_empty() && self.membership.joining.is_empty() && self.is_agreed()
     }
 
-    /// True when every running node lists exactly the members as voters.
+    /// True when every running node lists exactly the members, with enough of them as voters.
     pub(super) fn is_agreed(&self) -> bool {
         let numbers: BTreeSet<u64> =
             self.members.iter().filter_map(|index| self.membership.numbers.get(index).copied()).collect();
-        let statuses = self.members.iter().filter_map(|index| self.slots[*index].machine.status());
-        let agrees = |voters: Vec<u64>| voters.into_iter().collect::<BTreeSet<_>>() == numbers;
-        numbers.len() == self.members.len() && statuses.map(|status| status.voters).all(agrees)
+        let mut statuses = self.members.iter().filter_map(|index| self.slots[*index].machine.status());
+        numbers.len() == self.members.len() && statuses.all(|status| self.is_configured(&status, &numbers))
+    }
+
+    /// How many of the members are to vote.
+    pub(super) fn voter_count(&self) -> usize {
+        self.members.len().min(self.plan.knobs.voters_max.unwrap_or(VOTERS_MAX))
+    }
+
+    /// True if a node lists as many voters and lasting learners as there must be, with `numbers` among them.
+    pub(super) fn is_configured(&self, status: &NodeStatus, numbers: &BTreeSet<u64>) -> bool {
+        let learners = status.learners.iter().filter(|_| self.voter_count() < self.members.len());
+        let listed: BTreeSet<u64> = status.voters.iter().chain(learners).copied().collect();
+        status.voters.len() == self.voter_count() && listed.len() == self.members.len() && listed.is_superset(numbers)
     }
 
     fn transfer(&mut self, to: Option<&Target>) {

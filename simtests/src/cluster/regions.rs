@@ -74,10 +74,13 @@ impl Cluster {
     async fn count_round_trips(&mut self, geography: Geography, index: usize, leader: usize) -> Result<(), Violation> {
         let Some(handle) = self.slots[index].handle().cloned() else { return Ok(()) };
         let distance = |member: usize| geography.round_trip(member as u64 + 1, leader as u64 + 1);
+        let votes = |member: &&usize| {
+            self.slots[**member].machine.status().is_none_or(|status| status.voters.contains(&status.node))
+        };
         // The leader's wait for a majority, of which `counted` needs no further round trip.
         let majority = |counted: usize| {
             let wait = |member: &usize| if *member == counted { Duration::ZERO } else { distance(*member) };
-            let mut waits = Vec::from_iter(self.members.iter().map(wait));
+            let mut waits = Vec::from_iter(self.members.iter().filter(votes).map(wait));
             waits.sort_unstable();
             waits[waits.len() / 2]
         };

@@ -180,8 +180,9 @@ pub async fn recover(start_options: StartOptions, others: Vec<PathBuf>, result: 
 }
 
 impl StartOptions {
-    /// Adds the machine's region, and the links to the machines of the other regions.
+    /// Adds the number of voters, the machine's region, and the links to the machines of the other regions.
     fn placed(&self, cluster: ClusterOptions) -> ClusterOptions {
+        let cluster = ClusterOptions { voters_max: self.knobs.voters_max.unwrap_or(cluster.voters_max), ..cluster };
         let Some(geography) = self.knobs.geography else { return cluster };
         let port = cluster.listen.rsplit_once(':').map_or("", |(_, port)| port);
         let link = |machine: u64| {

@@ -238,7 +238,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
             let mut on = || rng.chance(1, 2);
             FaultKinds { messages: on(), partitions: on(), pauses: on(), crashes: true, ..FaultKinds::default() }
         }
-        Profile::Shards | Profile::Procedures => {
+        Profile::Shards | Profile::Procedures | Profile::Learners => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, pauses) = (on(), on(), on(), on());
             let (disks, broken_minority, membership) = (on(), on(), on());
@@ -270,6 +270,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Application => 3,
         Profile::Regions => *rng.pick(&[3, 3, 3, 5, 6]),
+        Profile::Learners => *rng.pick(&[4, 5, 5, 6, 6, 7, 9, 12]),
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
         Profile::Shards | Profile::Procedures => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
@@ -284,13 +285,15 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     let machine_faults =
         if has_machine_faults { draw_machine_faults(nodes, bursts, &mut machine_rng) } else { Vec::new() };
     let has_shards = matches!(profile, Profile::Shards | Profile::Procedures)
-        || profile == Profile::Swarm && nodes >= SHARDED_NODES_MIN && Rng::stream(seed, "sharded").chance(1, 3);
+        || matches!(profile, Profile::Swarm | Profile::Learners)
+            && nodes >= SHARDED_NODES_MIN
+            && Rng::stream(seed, "sharded").chance(1, 3);
     let (sharding, shard_faults) =
         if has_shards { sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")) } else { (None, Vec::new()) };
     Some(Cluster {
         sharding,
         nodes,
-        spares: if enabled.membership { (1 + nodes % 2).min(MACHINES_MAX - nodes) } else { 0 },
+        spares: if enabled.membership { (1 + nodes % 2).min(MACHINES_MAX.saturating_sub(nodes)) } else { 0 },
         skews_micros: if enabled.clocks {
             (0..nodes).map(|_| clock::draw_skew(&mut rng)).collect()
         } else {

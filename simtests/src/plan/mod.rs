@@ -6,6 +6,7 @@ mod bursts;
 mod cluster;
 mod founding;
 mod geography;
+mod learners;
 mod narrow;
 mod operations;
 mod procedure;
@@ -47,6 +48,8 @@ const FILES_ONE_IN: u64 = 6;
 const DRAWN_ONE_IN: u64 = 8;
 /// One in this many of the rest has regions.
 const REGIONS_ONE_IN: u64 = 5;
+/// One in this many of the same has only three voters.
+const LEARNERS_ONE_IN: u64 = 3;
 /// One in this many swarm runs encrypts fields of its workload.
 const ENCRYPTED_ONE_IN: u64 = 4;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
@@ -118,6 +121,8 @@ pub enum Profile {
     Drawn,
     /// Nodes in regions with delays of up to 300 ms between them; whole regions are lost, beside other faults.
     Regions,
+    /// Four to twelve nodes of which three vote, some with shards or regions, under the faults of `shards`.
+    Learners,
 }
 
 impl Profile {
@@ -150,6 +155,7 @@ impl Profile {
             | Profile::Search
             | Profile::Drawn
             | Profile::Regions
+            | Profile::Learners
             | Profile::Cluster => true,
         }
     }
@@ -191,6 +197,9 @@ pub struct Knobs {
     /// The regions of the machines; all are in one zone's distance when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub geography: Option<Geography>,
+    /// How many members vote; as many as the product allows when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voters_max: Option<usize>,
 }
 
 /// Crash images of a cluster are images of all its disks, and take that much longer to open.
@@ -302,11 +311,17 @@ impl Plan {
             drawn::adopt(plan, options.profile)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
-            let may_have_regions = options.profile == Profile::Swarm && plan.older_level().is_none();
+            let may_have_regions =
+                matches!(options.profile, Profile::Swarm | Profile::Learners) && plan.older_level().is_none();
             if options.profile == Profile::Regions
                 || may_have_regions && Rng::stream(seed, "has regions").chance(1, REGIONS_ONE_IN)
             {
                 geography::adopt(&mut plan);
+            }
+            if options.profile == Profile::Learners
+                || options.profile == Profile::Swarm && Rng::stream(seed, "has learners").chance(1, LEARNERS_ONE_IN)
+            {
+                learners::adopt(&mut plan);
             }
             plan
         }
@@ -332,8 +347,11 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => operations::faults_of(profile, seed),
         };
-        let is_varied =
-            is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures | Profile::Regions);
+        let is_varied = is_swarm
+            || matches!(
+                profile,
+                Profile::Swarm | Profile::Shards | Profile::Procedures | Profile::Regions | Profile::Learners
+            );
         let workload = match options.workload {
             None if is_varied => {
                 Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))
@@ -464,6 +482,7 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
         encrypted: 0,
         sharding: None,
         geography: None,
+        voters_max: None,
         // Half of the runs keep none, so that checkpoints stay common.
         segments_kept: if rng.chance(1, 2) { 0 } else { rng.between(1, 2) as u32 },
     };
@@ -557,6 +576,7 @@ mod tests {
                 Profile::Shards,
                 Profile::Procedures,
                 Profile::Regions,
+                Profile::Learners,
                 Profile::Swarm,
             ] {
                 let plan = Plan::draw(seed, &of(profile));
@@ -575,6 +595,7 @@ mod tests {
         assert!(plans.iter().flat_map(|plan| &plan.application).any(|application| application.migration.is_some()));
         assert!(plans.iter().any(|plan| plan.application.is_some() && plan.knobs.sharding.is_some()));
         assert!(plans.iter().any(|plan| plan.knobs.geography.is_some()));
+        assert!(plans.iter().any(|plan| plan.knobs.voters_max.is_some()));
         let is_drawn = |plan: &&Plan| plan.application.as_ref().is_some_and(drawn::has);
         assert!(plans.iter().filter(is_drawn).any(|plan| !plan.operations.is_empty()));
         let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();
