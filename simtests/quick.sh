@@ -35,7 +35,7 @@ stage_swarm() {
 stage_profiles() {
   short_runs 8 --profile mix
   for profile in cluster-calm cluster-crash cluster-disk rot machine partition membership recover cluster found shards \
-    procedures databases backups upgrades encryption erasure functions clocks lag outage learners; do
+    procedures databases backups upgrades encryption erasure functions clocks lag outage; do
     short_runs 2 --profile $profile
   done
   for profile in search drawn; do short_runs 1 --profile $profile; done
@@ -48,6 +48,7 @@ stage_profiles() {
 # Always from seed 1, so that no mark is missed by chance.
 stage_marks() {
   marks 24 --profile shards
+  marks 4 --profile learners
   marks 60 --profile found
   marks 12 --workload access
   for workload in live stream past expiry kv interactive; do marks 6 --workload $workload; done

@@ -106,6 +106,7 @@ mod tests {
                 voters: vec![1, 2, 3],
                 learners: vec![4],
                 followers: (2..=4).map(follower).collect(),
+                feeds: crate::raft::FeedStatus::default(),
                 last_index: committed_index,
                 committed_index,
             };

@@ -7,6 +7,7 @@ mod compaction;
 mod disks;
 mod encryption;
 mod export;
+mod feeds;
 mod lifecycle;
 mod memory;
 mod regions;

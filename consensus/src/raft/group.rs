@@ -8,6 +8,7 @@ use super::coalesce::coalesce;
 use super::confirmation::Confirmation;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, ElectionPace, HEARTBEAT_TICKS};
 use super::entry::Committed;
+use super::feed::{Feeds, PAGE, PAGE_REQUEST};
 use super::liveness::Liveness;
 use super::log::RaftStorage;
 use super::logger;
@@ -28,7 +29,7 @@ use vivarium_storage::{Store, Wal};
 /// Bytes of entries in one message to a follower: some 10 ms of a slow link.
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 /// Appends in flight per follower.
-const MESSAGES_IN_FLIGHT_MAX: usize = 256;
+pub(super) const MESSAGES_IN_FLIGHT_MAX: usize = 256;
 /// Bytes of committed entries that one [`Ready`] carries: the unit in which a restart replays.
 const COMMITTED_BYTES_MAX: u64 = 4 << 20;
 
@@ -121,6 +122,7 @@ pub(crate) struct Group {
     pub(super) liveness: Liveness,
     pub(super) confirmation: Confirmation,
     pub(super) unanswered_probes: UnansweredProbes,
+    pub(super) feeds: Feeds,
     election_pace: ElectionPace,
     /// Ticks since each lagging follower was sent a snapshot notice.
     pub(super) snapshot_wait_ticks: BTreeMap<u64, u32>,
@@ -189,6 +191,7 @@ impl Group {
             liveness: Liveness::default(),
             confirmation: Confirmation::default(),
             unanswered_probes: UnansweredProbes::default(),
+            feeds: Feeds::default(),
             election_pace: ElectionPace::default(),
             snapshot_wait_ticks: BTreeMap::new(),
             failure: None,
@@ -220,6 +223,9 @@ impl Group {
                 match message.0.get_msg_type() {
                     MessageType::MsgReadIndex => group.receive_read_request(message.0),
                     MessageType::MsgHeartbeatResponse => group.receive_heartbeat_response(message.0),
+                    MessageType::MsgHeartbeat => group.receive_heartbeat(message.0),
+                    PAGE_REQUEST => group.receive_page_request(&message.0),
+                    PAGE => group.receive_page(message.0),
                     _ => group.receive(message),
                 }
                 Vec::new()
@@ -274,6 +280,7 @@ impl Group {
         self.catch_panic(|group| {
             assert!(group.taken.is_none(), "only one Ready is taken at a time");
             group.confirm_reads();
+            group.run_feeds();
             group.raw.mut_store().apply_paused = group.is_apply_paused || group.withheld.is_some();
             if !group.raw.has_ready() && !group.can_release() {
                 return None;

@@ -1,5 +1,6 @@
 //! Raft messages and their wire encoding.
 
+use super::feed::{PAGE, PAGE_REQUEST};
 use crate::transport::Channel;
 use protobuf::Message as _;
 use raft::eraftpb::MessageType;
@@ -21,10 +22,10 @@ impl Message {
     }
 
     /// True if the message depends on durable state: votes, vote requests and append acknowledgements. Heartbeat
-    /// responses and rejections do not.
+    /// responses, rejections and the messages of feeds do not.
     pub(super) fn requires_sync(&self) -> bool {
         match self.0.get_msg_type() {
-            MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex => false,
+            MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex | PAGE | PAGE_REQUEST => false,
             MessageType::MsgAppendResponse => !self.0.reject,
             _ => true,
         }
@@ -35,6 +36,7 @@ impl Message {
     pub fn channel(&self) -> Channel {
         match self.0.get_msg_type() {
             MessageType::MsgAppend | MessageType::MsgAppendResponse | MessageType::MsgSnapshot => Channel::Data,
+            PAGE | PAGE_REQUEST => Channel::Data,
             _ => Channel::Control,
         }
     }

@@ -7,6 +7,7 @@ mod confirmation;
 mod divergence;
 mod election;
 mod entry;
+mod feed;
 mod group;
 mod liveness;
 mod log;
@@ -23,6 +24,8 @@ mod trace;
 
 pub(crate) use divergence::Divergence;
 pub(crate) use entry::{Committed, Payload, changes_configuration, payload};
+pub(crate) use feed::FeedPeer;
+pub use feed::FeedStatus;
 pub(crate) use group::{EntryId, Group, GroupFailed, GroupInput, GroupOptions};
 pub(crate) use log::{advance_hard_state, configuration_of, members_of, term_of};
 pub use members::Follower;

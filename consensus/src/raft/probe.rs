@@ -40,6 +40,7 @@ impl UnansweredProbes {
 impl Group {
     /// Steps the answer to a heartbeat.
     pub(super) fn receive_heartbeat_response(&mut self, response: eraftpb::Message) {
+        self.receive_feed_report(&response);
         let progress = self.raw.raft.prs().get(response.from);
         let is_probed = progress.is_some_and(|progress| progress.state == ProgressState::Probe && progress.paused);
         let earlier = self.raw.raft.msgs.len();

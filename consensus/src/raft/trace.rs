@@ -18,6 +18,9 @@ impl Group {
                 MessageType::MsgAppendResponse if !message.reject => {
                     Some(RaftEvent::Persisted { term: message.term, index: message.index })
                 }
+                MessageType::MsgHeartbeatResponse if message.index > 0 => {
+                    Some(RaftEvent::Persisted { term: message.term, index: message.index })
+                }
                 _ => None,
             });
         }

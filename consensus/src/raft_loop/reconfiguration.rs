@@ -29,7 +29,11 @@ pub(super) fn next_step(group: &Group, address_book: &AddressBook) -> Option<Rec
     if group.role() != Role::Leader || member_table.is_empty() {
         return None;
     }
-    let followers = group.followers();
+    let mut followers = group.followers();
+    // A fed learner keeps up, but under load the entries between its acknowledgements exceed `BEHIND_MAX`.
+    for learner in followers.iter_mut().filter(|follower| group.is_fed(follower.node)) {
+        learner.matched = group.committed_index();
+    }
     let view = GroupView {
         own: group.node(),
         voters: group.voters(),

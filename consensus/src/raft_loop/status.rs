@@ -1,6 +1,6 @@
 //! The Raft state that the driver publishes to the rest of the node.
 
-use crate::raft::{Follower, Group, Role};
+use crate::raft::{FeedStatus, Follower, Group, Role};
 
 /// The Raft status that the driver publishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,7 @@ pub(crate) struct RaftStatus {
     pub learners: Vec<u64>,
     /// The leader's view of its followers' progress.
     pub followers: Vec<Follower>,
+    pub feeds: FeedStatus,
     pub last_index: u64,
     pub committed_index: u64,
 }
@@ -30,6 +31,7 @@ impl RaftStatus {
             voters: group.voters(),
             learners: group.learners(),
             followers: group.followers(),
+            feeds: group.feed_status(),
             last_index: group.last_index(),
             committed_index: group.committed_index(),
         }

@@ -66,6 +66,8 @@ pub struct Member {
     matched_index: Option<BigInt>,
     /// Entries that it is behind with. Only the leader knows that of others.
     lag: Option<BigInt>,
+    /// The node from which this learner gets the log; null if that is the leader. Only the leader knows that of others.
+    source: Option<BigInt>,
     /// Whether the node that was asked reaches it; null when it does not know.
     reachable: Option<bool>,
     /// Since when it is not reached, in microseconds since 1970; null while it is, or when that is not known.
@@ -113,12 +115,12 @@ impl Cluster {
     pub fn of(node: &Node) -> async_graphql::Result<Cluster> {
         let members = node.members().map_err(|error| unexpected_of_node(&error))?;
         let (status, disks) = (node.status(), node.disk_alarms());
-        let clocks = node.clock_status();
+        let (clocks, feeds) = (node.clock_status(), node.feeds());
         let survey = node.regions().map_err(|error| unexpected_of_node(&error))?;
         let member = |member: consensus::Member| {
             let disk_alarms = disks.get(&member.node).copied().map(DiskAlarm::of).unwrap_or_default();
             let clock_offset_seconds = clocks.offsets_micros.get(&member.node).map(|micros| *micros as f64 / 1e6);
-            Member::of(member, &status, disk_alarms, clock_offset_seconds)
+            Member::of(member, &status, &feeds, disk_alarms, clock_offset_seconds)
         };
         Ok(Cluster {
             members: members.into_iter().map(member).collect(),
@@ -138,6 +140,7 @@ impl Member {
     fn of(
         member: consensus::Member,
         asked: &consensus::NodeStatus,
+        feeds: &consensus::FeedStatus,
         disk_alarms: Vec<DiskAlarm>,
         clock_offset_seconds: Option<f64>,
     ) -> Member {
@@ -177,6 +180,7 @@ impl Member {
             role,
             matched_index: matched.map(BigInt),
             lag: lag.map(BigInt),
+            source: if own { feeds.source } else { feeds.sources.get(&member.node).copied() }.map(BigInt),
             reachable,
             unreachable_since: lost.map(|connection| connection.since_micros.into()),
             disk_alarms,

@@ -5,6 +5,7 @@ mod application;
 mod audit;
 mod clock_steps;
 mod epilogue;
+mod feeds;
 mod heal;
 mod images;
 mod inject;
@@ -182,6 +183,7 @@ impl Cluster {
         self.poll_during(self.operators.clone().finish()).await?;
         self.probe("healed", &self.members.clone()).await?;
         self.check_regions().await?;
+        self.check_feeds().await?;
         self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
         self.revoke_behind_partition().await?;

@@ -129,6 +129,6 @@ async fn measure(node: &Node) -> Result<[Duration; 3], Error> {
     Ok([commit, strong, began.elapsed()])
 }
 
-fn violation(class: &str, detail: String) -> Result<(), Violation> {
+pub(super) fn violation(class: &str, detail: String) -> Result<(), Violation> {
     muted_checkers::unless_muted(Err(Violation::new("liveness", class, detail))).map(drop)
 }

@@ -29,6 +29,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Search => &["search"],
         Profile::Drawn => &["drawn"],
         Profile::Regions => &["regions"],
+        Profile::Learners => &["feeds"],
         Profile::Clocks => &["clocks"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],

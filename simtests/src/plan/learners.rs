@@ -2,6 +2,7 @@
 
 use super::{BrokenMinority, Plan};
 use crate::nemesis::Target;
+use crate::rng::Rng;
 
 const VOTERS: usize = 3;
 
@@ -13,4 +14,7 @@ pub(super) fn adopt(plan: &mut Plan) {
         nodes.truncate(1);
     }
     plan.knobs.voters_max = Some(VOTERS);
+    if Rng::stream(plan.seed, "feeds").chance(3, 4) {
+        plan.sites.push("buggify: four nodes have feeds".to_owned());
+    }
 }

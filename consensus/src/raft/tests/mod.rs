@@ -2,6 +2,7 @@
 
 mod disks;
 mod distance;
+mod feeds;
 mod rounds;
 
 use super::snapshot::SnapshotMeta;
@@ -36,6 +37,8 @@ struct Cluster {
     messages: VecDeque<Message>,
     /// How many messages were delivered.
     delivered: usize,
+    /// Sees each message before its delivery, may change it, and returns false to drop it.
+    tap: Box<dyn FnMut(&mut ::raft::eraftpb::Message) -> bool>,
     cut_off: BTreeSet<u64>,
     /// Nodes with stalled disks.
     stalled: BTreeSet<u64>,
@@ -44,6 +47,10 @@ struct Cluster {
 }
 
 fn open(dir: &TempDir, node: u64, voters: &[u64]) -> Node {
+    open_with(dir, node, voters, None)
+}
+
+fn open_with(dir: &TempDir, node: u64, voters: &[u64], configuration: Option<Vec<u8>>) -> Node {
     let options = WalOptions { segment_bytes: 1 << 20, queue_bytes_max: 1 << 20, ..WalOptions::default() };
     let wal = Wal::open(&dir.path().join(node.to_string()), options, &Runtime::seeded(node)).unwrap();
     let options = GroupOptions {
@@ -53,7 +60,7 @@ fn open(dir: &TempDir, node: u64, voters: &[u64]) -> Node {
         incarnation: 7,
         uncommitted_bytes_max: 1 << 20,
         initial_voters: voters.to_vec(),
-        configuration: None,
+        configuration,
     };
     let store = Store::open(&dir.path().join(format!("store-{node}")), StoreOptions::default()).unwrap();
     let group = Group::open(wal.clone(), store.clone(), &wal.recovered(GROUP), options).unwrap();
@@ -129,6 +136,7 @@ impl Cluster {
             nodes,
             messages: VecDeque::new(),
             delivered: 0,
+            tap: Box::new(|_| true),
             cut_off: BTreeSet::new(),
             stalled: BTreeSet::new(),
             divergences: Vec::new(),
@@ -155,10 +163,10 @@ impl Cluster {
                     }
                 }
             }
-            while let Some(message) = self.messages.pop_front() {
+            while let Some(mut message) = self.messages.pop_front() {
                 idle = false;
                 let to = message.to();
-                if self.cut_off.contains(&to) {
+                if self.cut_off.contains(&to) || !(self.tap)(&mut message.0) {
                     continue;
                 }
                 self.delivered += 1;

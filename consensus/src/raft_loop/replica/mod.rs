@@ -3,6 +3,7 @@
 //! Invariant: purged <= checkpoint <= applied <= committed <= last.
 
 mod distance;
+mod feeds;
 mod leadership;
 mod proposals;
 mod ready;
@@ -161,6 +162,7 @@ impl Replica {
         self.renewals.tick(&mut self.reads, &self.context.progress, now());
         self.follow_round_trips();
         self.step(GroupInput::Tick)?;
+        self.assign_feeds()?;
         self.hand_over_if_stalled()?;
         self.reconcile_configuration()
     }

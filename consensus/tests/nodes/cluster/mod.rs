@@ -3,6 +3,7 @@
 mod clock;
 mod damage;
 mod disk_space;
+mod feeds;
 mod fixture;
 mod forwarding;
 mod lost_majority;

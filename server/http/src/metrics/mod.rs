@@ -4,6 +4,7 @@
 mod backups;
 mod databases;
 mod disk;
+mod feeds;
 mod functions;
 mod live;
 mod process;
@@ -71,6 +72,7 @@ pub struct Metrics {
     pub sql: SqlMetrics,
     node: NodeGauges,
     raft: RaftGauges,
+    feeds: feeds::FeedGauges,
     /// This node's shards, and the state of all.
     pub shards: ShardGauges,
 }
@@ -222,6 +224,8 @@ impl Default for Metrics {
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
         raft.register(registry.sub_registry_with_prefix("raft"));
+        let feeds = feeds::FeedGauges::default();
+        feeds.register(registry.sub_registry_with_prefix("feed"));
         let shards = ShardGauges::default();
         shards.register(&mut registry);
         Metrics {
@@ -242,6 +246,7 @@ impl Default for Metrics {
             backups,
             node,
             raft,
+            feeds,
             shards,
         }
     }
@@ -263,6 +268,7 @@ impl Metrics {
         self.node.sample(node);
         self.disk.sample(node);
         self.raft.sample(node);
+        self.feeds.sample(node);
         self.shards.sample(node);
         let mut text = String::new();
         encode(&mut text, &self.registry).expect("a string takes everything");

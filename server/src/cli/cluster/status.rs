@@ -44,10 +44,11 @@ struct Member {
     disk_alarms: Vec<String>,
     #[serde(default)]
     clock_offset_seconds: Option<f64>,
+    source: Option<String>,
 }
 
 const CLUSTER: &str = "{ cluster { id node leader term votersMax \
-    members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms clockOffsetSeconds } } }";
+    members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms clockOffsetSeconds source } } }";
 
 impl Status {
     /// Prints a row for each node.
@@ -69,7 +70,7 @@ impl Status {
 }
 
 fn table(cluster: &Cluster) -> String {
-    let head = ["node", "address", "part", "role", "matched", "lag", "reachable", "disk"];
+    let head = ["node", "address", "part", "role", "matched", "lag", "reachable", "disk", "source"];
     let word = |text: &Option<String>| text.as_deref().unwrap_or("-").to_lowercase();
     let row = |member: &Member| {
         let reachable = match (member.reachable, &member.unreachable_since) {
@@ -88,6 +89,7 @@ fn table(cluster: &Cluster) -> String {
             word(&member.lag),
             reachable,
             word(&Some(alarms).filter(|alarms| !alarms.is_empty())),
+            word(&member.source),
         ]
     };
     terminal::table(head, cluster.members.iter().map(row))
@@ -139,6 +141,7 @@ mod tests {
             unreachable_since: (reachable == Some(false)).then(|| "1763715600000000".to_owned()),
             disk_alarms: Vec::from_iter((lag == Some("17")).then(|| "LOG_STALLED".to_owned())),
             clock_offset_seconds: None,
+            source: (node == "10").then(|| "2".to_owned()),
         }
     }
 
@@ -158,10 +161,10 @@ mod tests {
             members,
         };
         insta::assert_snapshot!(table(&cluster), @r"
-        node  address          part   role      matched  lag  reachable                       disk
-        1     127.0.0.1:4101   voter  leader    1200     0    yes                             -
-        2     127.0.0.1:4102   voter  follower  1200     17   yes                             log stalled
-        10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z  -
+        node  address          part   role      matched  lag  reachable                       disk         source
+        1     127.0.0.1:4101   voter  leader    1200     0    yes                             -            -
+        2     127.0.0.1:4102   voter  follower  1200     17   yes                             log stalled  -
+        10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z  -            2
         ");
         assert_eq!(summary(&cluster), "Cluster c. Connected to node 1 (leader, term 4).");
         cluster.leader = None;
