@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { IS_LONG, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { IS_LONG, open, row, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const BLOG = `
 type User @collection @account(login: "email")
@@ -29,7 +29,6 @@ const PASSWORD = 'correct horse battery';
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const confirm = (page, name) => button(page.getByRole('dialog'), name).click();
 const cell = (page, name) => page.getByRole('gridcell', { name, exact: true });
-const row = (page, hasText) => page.getByRole('row').filter({ hasText });
 const heading = (page, name) => page.getByRole('heading', { name }).waitFor();
 const tab = (page, name) => page.getByRole('tab', { name, exact: true }).click();
 const go = (page, hash) => page.evaluate(to => location.assign(to), hash);

@@ -49,7 +49,7 @@ describe('derived fields', () => {
 
     await row.locator('.lead button').last().click();
     const record = page.getByRole('region', { name: 'Record', exact: true });
-    await record.getByText('130').waitFor();
+    await record.getByText('130', { exact: true }).waitFor();
     await shot(page, 'derived');
     await watched.accessible('derived fields');
     await record.getByLabel(/^name/).fill('cycle');

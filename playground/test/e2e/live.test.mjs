@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, before, beforeEach, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { open, row, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const PLANTS = `
 type Plant @collection @history(retain: "P30D")
@@ -28,7 +28,6 @@ type Ticket @collection @history @ttl(field: "issuedAt", after: "PT1H") {
 }`;
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
-const row = (scope, hasText) => scope.getByRole('row').filter({ hasText });
 const state = (page, hasText) => page.getByRole('status', { name: 'Subscription' }).filter({ hasText }).waitFor();
 const visit = (page, name) => page.getByRole('link', { name, exact: true }).click();
 const run = page => page.getByRole('button', { name: /^Run/ }).click();

@@ -195,7 +195,7 @@ type Pet @collection @history(retain: "P30D")
       await button('At commas').click();
       await page.getByRole('cell', { name: '["ball","rope"]' }).waitFor();
       await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
-      await page.getByRole('gridcell', { name: 'Rex' }).waitFor();
+      await page.getByRole('gridcell', { name: 'Rex', exact: true }).waitFor();
       assert.deepEqual((await server.data('{ pets { nodes { toys } } }')).pets.nodes, [{ toys: ['ball', 'rope'] }]);
       await watched.clean();
     });

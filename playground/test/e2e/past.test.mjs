@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { IS_LONG, open, Server, shot, watchTasks } from './stage.mjs';
+import { IS_LONG, open, row, Server, shot, watchTasks } from './stage.mjs';
 
 const NOTES = `
 type Note @collection @history {
@@ -65,9 +65,9 @@ describe('commits', () => {
     return (await server.data(`mutation { ${roots.join(' ')} }`)).f0.commit.version;
   }
   const update = (title, data) => commit(`updateNote(by: { title: "${title}" }, data: ${data})`);
-  const row = hasText => page.getByRole('grid', { name: 'Note' }).getByRole('row').filter({ hasText });
+  const noteRow = text => row(page.getByRole('grid', { name: 'Note' }), text);
   const marked = (hasText, title) =>
-    row(hasText)
+    noteRow(hasText)
       .and(page.getByTitle(title, { exact: true }))
       .waitFor();
   const chosen = version =>
@@ -120,8 +120,8 @@ describe('commits', () => {
     await page.getByText('Fern stock 0 → 7').waitFor();
     await slider.press('ArrowLeft');
     await marked('Moss', 'Deleted since');
-    await row('Fern').getByTitle('Now: 7').waitFor();
-    assert.equal(await row('<b>Ivy</b>').getAttribute('data-mark'), null);
+    await noteRow('Fern').getByTitle('Now: 7').waitFor();
+    assert.equal(await noteRow('<b>Ivy</b>').getAttribute('data-mark'), null);
     await inspect('now');
     await page.setViewportSize({ width: 390, height: 900 });
     const cell = await page.getByTitle('Now: 7').elementHandle();
@@ -139,7 +139,7 @@ describe('commits', () => {
     await page.locator('input[type=range][max="4"]').waitFor();
     await button(page, 'Later').click();
     await chosen(later);
-    await row('Fern').getByTitle('Before: 7').waitFor();
+    await noteRow('Fern').getByTitle('Before: 7').waitFor();
 
     await page.getByLabel('As of').fill('yesterday');
     await page.keyboard.press('Enter');

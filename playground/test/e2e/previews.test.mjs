@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, shot } from './stage.mjs';
+import { open, row, Server, shot } from './stage.mjs';
 
 const SDL = `
 type Account @collection @history {
@@ -63,7 +63,7 @@ describe('previews', () => {
   const tags = async () =>
     (await server.data('{ payment(by: { name: "rent" }) { tags { nodes { name } } } }')).payment.tags.nodes;
   const jobs = async () => Number((await server.admin('{ jobStatus { waiting } }')).jobStatus.waiting);
-  const rent = () => page.getByRole('grid', { name: 'Payment' }).getByRole('row').filter({ hasText: 'rent' });
+  const rent = () => row(page.getByRole('grid', { name: 'Payment' }), 'rent');
 
   async function inspect(name) {
     await shot(page, `previews-${name}`);

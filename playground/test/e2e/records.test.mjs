@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages, handOver, takeOver } from './browser.mjs';
-import { open, Server, shot, write } from './stage.mjs';
+import { open, row, Server, shot, write } from './stage.mjs';
 
 const FIELDS = 'id: ID! title: String! @unique body: String price: Float stock: Int data: JSON tags: [String!]';
 const SCHEMA = `
@@ -32,7 +32,7 @@ const committed = async page => {
   await commit(page);
   await page.getByRole('region', { name: 'Pending changes' }).waitFor({ state: 'detached' });
 };
-const openRecord = (page, hasText) => page.locator('tr', { hasText }).locator('button.link').click();
+const openRecord = (page, text) => row(page, text).locator('button.link').click();
 const status = (page, text) => page.locator('.status').getByText(text, { exact: true }).waitFor();
 const column = (page, number) => page.locator(`.grid tbody td:nth-child(${number})`).allTextContents();
 
@@ -370,7 +370,7 @@ describe('records', () => {
       await button(page, 'Time travel').click();
       await page.getByLabel('As of').fill(visit.commit.version);
       await page.keyboard.press('Enter');
-      await page.getByRole('gridcell', { name: 'third' }).waitFor({ state: 'detached' });
+      await page.getByRole('gridcell', { name: 'third', exact: true }).waitFor({ state: 'detached' });
       await openRecord(page, title);
       await button(page, 'Restore…').click();
     };

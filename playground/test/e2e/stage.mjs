@@ -233,6 +233,14 @@ export async function open(
   return watched;
 }
 
+/** The rows of `scope` that show `text`. A single word must stand alone, as its letters may be part of a random id. */
+export function row(scope, text) {
+  const rows = scope.getByRole('row');
+  if (!/^[a-z]+$/i.test(text)) return rows.filter({ hasText: text });
+  const page = scope.page?.() ?? scope;
+  return rows.filter({ has: page.getByText(new RegExp(`(?<![\\w-])${text}(?![\\w-])`)) });
+}
+
 /** Replaces the text of an editor, as a person would. */
 export async function write(page, label, text) {
   const content = page.locator(`.cm-content[aria-label="${label}"]`);
