@@ -52,7 +52,7 @@ pub use node::{
 pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions, VOTERS_MAX,
 };
-pub use raft::{FeedStatus, Follower, Role};
+pub use raft::{BatchSizes, FeedStatus, Follower, Role};
 #[cfg(madsim)]
 pub use raft_loop::KEEPS_ALL_VERSIONS;
 pub use raft_loop::{HISTORY, LogEnd, QueueDepths};

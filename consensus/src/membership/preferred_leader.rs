@@ -100,6 +100,7 @@ mod tests {
                 active: true,
             };
             let status = RaftStatus {
+                batch_sizes: Default::default(),
                 role: Role::Leader,
                 term: 1,
                 leader: Some(1),

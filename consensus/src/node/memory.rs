@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::transport::Transport;
-use crate::{Result, RowLockCounts};
+use crate::{BatchSizes, Result, RowLockCounts};
 use vivarium_storage::engine::StoreMemory;
 
 /// The bytes of a node's caches and buffers, as each of them counts for its own limit.
@@ -28,6 +28,11 @@ impl Node {
     /// The row locks of the whole cluster if this node leads, and otherwise none.
     pub fn row_locks(&self) -> RowLockCounts {
         self.running().map(|running| running.leader.locks.granted.counts()).unwrap_or_default()
+    }
+
+    /// How many entries this node has logged and sent together while it led. It starts again when the node reopens.
+    pub fn batch_sizes(&self) -> BatchSizes {
+        self.running().map(|running| running.raft_status.load().batch_sizes).unwrap_or_default()
     }
 
     /// Waits neither for a disk nor for the Raft loop.

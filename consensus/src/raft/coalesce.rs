@@ -1,5 +1,5 @@
-//! Merges the messages of one batch. raft-rs sends every proposal and every new commit index to every follower on its
-//! own, and each is acknowledged: four messages per commit and follower, however many commits arrive together.
+//! Merges the messages of one `Ready`. raft-rs sends every new commit index to every follower on its own, answers an
+//! acknowledgement with the entries that the open batch has so far, and acknowledges each append.
 //!
 //! Only consecutive messages to one node are merged, into one that raft-rs could have sent itself.
 

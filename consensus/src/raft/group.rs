@@ -4,6 +4,7 @@
 //! leader sends nothing before its term is durable. A panic inside raft-rs fails the group permanently, but not the
 //! process.
 
+use super::batch::Batches;
 use super::coalesce::coalesce;
 use super::confirmation::Confirmation;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, ElectionPace, HEARTBEAT_TICKS};
@@ -119,6 +120,7 @@ pub(crate) struct Group {
     is_apply_paused: bool,
     /// A snapshot notice from the leader that the driver has not yet taken.
     pub(super) required: Option<SnapshotRequired>,
+    pub(super) batches: Batches,
     pub(super) liveness: Liveness,
     pub(super) confirmation: Confirmation,
     pub(super) unanswered_probes: UnansweredProbes,
@@ -188,6 +190,7 @@ impl Group {
             withheld: None,
             is_apply_paused: false,
             required: None,
+            batches: Batches::default(),
             liveness: Liveness::default(),
             confirmation: Confirmation::default(),
             unanswered_probes: UnansweredProbes::default(),
@@ -256,22 +259,6 @@ impl Group {
         if self.admits(payload.len()) { self.propose_admitted(payload) } else { Ok(None) }
     }
 
-    /// Proposes an entry that [`Group::admits`] has just accepted. `None` when this node does not lead.
-    ///
-    /// # Errors
-    /// [`GroupFailed`].
-    pub fn propose_admitted(&mut self, payload: Vec<u8>) -> Result<Option<EntryId>, GroupFailed> {
-        self.catch_panic(|group| {
-            // raft-rs would forward the proposal of a follower. The version in it is the leader's to choose,
-            // so only a leader may propose (raft-rs #552 made this a setting).
-            if group.raw.raft.state != StateRole::Leader {
-                return None;
-            }
-            group.raw.propose(Vec::new(), payload).ok()?;
-            Some(EntryId { index: group.last_index(), term: group.term() })
-        })
-    }
-
     /// The pending output, if any. Must be followed by [`Group::advance`].
     ///
     /// # Errors
@@ -279,6 +266,7 @@ impl Group {
     pub fn ready(&mut self) -> Result<Option<Ready>, GroupFailed> {
         self.catch_panic(|group| {
             assert!(group.taken.is_none(), "only one Ready is taken at a time");
+            group.send_batch();
             group.confirm_reads();
             group.run_feeds();
             group.raw.mut_store().apply_paused = group.is_apply_paused || group.withheld.is_some();

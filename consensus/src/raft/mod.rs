@@ -2,6 +2,7 @@
 
 mod asker;
 mod backpressure;
+mod batch;
 mod coalesce;
 mod confirmation;
 mod divergence;
@@ -22,6 +23,7 @@ mod snapshot;
 mod tests;
 mod trace;
 
+pub use batch::BatchSizes;
 pub(crate) use divergence::Divergence;
 pub(crate) use entry::{Committed, Payload, changes_configuration, payload};
 pub(crate) use feed::FeedPeer;

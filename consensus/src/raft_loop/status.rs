@@ -1,6 +1,6 @@
 //! The Raft state that the driver publishes to the rest of the node.
 
-use crate::raft::{FeedStatus, Follower, Group, Role};
+use crate::raft::{BatchSizes, FeedStatus, Follower, Group, Role};
 
 /// The Raft status that the driver publishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,6 +13,7 @@ pub(crate) struct RaftStatus {
     /// The leader's view of its followers' progress.
     pub followers: Vec<Follower>,
     pub feeds: FeedStatus,
+    pub batch_sizes: BatchSizes,
     pub last_index: u64,
     pub committed_index: u64,
 }
@@ -32,6 +33,7 @@ impl RaftStatus {
             learners: group.learners(),
             followers: group.followers(),
             feeds: group.feed_status(),
+            batch_sizes: group.batch_sizes(),
             last_index: group.last_index(),
             committed_index: group.committed_index(),
         }

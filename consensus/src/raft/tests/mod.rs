@@ -1,5 +1,6 @@
 //! Groups of several nodes over real logs: nothing in this crate may assume that a node is alone.
 
+mod batches;
 mod disks;
 mod distance;
 mod feeds;

@@ -207,11 +207,19 @@ impl Replica {
             None if forgets => Conflict { version: snapshot, contended: None },
             None => return Ok(()),
             Some(_) if mutant("conflict-check-skipped") => return Ok(()),
+            Some(conflict) if mutant("batch-skips-own-conflicts") && self.is_in_batch(conflict.version) => {
+                return Ok(());
+            }
             Some(conflict) => conflict,
         };
         sometimes("a commit conflicts");
         let writes = conflict.contended.as_ref().is_some_and(|range| written.iter().any(|key| range.covers(key)));
         Err(CommitRejection::Conflict(conflict, if writes { AccessMode::Writes } else { AccessMode::Reads }))
+    }
+
+    /// Whether the commit of this version was proposed since the last `Ready`; used only by a planted bug.
+    fn is_in_batch(&self, version: Version) -> bool {
+        self.pending.range(self.group.last_logged() + 1..).any(|(_, pending)| pending.version == version)
     }
 
     fn next_version(&self) -> Version {

@@ -1,13 +1,10 @@
 //! The Prometheus metrics of disks. A scrape waits for no disk, and asks no other node.
 
-use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
+use super::sampled_histogram::SampledHistogram;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
-use std::sync::{Mutex, PoisonError};
 use vivarium_consensus::{DiskSpace, Node};
-use vivarium_storage::SyncTimes;
 
 type DiskLabel = [(&'static str, &'static str); 1];
 
@@ -20,12 +17,8 @@ pub struct DiskGauges {
     pub reserve_bytes: Gauge,
     full_nodes: Gauge,
     stalled: Family<DiskLabel, Gauge>,
-    sync_seconds: Family<DiskLabel, SyncHistogram>,
+    sync_seconds: Family<DiskLabel, SampledHistogram>,
 }
-
-/// A copy of the histogram that the storage layer keeps.
-#[derive(Debug, Default)]
-struct SyncHistogram(Mutex<SyncTimes>);
 
 impl DiskGauges {
     /// Adds them to a registry.
@@ -46,27 +39,10 @@ impl DiskGauges {
         let disks = [("log", own.is_log_stalled), ("store", own.is_store_stalled)];
         for ((disk, is_stalled), activity) in disks.into_iter().zip(node.disk_activities()) {
             self.stalled.get_or_create(&[("disk", disk)]).set(is_stalled.into());
-            let histogram = self.sync_seconds.get_or_create(&[("disk", disk)]);
-            *histogram.0.lock().unwrap_or_else(PoisonError::into_inner) = activity.sync_times();
+            let times = activity.sync_times();
+            self.sync_seconds.get_or_create(&[("disk", disk)]).set(times.total.as_secs_f64(), times.buckets());
         }
         let full = node.disk_alarms().into_values().filter(|state| state.space != DiskSpace::Enough);
         self.full_nodes.set(full.count() as i64);
-    }
-}
-
-impl TypedMetric for SyncHistogram {
-    const TYPE: MetricType = MetricType::Histogram;
-}
-
-impl EncodeMetric for SyncHistogram {
-    fn encode(&self, mut encoder: MetricEncoder) -> std::fmt::Result {
-        let times = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let buckets = times.buckets();
-        let count = buckets.iter().map(|(_, count)| count).sum();
-        encoder.encode_histogram::<NoLabelSet>(times.total.as_secs_f64(), count, &buckets, None)
-    }
-
-    fn metric_type(&self) -> MetricType {
-        Self::TYPE
     }
 }

@@ -8,6 +8,7 @@ mod feeds;
 mod functions;
 mod live;
 mod process;
+mod sampled_histogram;
 mod shards;
 
 pub use backups::OwnBackupStatus;
@@ -24,6 +25,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use sampled_histogram::SampledHistogram;
 use shards::ShardGauges;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -70,6 +72,7 @@ pub struct Metrics {
     pub backups: BackupGauges,
     /// The SQL port.
     pub sql: SqlMetrics,
+    batch_sizes: SampledHistogram,
     node: NodeGauges,
     raft: RaftGauges,
     feeds: feeds::FeedGauges,
@@ -220,6 +223,8 @@ impl Default for Metrics {
         live.register(&mut registry);
         let backups = BackupGauges::default();
         backups.register(&mut registry);
+        let batch_sizes = SampledHistogram::default();
+        registry.register("commit_batch_size", "Entries that the leader logs and sends together", batch_sizes.clone());
         let node = NodeGauges::default();
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
@@ -244,6 +249,7 @@ impl Default for Metrics {
             expiry_lag_seconds,
             live,
             backups,
+            batch_sizes,
             node,
             raft,
             feeds,
@@ -265,6 +271,8 @@ impl Metrics {
     /// Samples the node and encodes all metrics.
     pub fn encode(&self, node: &Node) -> String {
         self.backups.sample(vivarium_storage::Version(node.runtime().now_micros()));
+        let batch_sizes = node.batch_sizes();
+        self.batch_sizes.set(batch_sizes.entries as f64, batch_sizes.buckets());
         self.node.sample(node);
         self.disk.sample(node);
         self.raft.sample(node);
