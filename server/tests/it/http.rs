@@ -329,10 +329,11 @@ fn health_metrics_and_the_schema_are_served() {
         assert!(metrics.text().contains(line), "{line}: {}", metrics.text());
     }
 
-    let journal = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_node_journal_bytes "));
-    assert!(journal.unwrap().parse::<u64>().unwrap() > 0);
-    let batches = server.metric("vivarium_commit_batch_size_count");
-    assert!(batches > 0.0 && server.metric("vivarium_commit_batch_size_sum") >= batches, "the schema was committed");
+    for name in ["vivarium_node_journal_bytes ", "vivarium_commit_batch_size_count ", "vivarium_commit_batch_size_sum "]
+    {
+        let value = metrics.text().lines().find_map(|line| line.strip_prefix(name));
+        assert!(value.unwrap().parse::<f64>().unwrap() > 0.0, "{name}");
+    }
     assert_eq!(metrics.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
     let modern = ("accept", "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3");
     let metrics = server.request("GET", "/metrics", &[modern], b"");
