@@ -22,13 +22,14 @@ pub struct DraftCache {
     sources: Vec<(Weak<Table>, String)>,
     /// By that key.
     entries: BTreeMap<String, Arc<Entry>>,
+    /// Those of all entries.
+    columns: usize,
 }
 
 impl DraftCache {
     /// The estimated memory of what it keeps.
     pub fn memory_bytes(&self) -> usize {
-        let columns: usize = self.entries.values().map(|entry| entry.columns.len()).sum();
-        self.compiler.memory_bytes() + columns * COLUMN_BYTES
+        self.compiler.memory_bytes() + self.columns * COLUMN_BYTES
     }
 
     /// The entries of a catalog's tables, by [`names::key`].
@@ -44,10 +45,12 @@ impl DraftCache {
         for (source, key) in old {
             earlier.extend(self.entries.remove(key).map(|entry| (source.as_ptr(), entry)));
         }
+        self.columns -= earlier.values().map(|entry| entry.columns.len()).sum::<usize>();
         let (replaced, mut sources) = (start..start + old.len(), Vec::new());
         for table in new {
             let key = names::key(&table.schema, &table.name);
             let entry = earlier.remove(&Arc::as_ptr(table)).unwrap_or_else(|| Arc::new(Entry::of(catalog, table)));
+            self.columns += entry.columns.len();
             self.entries.insert(key.clone(), entry);
             sources.push((Arc::downgrade(table), key));
         }

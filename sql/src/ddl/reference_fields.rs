@@ -29,7 +29,7 @@ impl Schema {
 
     /// Ends the step, unless it has no edit.
     pub(super) fn end_changed_step(&mut self) -> Result<()> {
-        if **self.steps.last().unwrap_or(&self.first_text) == *self.filling_text() { Ok(()) } else { self.end_step() }
+        if **self.steps.last().unwrap_or(&self.first_text) == self.filling_text() { Ok(()) } else { self.end_step() }
     }
 
     /// Ends the step in which the fields `new` get their values from the fields `old`.

@@ -24,9 +24,9 @@ pub(super) struct Schema {
     /// The fields of `Query` and `Mutation`, which no statement changes.
     pub(super) functions: Arc<[RootFunction]>,
     /// The text before the first edit.
-    pub(super) first_text: Arc<str>,
+    pub(super) first_text: Arc<String>,
     /// Earlier SDL texts that must be applied before the current one.
-    pub(super) steps: Vec<Arc<str>>,
+    pub(super) steps: Vec<Arc<String>>,
     /// The types and fields, as `Type` and `Type.field`, that the last step still has.
     pub(super) dropped: BTreeSet<String>,
     /// The tables whose rows could make the current step fail, if it is not the first.

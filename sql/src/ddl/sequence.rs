@@ -224,7 +224,10 @@ impl Schema {
         let is_named = |item: &Item| matches!(item.argument("sequence", "name"), Some(Input::String(it)) if it == name);
         let has_suffix = name.ends_with("_seq");
         let may_be_derived = |item: &Item| has_suffix && item.argument("sequence", "name").is_none();
-        for (at, item) in self.outline.items().enumerate() {
+        for (at, item) in self.outline.definitions.iter().enumerate() {
+            if !has_suffix && !item.names_sequence(name) {
+                continue;
+            }
             if is_named(item)
                 && texts(item.argument("sequence", "schema")).pop().as_deref().unwrap_or(SCHEMA) == schema
                 && let Some(numbering) = Numbering::of(item)

@@ -21,7 +21,7 @@ pub use vivarium_sql_engine::SqlState;
 pub use wire::{Departure, Socket};
 
 use crate::scan::SchemaCache;
-use crate::session::Session;
+use crate::session::{Session, SpareCompiler};
 use message::Severity;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -63,6 +63,7 @@ pub struct Port {
     pub(crate) handle: Handle,
     pub(crate) runtime: Runtime,
     pub(crate) schemas: SchemaCache,
+    pub(crate) spare_compiler: SpareCompiler,
     backends: Mutex<BTreeMap<u32, Arc<Backend>>>,
     stopping: AtomicBool,
 }
@@ -70,13 +71,18 @@ pub struct Port {
 impl Port {
     /// A port whose statements wait for the database on `handle`.
     pub fn new(options: Options, handle: Handle, runtime: Runtime) -> Port {
-        let (schemas, backends, stopping) = Default::default();
-        Port { options, handle, runtime, schemas, backends, stopping }
+        let (schemas, spare_compiler, backends, stopping) = Default::default();
+        Port { options, handle, runtime, schemas, spare_compiler, backends, stopping }
     }
 
     /// How many schemas it has cached: one for each database, set of roles and search path.
     pub fn cached_schemas(&self) -> usize {
         self.schemas.count()
+    }
+
+    /// The memory of the parsed schema that it keeps for the next session with DDL.
+    pub fn spare_compiler_bytes(&self) -> usize {
+        self.spare_compiler.memory_bytes()
     }
 
     /// Serves one connection on this thread, until it ends.

@@ -6,6 +6,7 @@ mod activity;
 mod advisory;
 mod block;
 mod client;
+mod compiler;
 mod context;
 mod copy;
 mod copy_binary;
@@ -30,6 +31,7 @@ mod temporary_function;
 mod transaction;
 mod utility;
 
+pub(crate) use compiler::SpareCompiler;
 pub(crate) use context::Context;
 pub(crate) use script::ScriptLimits;
 
@@ -38,6 +40,7 @@ use crate::port::startup::SignedIn;
 use crate::port::wire::{SessionError, Wire, violation};
 use crate::port::{Backend, Guard, Port, StatementText, lock, terminated};
 use client::reached;
+use compiler::SessionCompiler;
 use context::Turn;
 use memory::{Held, Trees};
 use portal::{Portals, StatementResult};
@@ -79,7 +82,7 @@ pub(crate) struct Session<'w> {
     confirmed_at: Instant,
     /// How many of its transactions in a row have migrated rows, and then conflicted.
     schema_conflicts: u32,
-    compiler: schema_change::SessionCompiler,
+    compiler: SessionCompiler,
 }
 
 /// A unit of work.
@@ -104,7 +107,7 @@ impl<'w> Session<'w> {
         SignedIn { database, session, is_admin, startup }: SignedIn,
         wire: &'w mut Wire,
     ) -> Result<Session<'w>, Error> {
-        let context = Context {
+        let context = Arc::new(Context {
             settings: Mutex::new(Settings::new(&startup.user, is_admin, &startup.settings)?),
             turn: Mutex::new(Turn::new(port, runtime::now(), runtime::now())),
             schema: Mutex::default(),
@@ -121,7 +124,7 @@ impl<'w> Session<'w> {
             has_left: wire.has_left.clone(),
             memory: guard.memory(),
             guard,
-        };
+        });
         backend.report().user.clone_from(&context.user);
         backend.report().began_micros = port.runtime.now_micros().cast_signed();
         wire.input_memory = Some(context.hold());
@@ -131,9 +134,9 @@ impl<'w> Session<'w> {
             output_memory: context.hold(),
             confirmed_at: runtime::now(),
             schema_conflicts: 0,
-            compiler: schema_change::SessionCompiler::new(context.hold()),
+            compiler: SessionCompiler::new(context.clone()),
             portals: Portals::new(context.memory.clone()),
-            context: Arc::new(context),
+            context,
             credential: session,
             statements: Statements::default(),
             functions: Rc::default(),

@@ -3,14 +3,11 @@
 //!
 //! Invariant: a migration is postponed only while the transaction's statements can be one online change.
 
-use super::memory::Held;
 use super::online_change::too_large;
 use super::sqlstate::{of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
 use super::{Context, Session, SessionStep};
-use crate::ddl::{
-    DdlResult, Draft, DraftCache, Emptiness, Protections, Restart, SchemaChangeStep, TextCast, invalid_schema,
-};
+use crate::ddl::{DdlResult, Draft, Emptiness, Protections, Restart, SchemaChangeStep, TextCast, invalid_schema};
 use crate::port::message::Severity;
 use crate::scan::{TableScan, TableSource};
 use crate::write::{of_new_constraint, refuse_pending_references};
@@ -25,8 +22,6 @@ use vivarium_sql_engine::{Error, Result, Scan, SqlState};
 const ROWS_MAX: usize = 100_000;
 /// The same for a statement that is a transaction of its own. It loses nothing online, where it yields to other clients.
 const ROWS_ALONE_MAX: usize = 10_000;
-/// What a session's compiler keeps counts against the memory budget in whole units of this size.
-const COUNTED_BYTES: usize = 64 << 10;
 
 /// The DDL of a transaction.
 #[derive(Clone)]
@@ -42,30 +37,9 @@ pub(super) struct SchemaChange {
     gathered: Option<Rc<Draft>>,
 }
 
-/// The compiler of a session's DDL, with the memory of what it keeps for the next statement.
-pub(super) struct SessionCompiler {
-    cache: DraftCache,
-    memory: Held,
-}
-
 impl SchemaChange {
     fn on(version: u32) -> SchemaChange {
         SchemaChange { online: None, version, protections: Protections::default(), gathered: None }
-    }
-}
-
-impl SessionCompiler {
-    pub fn new(memory: Held) -> SessionCompiler {
-        SessionCompiler { cache: DraftCache::default(), memory }
-    }
-
-    /// Counts what it keeps, or forgets it if the node has no memory for that.
-    pub fn count(&mut self) {
-        let bytes = self.cache.memory_bytes();
-        if self.memory.resize(bytes - bytes % COUNTED_BYTES).is_err() {
-            self.cache = DraftCache::default();
-            self.memory.set(0);
-        }
     }
 }
 
@@ -113,7 +87,7 @@ impl Session<'_> {
         let mut edits = match change.gathered.take() {
             Some(gathered) => Rc::unwrap_or_clone(gathered),
             None => {
-                let draft = Draft::with(&catalog, &source.schema.tables, &mut self.compiler.cache)?;
+                let draft = Draft::with(&catalog, &source.schema.tables, self.compiler.cache())?;
                 if is_first {
                     change.protections = draft.protections();
                 }
@@ -164,7 +138,7 @@ impl Session<'_> {
         source.with(|open| check_empty(&self.context, open, steps.first().map_or(&[], |step| &step.must_be_empty)))?;
         for step in &steps {
             let edit = SchemaEdit { sdl: &step.sdl, records_max };
-            let compiler = &mut self.compiler.cache.compiler;
+            let compiler = &mut self.compiler.cache().compiler;
             let changed = source.wait(async |open| Ok(open.change_schema_with(edit, compiler).await))?;
             changed.map_err(|refusal| self.explain_refusal(source, step, refusal))?;
         }

@@ -29,7 +29,8 @@ impl Tables {
         next.tables.retain(|table| is_outdated(table));
         let kept = Vec::from_iter(self.tables.iter().filter(|table| !is_outdated(table)));
         let known = BTreeSet::from_iter(self.all().filter(|table| is_outdated(table)).flat_map(relation_names));
-        let taken = BTreeSet::from_iter(next.all().flat_map(relation_names).filter(|name| !known.contains(name)));
+        // Unlike their order, the equality of two names mostly follows from their lengths.
+        let taken = Vec::from_iter(next.all().flat_map(relation_names).filter(|name| !known.contains(name)));
         let has_clash = !taken.is_empty()
             && kept.iter().flat_map(|table| relation_names(table)).any(|name| taken.contains(&name))
             && !mutant("updated-tables-share-a-name");

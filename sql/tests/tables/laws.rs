@@ -189,6 +189,17 @@ fn a_statement_compiles_and_builds_nothing_of_unrelated_tables() {
 }
 
 #[test]
+fn the_first_statement_of_a_compiler_shares_the_unchanged_collections() {
+    let mut session = Session::new();
+    session.run("CREATE TABLE a (x int); CREATE TABLE b (x int)");
+    let earlier = session.catalog.clone();
+    session.cache = DraftCache::default();
+    session.run("ALTER TABLE b ADD y int");
+    let is_shared = |at: usize| std::ptr::eq(&earlier.collections[at], &session.catalog.collections[at]);
+    assert_eq!([0, 1].map(is_shared), [true, false]);
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_killed() {
     assert_killed("changed-collection-keeps-its-json", "laws::kept_work_changes_no_result");

@@ -34,6 +34,8 @@ impl TextDelta {
         if text.len() != self.length {
             return None;
         }
+        // Otherwise the text doubles its capacity.
+        text.reserve_exact(self.splices.iter().map(|(.., new)| new.len()).sum());
         for (start, end, new) in self.splices.iter().rev() {
             text.get(*start..*end)?;
             text.replace_range(*start..*end, new);

@@ -45,6 +45,7 @@ struct Part {
     text: String,
     definitions: Vec<ast::Definition>,
     outline: Outline,
+    has_extension: bool,
     /// See [`excerpt::is_local`].
     is_local: bool,
     /// See [`excerpt::targets`].
@@ -65,14 +66,15 @@ impl Compiler {
     /// # Errors
     /// As [`Outline::parse`].
     pub fn outline(&mut self, catalog: &Catalog) -> Result<Outline, Vec<SchemaError>> {
-        let text = editable_text(catalog);
-        if self.text != text {
-            (self.text, self.parts) = self.parse(&text).map(|it| (text.clone(), it.parts)).unwrap_or_default();
-            self.is_declared = false;
+        if !self.is_declared || self.text != catalog.sdl {
+            let text = editable_text(catalog);
+            if self.text != text {
+                let Some(parsed) = self.parse(&text) else { return self.outline_whole(&text) };
+                (self.text, self.parts, self.is_declared) = (text, parsed.parts, false);
+            }
         }
-        if self.text != text || definitions(&self.parts).any(extension::is_extension) {
-            self.work.parsed_bytes += text.len();
-            return Outline::parse(&without_extensions(&text));
+        if self.parts.iter().any(|part| part.has_extension) {
+            return self.outline_whole(&self.text.clone());
         }
         let mut whole = Outline::default();
         self.parts.iter().for_each(|part| whole.append(&part.outline));
@@ -105,6 +107,11 @@ impl Compiler {
     /// The estimated memory of what it keeps.
     pub fn memory_bytes(&self) -> usize {
         self.text.len() * BYTES_PER_SDL_BYTE + self.encoder.memory_bytes()
+    }
+
+    fn outline_whole(&mut self, text: &str) -> Result<Outline, Vec<SchemaError>> {
+        self.work.parsed_bytes += text.len();
+        Outline::parse(&without_extensions(text))
     }
 
     /// `None` if the text may have an error. The parts do not know their places in it.
@@ -141,7 +148,12 @@ impl Compiler {
         let mut whole = ast::Document::new();
         whole.definitions.extend(definitions(parts).cloned());
         self.work.compiled_definitions += whole.definitions.len();
-        compile_parsed((sdl, whole), Some(previous), Origin::Edit).ok().map(|(catalog, _)| catalog)
+        let (mut catalog, _) = compile_parsed((sdl, whole), Some(previous), Origin::Edit).ok()?;
+        // Later comparisons skip the collections that both share. Equal sealed ones may hold different keys.
+        let mut unchanged = previous.collections.clone();
+        unchanged.retain(|each| each.sealed.is_none() && catalog.collection(each.id) == Some(each));
+        catalog.collections.merge(unchanged);
+        Some(catalog)
     }
 
     /// `None` if a part does not parse. One that the text repeats or has moved forward is parsed again.
@@ -180,6 +192,7 @@ impl Part {
         Some(Part {
             text: text.to_owned(),
             outline: Outline::of_parsed(text, &parsed),
+            has_extension: parsed.definitions.iter().any(extension::is_extension),
             is_local: parsed.definitions.iter().all(excerpt::is_local),
             targets: parsed.definitions.iter().flat_map(excerpt::targets).collect(),
             definitions: parsed.definitions,

@@ -1,8 +1,9 @@
 //! A definition of an outline, which the copies of that outline share until one of them edits it.
 //!
-//! Invariant: the text that it keeps is that of its item, since all mutable access discards it.
+//! Invariant: the text and the names that it keeps are those of its item, since all mutable access discards them.
 
 use super::outline::Item;
+use crate::Input;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
@@ -15,11 +16,25 @@ pub struct SharedItem(Arc<Printed>);
 struct Printed {
     item: Item,
     text: OnceLock<String>,
+    sequences: OnceLock<Vec<String>>,
+}
+
+impl SharedItem {
+    /// Whether it or one of its members has a `@sequence` with this `name`.
+    pub fn names_sequence(&self, name: &str) -> bool {
+        let Printed { item, sequences, .. } = &*self.0;
+        let given = |item: &Item| match item.argument("sequence", "name") {
+            Some(Input::String(name)) => Some(name.clone()),
+            _ => None,
+        };
+        let names = sequences.get_or_init(|| item.members.iter().chain([item]).filter_map(given).collect());
+        names.iter().any(|each| each == name)
+    }
 }
 
 impl From<Item> for SharedItem {
     fn from(item: Item) -> SharedItem {
-        SharedItem(Arc::new(Printed { item, text: OnceLock::new() }))
+        SharedItem(Arc::new(Printed { item, text: OnceLock::new(), sequences: OnceLock::new() }))
     }
 }
 
@@ -35,6 +50,7 @@ impl DerefMut for SharedItem {
     fn deref_mut(&mut self) -> &mut Item {
         let own = Arc::make_mut(&mut self.0);
         own.text.take();
+        own.sequences.take();
         &mut own.item
     }
 }

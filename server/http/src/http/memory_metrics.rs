@@ -71,6 +71,7 @@ fn service_bytes(service: &HttpService) -> Series {
     vec![
         ("responses", service.response_memory().bytes()),
         ("sql_sessions", service.metrics().sessions.memory_bytes()),
+        ("sql_compiler", service.sql_console().spare_compiler_bytes()),
         ("persisted_queries", service.persisted_queries().bytes()),
         ("jwts", service.services().issuers.values().map(Issuers::cached_bytes).sum()),
         ("password_hashes", service.passwords().bytes()),

@@ -65,8 +65,16 @@ impl Default for SqlConsole {
 impl SqlConsole {
     /// The schemas that it and the SQL port have cached.
     pub fn cached_schemas(&self) -> usize {
-        let listener = self.listener.get().and_then(Weak::upgrade);
-        listener.iter().chain(self.port.get()).map(|port| port.cached_schemas()).sum()
+        self.ports().map(|port| port.cached_schemas()).sum()
+    }
+
+    /// The memory that it and the SQL port keep for the next session with DDL.
+    pub fn spare_compiler_bytes(&self) -> usize {
+        self.ports().map(|port| port.spare_compiler_bytes()).sum()
+    }
+
+    fn ports(&self) -> impl Iterator<Item = Arc<Port>> {
+        self.listener.get().and_then(Weak::upgrade).into_iter().chain(self.port.get().cloned())
     }
 }
 

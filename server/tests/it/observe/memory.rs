@@ -52,3 +52,22 @@ fn the_gauges_are_those_of_the_manual_and_follow_what_is_held() {
     session.run("ROLLBACK");
     until("the cursor is released", || (bytes(&server, "sql_sessions") < MIB).then_some(()));
 }
+
+#[test]
+fn the_next_session_of_a_database_takes_over_the_compiler_of_the_last() {
+    let server = SqlServer::start();
+    let mut earlier = server.session("CREATE DATABASE other");
+    earlier.run(&format!("CREATE TABLE t (n int); COMMENT ON TABLE t IS '{}'", "x".repeat(5_000)));
+    drop(server.session("BEGIN; ALTER TABLE t ADD undone serial"));
+    let kept = until("it is left", || Some(bytes(&server, "sql_compiler")).filter(|bytes| *bytes > 0.0));
+    assert!(server.metric("vivarium_memory_budget_used_bytes") >= kept + bytes(&server, "sql_sessions"));
+
+    let mut other = server.sign_in("someone", "other", "").unwrap();
+    other.run("CREATE TABLE t (m int)");
+    earlier.run("ALTER TABLE t ADD later int");
+    assert_eq!(bytes(&server, "sql_compiler"), kept);
+
+    let mut next = server.session("CREATE INDEX t_undone_seq ON t (later)");
+    assert_eq!(bytes(&server, "sql_compiler"), 0.0);
+    next.fails("SELECT undone FROM t", "42703");
+}
