@@ -70,7 +70,9 @@ impl Status {
 }
 
 fn table(cluster: &Cluster) -> String {
-    let head = ["node", "address", "part", "role", "matched", "lag", "reachable", "disk", "source"];
+    let has_feeds = cluster.members.iter().any(|member| member.source.is_some());
+    let with_feeds = |cell: &str| if has_feeds { cell.to_owned() } else { String::new() };
+    let head = ["node", "address", "part", "role", "matched", "lag", "reachable", "disk", &with_feeds("source")];
     let word = |text: &Option<String>| text.as_deref().unwrap_or("-").to_lowercase();
     let row = |member: &Member| {
         let reachable = match (member.reachable, &member.unreachable_since) {
@@ -89,7 +91,7 @@ fn table(cluster: &Cluster) -> String {
             word(&member.lag),
             reachable,
             word(&Some(alarms).filter(|alarms| !alarms.is_empty())),
-            word(&member.source),
+            with_feeds(&word(&member.source)),
         ]
     };
     terminal::table(head, cluster.members.iter().map(row))
@@ -167,6 +169,8 @@ mod tests {
         10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z  -            2
         ");
         assert_eq!(summary(&cluster), "Cluster c. Connected to node 1 (leader, term 4).");
+        cluster.members[2].source = None;
+        assert!(table(&cluster).contains(" disk\n"), "without feeds there is no such column");
         cluster.leader = None;
         cluster.members[2].replaces = Some("3".into());
         assert_eq!(
