@@ -272,11 +272,7 @@ impl Transaction {
             return Ok(StartedRead::Done(Vec::new()));
         }
         if keys.len() > KEYS_AT_ONCE || self.routed(space).is_some() {
-            return Ok(StartedRead::Waiting(Box::pin(async move {
-                let mut cells = self.stored(space, keys, usize::MAX).await?;
-                self.apply_writes(space, keys, &mut cells);
-                Ok(cells)
-            })));
+            return Ok(StartedRead::Waiting(Box::pin(self.current(space, keys, usize::MAX))));
         }
         let cells = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
         let mut cells = self.open_cells(space, keys, cells)?;
@@ -292,10 +288,23 @@ impl Transaction {
     pub fn get_first<'f>(&'f mut self, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
         Box::pin(async move {
             self.record_get(Space::Document, keys)?;
-            let mut cells = self.stored(Space::Document, keys, PIECE_BYTES).await?;
-            self.apply_writes(Space::Document, keys, &mut cells);
-            Ok(cells)
+            self.current(Space::Document, keys, PIECE_BYTES).await
         })
+    }
+
+    /// As [`Transaction::stored`], with its own writes. No replica is asked for a key that it has written.
+    async fn current(&mut self, space: Space, keys: &[Key], bytes_max: usize) -> Result<Vec<Option<Cell>>> {
+        let is_written = |writes: &WriteSet, key: &Key| writes.get(space, key).is_some();
+        let mut cells = if self.routed(space).is_some() && keys.iter().any(|key| is_written(&self.writes, key)) {
+            let others = Vec::from_iter(keys.iter().filter(|key| !is_written(&self.writes, key)).cloned());
+            self.budget.charge(keys.len() - others.len()).await?;
+            let mut stored = self.stored(space, &others, usize::MAX).await?.into_iter();
+            keys.iter().map(|key| if is_written(&self.writes, key) { None } else { stored.next().flatten() }).collect()
+        } else {
+            self.stored(space, keys, bytes_max).await?
+        };
+        self.apply_writes(space, keys, &mut cells);
+        Ok(cells)
     }
 
     fn apply_writes(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {

@@ -80,9 +80,7 @@ impl Transaction {
         Box::pin(async move {
             self.node.progress.check_reads()?;
             self.batches += 1;
-            let mut cells = self.stored(Space::Document, keys, usize::MAX).await?;
-            self.apply_writes(Space::Document, keys, &mut cells);
-            Ok(cells)
+            self.current(Space::Document, keys, usize::MAX).await
         })
     }
 

@@ -90,6 +90,38 @@ async fn a_unique_entry_and_its_document_take_one_call() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn own_writes_are_read_without_a_call() {
+    let cluster = spread(2, Replicas::One).await;
+    let node = &cluster.nodes[&2];
+    let held = node.store().unwrap().snapshot().holdings().held;
+    let ids = Vec::from_iter(ids().filter(|id| !held.contains(Shard::of_record(*id))).take(5));
+    let keys = Vec::from_iter(ids.iter().copied().map(document_key));
+    put(node, &ids[..3], 0).await;
+    let mut transaction = begin(node).await;
+    let mut document = DocumentBuilder::new();
+    document.set(NUMBER, Value::Int(7));
+    transaction.put(Space::Document, keys[3].clone(), document.finish(1, None).unwrap());
+    transaction.delete(Space::Document, keys[1].clone());
+    // Periodic polls of replicas may fall into a read.
+    let mut calls_min = u64::MAX;
+    for _ in 0..4 {
+        let before = node.shard_calls().unwrap();
+        assert!(transaction.get_many(Space::Document, &keys[3..4]).await.unwrap()[0].is_some());
+        assert!(transaction.get_first(&keys[3..4]).await.unwrap()[0].is_some());
+        assert!(transaction.peek_documents(&keys[3..4]).await.unwrap()[0].is_some());
+        calls_min = calls_min.min(node.shard_calls().unwrap() - before);
+    }
+    assert_eq!(calls_min, 0);
+
+    let before = transaction.rows_read();
+    let cells = transaction.get_many(Space::Document, &keys).await.unwrap();
+    let numbers = cells.into_iter().map(|cell| Some(Document::trusted(&cell?.value).field(NUMBER).to_value()));
+    assert_eq!(Vec::from_iter(numbers), [Some(0), None, Some(2), Some(7), None].map(|number| number.map(Value::Int)));
+    assert_eq!(transaction.rows_read() - before, 5);
+    assert!(transaction.get_stored(Space::Document, &keys[1..2]).await.unwrap()[0].is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
     let cluster = spread(2, Replicas::One).await;
     let held = cluster.nodes[&1].store().unwrap().snapshot().holdings().held;
