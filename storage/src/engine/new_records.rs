@@ -1,4 +1,5 @@
 //! The records that one commit creates. Their index entries are new too, which saves the applier a lookup for each.
+//! A store that lacks shards knows only of the records in its own.
 //!
 //! Invariant: an entry ends with the id of a record that exists, unless it is a link that a tombstone hides.
 
@@ -34,7 +35,7 @@ impl NewRecords {
             }
             // A new chunk has the id of a record that may be old.
             Space::Document if crate::key::is_chunk(key) => {}
-            Space::Document if !existed && value.is_some() && before.holdings.is_complete() => {
+            Space::Document if !existed && value.is_some() && before.holdings.copying.is_empty() => {
                 self.0.extend(owner(key).filter(|_| !seen.load(Ordering::Relaxed)));
             }
             _ => {}

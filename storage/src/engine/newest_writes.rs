@@ -1,5 +1,6 @@
 //! The last write of each key in a batch of entries. A commit's keys ascend, so most are found without a search.
 
+use super::shards::Holdings;
 use super::{Apply, Cell, Space};
 
 /// The keys that a batch has written, ascending, each with its new cell unless it was deleted.
@@ -19,10 +20,12 @@ struct Slot<'a> {
 }
 
 impl<'a> NewestWrites<'a> {
-    pub fn new(entries: &[&Apply<'a>]) -> NewestWrites<'a> {
+    /// Has room for the keys that a store with these holdings applies.
+    pub fn new(entries: &[&Apply<'a>], holdings: &Holdings) -> NewestWrites<'a> {
         let mut slots = Vec::with_capacity(entries.iter().map(|entry| entry.mutations.len()).sum());
         for entry in entries {
-            slots.extend(entry.mutations.iter().map(|write| Slot { key: (write.space, &write.key), written: None }));
+            let applied = entry.mutations.iter().filter(|write| holdings.applies(write.space, &write.key));
+            slots.extend(applied.map(|write| Slot { key: (write.space, &write.key), written: None }));
         }
         if !slots.is_sorted_by(|one, next| one.key < next.key) {
             // This sort merges the runs of the entries.

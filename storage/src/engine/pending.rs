@@ -40,7 +40,7 @@ impl<'a> PendingWrites<'a> {
         PendingWrites {
             before,
             change_rows: ChangeRows::default(),
-            newest: NewestWrites::new(entries),
+            newest: NewestWrites::new(entries, &before.holdings),
             batch: before.engine.tables.batch(),
             count_deltas: before.count_deltas.clone(),
             catalogs: before.catalogs.clone(),
@@ -185,10 +185,12 @@ impl<'a> PendingWrites<'a> {
     }
 }
 
-/// False if a write has no cell before it, or nothing depends on that: the source of an imported row has no history.
+/// False if a write has no cell before it, or nothing depends on that: the source of an imported row and an
+/// idempotency record have no history.
 fn needs_old_cell(mutation: &Mutation, created: &NewRecords) -> bool {
+    let is_of = |kind: MetaKind| mutation.key.first() == Some(&(kind as u8));
     match mutation.space {
-        Space::Meta => mutation.value.is_none() || mutation.key.first() != Some(&(MetaKind::ImportSource as u8)),
+        Space::Meta => mutation.value.is_none() || !(is_of(MetaKind::ImportSource) || is_of(MetaKind::Outcome)),
         _ => !created.has_entry(mutation),
     }
 }
