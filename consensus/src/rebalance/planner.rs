@@ -76,6 +76,11 @@ impl Planner {
             }
             tracing::debug!(?step, "changing the shard map");
             map.apply(&step);
+            // Until a node has applied the plan, its floor may pass the replicas that stay. So those must report the
+            // plan's entry before the others are removed.
+            if matches!(step, PlacementStep::Plan(_)) {
+                break;
+            }
         }
     }
 }
@@ -96,4 +101,43 @@ pub(super) fn views(map: &ShardMap, regions: &Regions, is_reachable: impl Fn(u64
         is_reachable: is_reachable(*id),
     };
     map.members.iter().map(view).collect()
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+    use crate::shard_rpc::ShardReport;
+    use crate::shards::Replicas;
+    use vivarium_storage::engine::ShardSet;
+
+    /// Nodes from 1 on that serve all shards at these entries.
+    fn poll(indexes: [u64; 3]) -> ReplicaPoll {
+        let report = |index| ShardReport {
+            index,
+            held: ShardSet::ALL,
+            served: ShardSet::ALL,
+            copying: ShardSet::EMPTY,
+            released: ShardSet::EMPTY,
+            copied_bytes: 0,
+            store_bytes: 0,
+            written_rows: 0,
+            zone: String::new(),
+            backup_index: None,
+            members: Vec::new(),
+        };
+        ReplicaPoll((1..).zip(indexes.map(report)).collect())
+    }
+
+    #[test]
+    fn the_floor_waits_for_the_replicas_that_stay_before_the_others_are_removed() {
+        let mut map = ShardMap { replicas: Replicas::One, ..ShardMap::fully_replicated(1..=3) };
+        map.members = (1..=3).map(|node| (node, Placement { zone: String::new(), is_leaving: false })).collect();
+        assert_eq!(poll([12, 12, 10]).floor(&map), 12);
+        Planner::default().take_steps(&mut map, &Regions::default(), &poll([10; 3]), 10);
+        assert!(map.assignments().all(|(_, node)| node.holds == ShardSet::ALL), "node 3 may have stopped at entry 10");
+        assert_eq!(poll([20, 20, 13]).floor(&map), 13);
+        Planner::default().take_steps(&mut map, &Regions::default(), &poll([13; 3]), 13);
+        assert!(map.is_settled());
+    }
 }

@@ -107,8 +107,11 @@ impl ReplicaPoll {
     }
 
     fn majority_index(&self, map: &ShardMap, shard: Shard) -> u64 {
-        let replicas = self.0.values().filter(|report| report.served.contains(shard));
-        let mut indexes: Vec<u64> = replicas.map(|report| report.index).collect();
+        // Once the whole target holds the shard, a commit that removes its other replicas may be under way.
+        let is_moving = map.assignments().any(|(_, node)| (node.target - node.holds).contains(shard));
+        let counts = |node: u64| is_moving || map.assignment(node).target.contains(shard);
+        let replicas = self.0.iter().filter(|(node, report)| report.served.contains(shard) && counts(**node));
+        let mut indexes: Vec<u64> = replicas.map(|(_, report)| report.index).collect();
         indexes.sort_unstable();
         indexes.iter().rev().nth(map.majority(shard) - 1).copied().unwrap_or_default()
     }
