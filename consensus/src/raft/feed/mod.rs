@@ -5,6 +5,7 @@
 
 mod assignment;
 mod pages;
+mod purges;
 mod tree;
 
 pub(crate) use assignment::FeedPeer;
@@ -12,6 +13,7 @@ pub(crate) use assignment::FeedPeer;
 use super::group::Group;
 use assignment::Assignment;
 use pages::Intake;
+use purges::PostponedPurges;
 use raft::eraftpb::MessageType;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,6 +46,7 @@ pub(super) struct Feeds {
     intake: Option<Intake>,
     /// As a source: the learners that wait for a page, and the entry that it must follow.
     requests: BTreeMap<u64, u64>,
+    purges: PostponedPurges,
 }
 
 impl Group {

@@ -60,6 +60,7 @@ impl Group {
     /// Notes a request, which replaces its sender's earlier one.
     pub(in crate::raft) fn receive_page_request(&mut self, request: &eraftpb::Message) {
         self.feeds.requests.insert(request.from, request.index);
+        self.feeds.purges.prolong();
     }
 
     /// Appends and commits a page that follows the commit index. Raft replaces an uncommitted tail that differs.
@@ -98,8 +99,8 @@ impl Group {
 
     /// Answers the requests for which there are committed entries. One for purged entries is dropped.
     pub(super) fn send_pages(&mut self) {
-        if self.feeds.requests.is_empty() || self.role() != Role::Follower {
-            return;
+        if self.role() == Role::Leader {
+            return self.feeds.requests.clear();
         }
         let end = if mutant("page-includes-uncommitted") { self.last_index() } else { self.committed_index() };
         let due = Vec::from_iter(

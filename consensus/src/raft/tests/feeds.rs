@@ -23,6 +23,9 @@ fn ticks(cluster: &mut Cluster, count: usize) {
     for _ in 0..count {
         for (id, node) in &mut cluster.nodes {
             node.group.assign_feeds(&(1..=size).filter(|node| node != id).map(peer).collect()).unwrap();
+            if let Some(index) = node.group.tick_purges() {
+                node.group.purged(index);
+            }
         }
         cluster.tick();
     }
@@ -146,6 +149,19 @@ fn the_leader_stands_in_for_a_source_that_has_purged_the_entries() {
 }
 
 #[test]
+fn a_source_and_its_leader_purge_only_after_a_stalled_feed_has_ended() {
+    let mut cluster = fed(4);
+    cluster.tap = Box::new(|message| message.msg_type != PAGE);
+    propose(&mut cluster, 1, 10);
+    assert_eq!([1, 2, 3, 4].map(|node| cluster.node(node).group.postpone_purge(2)), [true, true, false, false]);
+    ticks(&mut cluster, 40);
+    assert_eq!(cluster.nodes[&4].commands(), [&[1, 10]]);
+    assert_eq!([1, 2].map(|node| cluster.nodes[&node].group.first_index()), [2, 2]);
+    ticks(&mut cluster, 40);
+    assert_eq!([1, 2].map(|node| cluster.node(node).group.postpone_purge(2)), [false, false]);
+}
+
+#[test]
 fn a_promoted_learner_gets_appends() {
     let mut cluster = fed(4);
     cluster.node(1).group.propose_change(MembershipChange::Promote(4)).unwrap().unwrap();
@@ -193,6 +209,7 @@ fn planted_bugs_are_detected() {
         ("page-includes-uncommitted", "a_page_has_only_committed_entries"),
         ("page-of-another-term-accepted", "a_page_of_a_later_term_is_dropped"),
         ("page-counts-as-sign-of-leader", "a_page_proves_nothing_about_the_leader"),
+        ("log-purged-under-a-feed", "a_source_and_its_leader_purge_only_after_a_stalled_feed_has_ended"),
         ("promoted-learner-stays-fed", "a_promoted_learner_gets_appends"),
         ("feed-outlives-its-leader", "a_leader_that_returns_begins_with_appends"),
         ("earlier-release-is-fed", "an_earlier_release_is_neither_fed_nor_a_source"),

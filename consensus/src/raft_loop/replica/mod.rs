@@ -163,6 +163,9 @@ impl Replica {
         self.follow_round_trips();
         self.step(GroupInput::Tick)?;
         self.assign_feeds()?;
+        if let Some(index) = self.group.tick_purges() {
+            self.purge_now(index)?;
+        }
         self.hand_over_if_stalled()?;
         self.reconcile_configuration()
     }
@@ -242,8 +245,12 @@ impl Replica {
         self.reads.add(reader);
     }
 
-    /// Purges entries that are durable in the store.
+    /// Purges entries that are durable in the store, once feeds have had the time to fetch them.
     pub fn purge(&mut self, index: u64) -> StepResult {
+        if self.group.postpone_purge(index) { Ok(()) } else { self.purge_now(index) }
+    }
+
+    fn purge_now(&mut self, index: u64) -> StepResult {
         if self.install_number.is_some() {
             return Ok(());
         }

@@ -22,6 +22,7 @@ async fn a_fed_learner_serves_outlives_its_source_and_takes_its_vote() {
     let source = source_other_than(None).await;
     write(&learner, "a", "1").await.unwrap();
     assert_eq!(read(&cluster.nodes[&9], "a").await.unwrap().as_deref(), Some(&b"1"[..]));
+    assert_eq!(cluster.nodes[&source].scrub().await.unwrap().remnants, [], "its purge is only postponed");
     cluster.close(source).await;
     source_other_than(Some(source)).await;
     write(&cluster.nodes[&10], "a", "2").await.unwrap();
