@@ -2,9 +2,11 @@
 //!
 //! Only the state machine writes them, deterministically, so all replicas hold the same records.
 
-use crate::conflict_check::WriteSet;
+use crate::conflict_check::{WriteSet, uncommitted_cell};
 use std::path::PathBuf;
-use vivarium_storage::engine::{Bytes, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX, Quoted, Scan, Snapshot};
+use vivarium_storage::engine::{
+    Bytes, FeatureLevel, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX, Quoted, REQUIRED_LEVEL_KEY, Scan, Snapshot,
+};
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Error, Key, KeyRange, Mutation, Result, Space, Version};
@@ -67,18 +69,25 @@ impl IdempotencyRecord {
     }
 
     fn decode(bytes: &[u8]) -> Result<IdempotencyRecord> {
-        let (header, answer) = bytes
-            .split_at_checked(HEADER_BYTES)
-            .filter(|(header, _)| header[0] == FORMAT)
-            .ok_or_else(|| Error::Corrupt {
-                what: "outcome",
-                path: PathBuf::from("store"),
-                detail: format!("{} bytes in format {:?}", bytes.len(), bytes.first()),
-            })?;
-        let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is complete"));
-        let mut outcome = CommitOutcome { version: Version(number(1)), answer: answer.to_vec() };
+        let (version, expiry) = IdempotencyRecord::decode_header(bytes)?;
+        let mut outcome = CommitOutcome { version, answer: bytes[HEADER_BYTES..].to_vec() };
         Quoted::strip(&mut outcome.answer);
-        Ok(IdempotencyRecord { outcome, expiry: Version(number(9)) })
+        Ok(IdempotencyRecord { outcome, expiry })
+    }
+
+    fn has_expired(bytes: &[u8], now: Version) -> Result<bool> {
+        IdempotencyRecord::decode_header(bytes).map(|(_, expiry)| expiry <= now)
+    }
+
+    /// The version and the expiry.
+    fn decode_header(bytes: &[u8]) -> Result<(Version, Version)> {
+        let header = bytes.get(..HEADER_BYTES).filter(|header| header[0] == FORMAT).ok_or_else(|| Error::Corrupt {
+            what: "outcome",
+            path: PathBuf::from("store"),
+            detail: format!("{} bytes in format {:?}", bytes.len(), bytes.first()),
+        })?;
+        let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is complete"));
+        Ok((Version(number(1)), Version(number(9))))
     }
 }
 
@@ -110,9 +119,11 @@ pub(crate) fn deduplicate(
         return Ok(Deduplication::Duplicate(earlier.outcome));
     }
     let mut mutations = Vec::new();
-    for expired in expired_after(snapshot, pending, &stored_key, now)? {
-        pending.write(Space::Meta, expired.clone(), None);
-        mutations.push(Mutation { space: Space::Meta, key: expired, value: None });
+    if inserts_sweep(snapshot, pending)? {
+        for expired in expired_after(snapshot, pending, &stored_key, now)? {
+            pending.write(Space::Meta, expired.clone(), None);
+            mutations.push(Mutation { space: Space::Meta, key: expired, value: None });
+        }
     }
     // A planted bug: expiry depends on the node's batch boundaries.
     let since = if mutant("idempotency-expiry-depends-on-batch") { snapshot.version() } else { now };
@@ -121,6 +132,23 @@ pub(crate) fn deduplicate(
     pending.write(Space::Meta, stored_key.clone(), Some(record.clone()));
     mutations.push(Mutation { space: Space::Meta, key: stored_key, value: Some(record.into()) });
     Ok(Deduplication::First(mutations))
+}
+
+/// Adds an entry's write of the required feature level to `pending`, for the later entries of its batch.
+pub(crate) fn note_required_level(pending: &mut WriteSet, writes: &[Mutation]) {
+    for write in writes.iter().filter(|write| write.space == Space::Meta && *write.key == *REQUIRED_LEVEL_KEY) {
+        pending.write(Space::Meta, write.key.clone(), write.value.as_deref().map(Vec::from));
+    }
+}
+
+/// The periodic sweep suffices. But earlier releases sweep at each insert too, so all do while one could be a member.
+fn inserts_sweep(snapshot: &Snapshot, pending: &mut WriteSet) -> Result<bool> {
+    if pending.get(Space::Meta, REQUIRED_LEVEL_KEY).is_none() {
+        let stored = snapshot.get_many(Space::Meta, &[FeatureLevel::required_key()], snapshot.version())?.pop();
+        pending.write(Space::Meta, FeatureLevel::required_key(), stored.flatten().map(|cell| cell.value.to_vec()));
+    }
+    let row = pending.get(Space::Meta, REQUIRED_LEVEL_KEY).flatten().map(uncommitted_cell);
+    Ok(FeatureLevel::decode(row.as_ref())? < FeatureLevel::EXACT_RESULTS)
 }
 
 /// The records that have expired by `now` in one page after the key `after`, and the page's last key if more may follow.
@@ -132,7 +160,7 @@ pub(crate) fn expired_page(snapshot: &Snapshot, after: Option<&Key>, now: Versio
     let (scan, mut expired, mut last) = (Scan { range, reverse: false, limit: PAGE_ROWS }, Vec::new(), None);
     for (nth, row) in snapshot.scan(Space::Meta, &scan, snapshot.version())?.enumerate() {
         let (key, cell) = row?;
-        expired.extend((IdempotencyRecord::decode(&cell.value)?.expiry <= now).then(|| Key::from(&*key)));
+        expired.extend(IdempotencyRecord::has_expired(&cell.value, now)?.then(|| Key::from(&*key)));
         last = (nth + 1 == PAGE_ROWS).then(|| Key::from(&*key));
     }
     Ok((expired, last))
@@ -201,7 +229,7 @@ fn expired_after(snapshot: &Snapshot, pending: &WriteSet, key: &Key, now: Versio
         }
         for (key, cell) in rows(snapshot, pending, Scan { range, reverse: false, limit: left })? {
             left -= 1;
-            if IdempotencyRecord::decode(&cell.value)?.expiry <= now {
+            if IdempotencyRecord::has_expired(&cell.value, now)? {
                 expired.push((*key).into());
             }
         }
@@ -210,8 +238,10 @@ fn expired_after(snapshot: &Snapshot, pending: &WriteSet, key: &Key, now: Versio
 }
 
 fn rows(snapshot: &Snapshot, pending: &WriteSet, scan: Scan) -> Result<Vec<(Bytes, Cell)>> {
-    let stored = snapshot.scan(Space::Meta, &pending.widened(Space::Meta, &scan), snapshot.version())?;
-    pending.merge(Space::Meta, &scan, stored).take(scan.limit).collect()
+    // The rows are read lazily, and counting those that `pending` hides would take a pass over the batch.
+    let (limit, scan) = (scan.limit, Scan { limit: usize::MAX, ..scan });
+    let stored = snapshot.scan(Space::Meta, &scan, snapshot.version())?;
+    pending.merge(Space::Meta, &scan, stored).take(limit).collect()
 }
 
 /// The key in [`Space::Meta`] under which an outcome is kept.

@@ -132,7 +132,7 @@ impl StateMachine {
         Ok(AppliedBatch { position, outcomes, membership_changed, written })
     }
 
-    /// `records` holds the idempotency records that earlier entries of the batch changed.
+    /// `records` holds the idempotency records that earlier entries of the batch changed, and the required level.
     fn prepare(
         &self,
         entry: Entry,
@@ -175,6 +175,7 @@ impl StateMachine {
                     );
                     position.version = commit.version;
                     let (mutations, outcome) = commit_mutations(commit, snapshot, records)?;
+                    idempotency::note_required_level(records, &mutations);
                     (mutations, Some(outcome))
                 }
             },

@@ -71,6 +71,27 @@ fn a_sweep_spares_a_key_that_was_used_again() {
     }
 }
 
+#[test]
+fn inserts_sweep_until_no_earlier_release_can_be_a_member() {
+    for (level, kept) in [(FeatureLevel::SEARCH, &[3][..]), (FeatureLevel::EXACT_RESULTS, &[2, 3])] {
+        for batch in [1, 2, 4] {
+            let (mut fixture, mut log) = (fixture(), entries(&[(Some(1), 0), (Some(2), 25), (None, 1), (Some(3), 25)]));
+            let (key, value) = (FeatureLevel::required_key(), level.encode());
+            let raise = EncodedCommit::commit(
+                Version(0),
+                &[Write { space: Space::Meta, key: &key, value: Some(&value) }],
+                None,
+            );
+            log[2].payload = Payload::Command(raise.finish(Version(26 * HOUR_MICROS)).into());
+            while !log.is_empty() {
+                fixture.apply(log.drain(..batch).collect()).unwrap();
+            }
+            let records = fixture.rows().into_iter().filter(|(key, ..)| key[0] == 2).map(|(key, ..)| key[1]);
+            assert_eq!(Vec::from_iter(records), kept, "{level:?} in batches of {batch}");
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
