@@ -177,8 +177,8 @@ bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page.
 		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
 		$(if $(SEARCH_DATA),--search-data "$(SEARCH_DATA)") $(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
 
-bench-large: ## The same for growth to ten million records, and for searches among a million
-	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth search_growth vectors_large)"
+bench-large: ## The same for growth to ten million records, searches among a million, and more work on twelve nodes
+	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth search_growth vectors_large scale_large)"
 
 instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
 	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
@@ -142,6 +143,15 @@ def cpu_clock(pid: int) -> float:
     return time.clock_gettime((~pid << 3) | 2)
 
 
+def thread_nanoseconds(server: Process) -> Counter[str]:
+    """The CPU time of the present threads, by their names."""
+    times: Counter[str] = Counter()
+    for thread in Path(f"/proc/{server.pid}/task").iterdir():
+        with suppress(OSError):  # It has just ended.
+            times[(thread / "comm").read_text().strip()] += int((thread / "schedstat").read_text().split()[0])
+    return times
+
+
 def idle_seconds() -> float:
     """The mean time for which a core has had nothing to run."""
     fields = {line.split()[0]: line.split() for line in Path("/proc/stat").read_text().splitlines()}
@@ -201,9 +211,12 @@ def on_one_core(servers: Sequence[Process]) -> Iterator[None]:
 def rationed(servers: Sequence[Process], share: float) -> Iterator[None]:
     """Stops each server while it has used more than its share of a core, as if it had a slow machine of its own."""
     saved_seconds_max = 0.02
+    # A longer debt is paid in several pauses, so that it causes no election.
+    pause_seconds_max = 0.2
     allowed = {server.pid: cpu_clock(server.pid) for server in servers}
     stopped = dict.fromkeys(allowed, False)
     last = time.monotonic()
+    changed_at = dict.fromkeys(allowed, last)
 
     def ration() -> None:
         nonlocal last
@@ -212,8 +225,9 @@ def rationed(servers: Sequence[Process], share: float) -> Iterator[None]:
         for pid, earlier in allowed.items():
             used = cpu_clock(pid)
             allowed[pid] = min(earlier + share * passed, used + saved_seconds_max)
-            if stopped[pid] != (used > allowed[pid]):
-                stopped[pid] = not stopped[pid]
+            is_overdue = stopped[pid] and last - changed_at[pid] > pause_seconds_max
+            if is_overdue or stopped[pid] != (used > allowed[pid]):
+                stopped[pid], changed_at[pid] = not stopped[pid], last
                 os.kill(pid, signal.SIGSTOP if stopped[pid] else signal.SIGCONT)
 
     try:

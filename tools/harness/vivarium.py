@@ -84,7 +84,7 @@ class Node(Server):
         self.wait_until_idle(WAIT_SECONDS_MAX + time.monotonic() - began)
 
 
-def start_cluster(cleanup: ExitStack, binary: Path, folder: Path, schema: str, size: int) -> list[Node]:
+def start_cluster(cleanup: ExitStack, binary: Path, folder: Path, schema: str, size: int, *options: str) -> list[Node]:
     nodes: list[Node] = []
     command = ["init"]
     for number in range(1, size + 1):
@@ -92,7 +92,7 @@ def start_cluster(cleanup: ExitStack, binary: Path, folder: Path, schema: str, s
         token = output(binary, "cluster", *command, "--data", home / "data", "--cluster-listen", address)
         if not nodes:
             command = ["join", "--member", address, f"--token={token}"]
-        nodes.append(Node(cleanup, binary, home, schema, "--cluster-listen", address))
+        nodes.append(Node(cleanup, binary, home, schema, "--cluster-listen", address, *options))
 
     def voters() -> int:
         members = nodes[0].admin("{cluster{members{part}}}")["cluster"]["members"]

@@ -1,4 +1,4 @@
-"""The parts `cluster`, three nodes beside etcd, and `scale`, six nodes with shards beside three without."""
+"""The parts `cluster`, three nodes beside etcd, and `scale_reads`, six nodes with shards beside three without."""
 
 import json
 import time
@@ -62,7 +62,7 @@ def beside_etcd(run: Run) -> None:
         run.report(f"{verb}s, 64 connections", Unit.RATE, slices, {ETCD: target})
 
 
-def scale(run: Run) -> None:
+def scale_reads(run: Run) -> None:
     authors = AUTHORS // run.size.divisor
     clusters = {
         side: start_cluster(run.cleanup, binary, run.folder(), POST_SCHEMA, 6) for side, binary in run.builds.items()
@@ -74,14 +74,8 @@ def scale(run: Run) -> None:
         fill(nodes[0], authors, POSTS_EACH)
     idle_shares: list[float] = []
 
-    def measure(
-        requests: list[str], used: Mapping[str, list[Node]] = clusters, *, is_keyed: bool = False
-    ) -> dict[str, list[Slice]]:
-        loads = {}
-        for side, nodes in clusters.items():
-            load = Http(used[side], requests, CONNECTIONS_EACH * len(nodes), is_keyed=is_keyed)
-            loads[side] = Rationed(load, nodes, idle_shares)
-        return run.measure(loads, stretch=2)
+    def load(nodes: list[Node], requests: list[str]) -> Rationed:
+        return Rationed(Http(nodes, requests, CONNECTIONS_EACH * len(nodes)), nodes, CORE_SHARE, idle_shares)
 
     reads = {
         "reads by key": bodies("post(by:{number:$n}){text}", range(0, authors * POSTS_EACH, 7)),
@@ -89,15 +83,9 @@ def scale(run: Run) -> None:
         "a parent with 10 children": bodies("author(by:{number:$n}){posts(first:10){nodes{number}}}", range(authors)),
     }
     for case, requests in reads.items():
-        slices = measure(requests)
+        slices = run.measure({side: load(nodes, requests) for side, nodes in clusters.items()}, stretch=2)
         _compare_answers(clusters, requests[:20])
         run.report(f"6 nodes: {case}", Unit.RATE, slices, {THREE_NODES: 1.8})
-    writes = creates(authors)
-    run.report("6 nodes: creates", Unit.RATE, measure(writes), {THREE_NODES: 1.7})
-    keyed = measure(writes, is_keyed=True)
-    run.report("6 nodes: creates with an idempotency key", Unit.RATE, keyed, {THREE_NODES: None})
-    spared = {side: nodes if side == THREE_NODES else _followers(nodes) for side, nodes in clusters.items()}
-    run.report("6 nodes: creates, no client at the leader", Unit.RATE, measure(writes, spared), {THREE_NODES: 1.7})
     run.notes.append(
         f"Each node had {CORE_SHARE:.0%} of a core; the busiest slice left the machine {min(idle_shares):.0%} idle."
     )
@@ -123,6 +111,7 @@ class Rationed:
     load: Http
     # Includes those without clients.
     nodes: Sequence[Node]
+    core_share: float
     # Gets the idle part of the machine's time in each slice.
     idle_shares: list[float]
 
@@ -131,7 +120,7 @@ class Rationed:
 
     def send(self, seconds: float) -> Slice:
         idle, began = idle_seconds(), time.monotonic()
-        with rationed(self.nodes, CORE_SHARE):
+        with rationed(self.nodes, self.core_share):
             spent = self.load.send(seconds)
         self.idle_shares.append((idle_seconds() - idle) / (time.monotonic() - began))
         return spent

@@ -18,7 +18,6 @@ from harness.process import cpu_seconds
 from harness.vivarium import start_cluster
 
 from .clusters import THREE_NODES
-from .leader import SIX_NODES
 from .load import milliseconds, summary
 from .run import NEW, Row, Run, Unit, in_turns
 from .wire import Client, graphql
@@ -28,6 +27,7 @@ CREATE = "mutation($data: [PostCreate!]!) { createPosts(data: $data) { posts { i
 READ = "query($id: ID!) { post(by: { id: $id }) { number text } }"
 POSTS, KINDS, MOVED_BYTES = 100_000, 100, 2**30
 NUMBERS = count()
+SIX_NODES = {"6 nodes": "all", "6 nodes, 3 replicas": "3"}
 
 Request = Callable[[], bytes]
 
