@@ -4,7 +4,7 @@ use super::Dropping;
 use super::default::is_sql_only;
 use super::naming::camel_case;
 use super::numbering::Numbering;
-use super::schema::{Schema, Slot, check_name, has_dependents, is_required, one_or_list};
+use super::schema::{Schema, Slot, check_name, is_required, one_or_list};
 use super::sequence::stop_counting;
 use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption};
 use vivarium_schema::Input;
@@ -87,12 +87,15 @@ impl Schema {
             self.notices.push(format!("column \"{column}\" of relation \"{table}\" does not exist, skipping"));
             return Ok(());
         }
-        let (field, entry) = (self.own_field(table, column)?, self.tables[table].clone());
+        self.own_field(table, column)?;
         let has_column = |columns: &[String]| columns.iter().any(|each| each == column);
-        if let Some((from, key)) = self.references_to(table).find(|(_, key)| has_column(&key.target_columns)) {
-            let what = format!("column {column} of table {table}");
-            return Err(has_dependents(&what, &format!("constraint {} on table {from}", key.name)));
-        }
+        let mut dependents = self.dependents(table, |key, index| {
+            has_column(&key.target_columns) || index.is_some_and(|index| has_column(&index.include))
+        });
+        // Those of the column itself go with it, also without `CASCADE`.
+        dependents.retain(|(from, key)| from != table || !has_column(&key.columns));
+        self.drop_dependents(&format!("column {column} of table {table}"), &dependents, options)?;
+        let (field, entry) = (self.own_field(table, column)?, self.tables[table].clone());
         if entry.foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
             return Err(Error::unsupported("dropping one column of a foreign key").with_hint("Drop the key first."));
         }

@@ -4,7 +4,7 @@ use super::Dropping;
 use super::constraint::{beside, deferral, deferral_argument};
 use super::index_method::{UNORDERED, gives_way, is_of_vectors, parameters};
 use super::namespace::own_name;
-use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts};
+use super::schema::{IndexEntry, ReferenceEntry, Schema, has_dependents, list, one_or_list, texts};
 use crate::tables::{Deferral, IndexKind, names};
 use sqlparser::ast::{self, Expr, Ident, IndexColumn, IndexType, ObjectName};
 use vivarium_schema::Input;
@@ -213,25 +213,43 @@ impl Schema {
         if index.kind == IndexKind::Primary && self.column(table, &index.columns[0])?.path.is_empty() {
             return Err(has_dependents(&format!("index {name}"), &format!("the id of table {table}")));
         }
-        // A foreign key depends on the first key over its columns.
-        let is_first = |columns: &[String]| {
-            let mut keys = self.tables[table].indexes.iter().filter(|key| key.is_key_over(columns));
-            keys.next().is_some_and(|key| key.name == name)
-        };
-        let dependents = self.references_to(table).filter(|(_, key)| is_first(&key.target_columns));
-        for (from, key) in Vec::from_iter(dependents.map(|(from, key)| (from.clone(), key.name.clone()))) {
-            let dependent = format!("constraint {key} on table {from}");
-            if !options.cascade {
-                return Err(has_dependents(&format!("index {name}"), &dependent));
-            }
-            self.notices.push(format!("drop cascades to {dependent}"));
-            self.drop_foreign_key(&from, &key)?;
-        }
+        let dependents = self.dependents(table, |_, index| index.is_some_and(|index| index.name == name));
+        self.drop_dependents(&format!("index {name}"), &dependents, options)?;
         if self.index_directive(table, &index).is_none() {
             return Err(Error::unsupported(format_args!("dropping {name}"))
                 .with_detail("The SDL does not declare it: it belongs to a one-to-one relation, or to @ttl."));
         }
         self.remove_index(table, name);
+        Ok(())
+    }
+
+    /// Some foreign keys to a table, each with its own table. `test` also gets the first key over the columns that one
+    /// refers to, on which it depends.
+    pub(super) fn dependents(
+        &self,
+        table: &str,
+        test: impl Fn(&ReferenceEntry, Option<&IndexEntry>) -> bool,
+    ) -> Vec<(String, ReferenceEntry)> {
+        let index_over = |columns: &[String]| self.tables[table].indexes.iter().find(|it| it.is_key_over(columns));
+        let found = self.references_to(table).filter(|(_, key)| test(key, index_over(&key.target_columns)));
+        found.map(|(from, key)| (from.clone(), key.clone())).collect()
+    }
+
+    /// Drops the foreign keys that depend on `what`, which takes `CASCADE`.
+    pub(super) fn drop_dependents(
+        &mut self,
+        what: &str,
+        keys: &[(String, ReferenceEntry)],
+        options: Dropping,
+    ) -> Result<()> {
+        for (from, key) in keys {
+            let dependent = format!("constraint {} on table {from}", key.name);
+            if !options.cascade {
+                return Err(has_dependents(what, &dependent));
+            }
+            self.notices.push(format!("drop cascades to {dependent}"));
+            self.drop_foreign_key(from, &key.name)?;
+        }
         Ok(())
     }
 

@@ -185,7 +185,8 @@ class Drawing:
         return self.free(COLUMNS, [column.name for column in self.tables[table]])
 
     def drop_column(self, column: Column) -> str:
-        return f"DROP {column.name}" if len(self.tables[column.table]) > 2 else ""
+        cascade = " CASCADE" if self.chance(0.4) else ""
+        return f"DROP {column.name}{cascade}" if len(self.tables[column.table]) > 2 else ""
 
     def change_type(self, column: Column) -> str:
         # In Vivarium a foreign key has the type of its key, so the two ends would part.
