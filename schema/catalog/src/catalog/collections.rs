@@ -5,12 +5,16 @@
 use super::{Catalog, Collection};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::ops::{Index, IndexMut};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::{fmt, iter, slice};
 
 /// A list of collections, with the methods of a `Vec`. Mutable access copies a shared one.
 #[derive(Clone, Default)]
-pub struct Collections(Vec<Arc<Collection>>);
+pub struct Collections {
+    /// Changed only through [`Collections::edit`].
+    all: Vec<Arc<Collection>>,
+    has_ttl: OnceLock<bool>,
+}
 
 /// The iterator of [`Collections::iter`].
 #[derive(Clone)]
@@ -23,12 +27,12 @@ pub type CollectionIterMut<'c> =
 impl Collections {
     /// How many there are.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.all.len()
     }
 
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty()
     }
 
     /// The first one.
@@ -38,33 +42,33 @@ impl Collections {
 
     /// All of them, in order.
     pub fn iter(&self) -> CollectionIter<'_> {
-        CollectionIter(self.0.iter())
+        CollectionIter(self.all.iter())
     }
 
     /// All of them, to be changed. None that it yields is shared afterwards.
     pub fn iter_mut(&mut self) -> CollectionIterMut<'_> {
         let unshare: fn(&mut Arc<Collection>) -> &mut Collection = Arc::make_mut;
-        self.0.iter_mut().map(unshare)
+        self.edit().iter_mut().map(unshare)
     }
 
     /// Appends one.
     pub fn push(&mut self, collection: Collection) {
-        self.0.push(Arc::new(collection));
+        self.edit().push(Arc::new(collection));
     }
 
     /// Removes the last one.
     pub fn pop(&mut self) -> Option<Collection> {
-        self.0.pop().map(Arc::unwrap_or_clone)
+        self.edit().pop().map(Arc::unwrap_or_clone)
     }
 
     /// Keeps those that pass a test.
     pub fn retain(&mut self, mut test: impl FnMut(&Collection) -> bool) {
-        self.0.retain(|each| test(each));
+        self.edit().retain(|each| test(each));
     }
 
     /// As [`slice::sort_by_key`].
     pub fn sort_by_key<K: Ord>(&mut self, key: impl Fn(&Collection) -> K) {
-        self.0.sort_by_key(|each| key(each));
+        self.edit().sort_by_key(|each| key(each));
     }
 
     /// As [`slice::binary_search_by_key`].
@@ -72,24 +76,25 @@ impl Collections {
     /// # Errors
     /// The position at which one with that key would be.
     pub fn binary_search_by_key<K: Ord>(&self, wanted: &K, key: impl Fn(&Collection) -> K) -> Result<usize, usize> {
-        self.0.binary_search_by_key(wanted, |each| key(each))
+        self.all.binary_search_by_key(wanted, |each| key(each))
     }
 
     /// Adds those of `other`, each in place of the one with its id. These must be ascending by id, and stay so.
     pub fn merge(&mut self, other: Collections) {
-        for collection in other.0 {
+        for collection in other.all {
             match self.binary_search_by_key(&collection.id, |each| each.id) {
-                Ok(at) => self.0[at] = collection,
-                Err(at) => self.0.insert(at, collection),
+                Ok(at) => self.edit()[at] = collection,
+                Err(at) => self.edit().insert(at, collection),
             }
         }
     }
 
     /// Those that `other` lacks, or has in another form. Both must be ascending by id.
     pub fn not_in(&self, other: &Collections) -> Vec<&Collection> {
-        let (mut found, mut rest) = (Vec::new(), &other.0[..]);
-        for each in &self.0 {
+        let (mut found, mut rest) = (Vec::new(), &other.all[..]);
+        for each in &self.all {
             while let [first, after @ ..] = rest
+                && !Arc::ptr_eq(first, each)
                 && first.id.0 < each.id.0
             {
                 rest = after;
@@ -100,6 +105,16 @@ impl Collections {
             }
         }
         found
+    }
+
+    /// Whether any of them has `@ttl`. Every read asks, so the answer is kept.
+    pub(super) fn has_ttl(&self) -> bool {
+        *self.has_ttl.get_or_init(|| self.iter().any(|each| each.ttl.is_some()))
+    }
+
+    fn edit(&mut self) -> &mut Vec<Arc<Collection>> {
+        self.has_ttl.take();
+        &mut self.all
     }
 }
 
@@ -121,13 +136,13 @@ fn is_equal(one: &Arc<Collection>, other: &Arc<Collection>) -> bool {
 
 impl PartialEq for Collections {
     fn eq(&self, other: &Collections) -> bool {
-        self.len() == other.len() && self.0.iter().zip(&other.0).all(|(one, other)| is_equal(one, other))
+        self.len() == other.len() && self.all.iter().zip(&other.all).all(|(one, other)| is_equal(one, other))
     }
 }
 
 impl fmt::Debug for Collections {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&self.0, out)
+        fmt::Debug::fmt(&self.all, out)
     }
 }
 
@@ -148,25 +163,25 @@ impl Index<usize> for Collections {
 
     #[inline]
     fn index(&self, at: usize) -> &Collection {
-        &self.0[at]
+        &self.all[at]
     }
 }
 
 impl IndexMut<usize> for Collections {
     fn index_mut(&mut self, at: usize) -> &mut Collection {
-        Arc::make_mut(&mut self.0[at])
+        Arc::make_mut(&mut self.edit()[at])
     }
 }
 
 impl FromIterator<Collection> for Collections {
     fn from_iter<I: IntoIterator<Item = Collection>>(all: I) -> Collections {
-        Collections(all.into_iter().map(Arc::new).collect())
+        Collections { all: all.into_iter().map(Arc::new).collect(), has_ttl: OnceLock::new() }
     }
 }
 
 impl Extend<Collection> for Collections {
     fn extend<I: IntoIterator<Item = Collection>>(&mut self, all: I) {
-        self.0.extend(all.into_iter().map(Arc::new));
+        self.edit().extend(all.into_iter().map(Arc::new));
     }
 }
 
@@ -176,7 +191,7 @@ impl<'c> IntoIterator for &'c Collections {
 
     #[inline]
     fn into_iter(self) -> CollectionIter<'c> {
-        CollectionIter(self.0.iter())
+        CollectionIter(self.all.iter())
     }
 }
 

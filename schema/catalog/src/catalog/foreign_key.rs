@@ -21,8 +21,7 @@ pub struct ForeignKey<'c> {
 impl Catalog {
     /// Whether records of the collection can expire: by its own `@ttl`, or by a cascade from one.
     pub fn may_expire(&self, collection: CollectionId) -> bool {
-        let has_ttl = |each: &Collection| each.ttl.is_some();
-        self.collections.iter().any(has_ttl) && self.cascades_from(collection, has_ttl)
+        self.collections.has_ttl() && self.cascades_from(collection, |each| each.ttl.is_some())
     }
 
     /// Whether an expiry can set a reference of the collection's records to null.
