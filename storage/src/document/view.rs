@@ -52,8 +52,11 @@ impl<'a> FieldTable<'a> {
         let last = self.rows.len().checked_sub(1)?;
         let distance = field.0.checked_sub(self.id(0).0)?;
         let guess = usize::from(distance).min(last);
+        if self.id(guess) == field {
+            return Some(guess);
+        }
         let near = guess.saturating_sub(ROWS_NEAR);
-        for position in (near..=guess).rev() {
+        for position in (near..guess).rev() {
             match self.id(position).cmp(&field) {
                 Ordering::Equal => return Some(position),
                 Ordering::Less => return None,
