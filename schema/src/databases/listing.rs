@@ -40,6 +40,11 @@ pub struct DatabasePage {
     pub total: usize,
 }
 
+impl DatabasePage {
+    /// The largest size that a client may ask for, as for records.
+    pub const SIZE_MAX: usize = 1_000;
+}
+
 /// A live database as this node sees it, open or not.
 pub struct DatabaseStatus {
     /// Its name.

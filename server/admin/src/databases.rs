@@ -8,8 +8,6 @@ use async_graphql::{Context, InputObject, MaybeUndefined, Object, Result, Simple
 use vivarium_http::AppState;
 use vivarium_schema::{Code, DatabaseSelection, Databases, database};
 
-const PAGE_MAX: usize = 1_000;
-
 /// A database.
 #[derive(SimpleObject)]
 pub struct DatabaseInfo {
@@ -87,7 +85,7 @@ impl DatabaseQuery {
             matching: matching.as_deref().unwrap_or("*"),
             is_live: active,
             after: after.as_deref(),
-            first: first.clamp(1, PAGE_MAX),
+            first: first.clamp(1, vivarium_schema::DatabasePage::SIZE_MAX),
         };
         let page = registry(context)?.page(session_of(context)?, selection).await.map_err(refused)?;
         let databases = page.databases.into_iter().map(DatabaseInfo::from).collect();

@@ -12,10 +12,7 @@ use poem::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use vivarium_schema::database::{DatabaseInfo, Quotas};
-use vivarium_schema::{Code, DatabaseSelection};
-
-/// As for records.
-const PAGE_MAX: usize = 1_000;
+use vivarium_schema::{Code, DatabasePage, DatabaseSelection};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -63,8 +60,8 @@ pub async fn handle(
 }
 
 fn page_size(text: &str) -> Result<usize, HttpError> {
-    let size = text.parse().ok().filter(|size| (1..=PAGE_MAX).contains(size));
-    size.ok_or_else(|| invalid("first", &format!("must be a number from 1 to {PAGE_MAX}.")))
+    let size = text.parse().ok().filter(|size| (1..=DatabasePage::SIZE_MAX).contains(size));
+    size.ok_or_else(|| invalid("first", &format!("must be a number from 1 to {}.", DatabasePage::SIZE_MAX)))
 }
 
 fn describe(info: &DatabaseInfo) -> Value {
