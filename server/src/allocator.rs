@@ -1,20 +1,12 @@
 //! The allocator, and how much memory it may keep that is not in use.
 
-mod thread_cache;
-
 use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
 use std::time::Duration;
-use thread_cache::ThreadCache;
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
-#[cfg_attr(any(test, not(debug_assertions)), global_allocator)]
-static ALLOCATOR: ThreadCache = ThreadCache;
-
-/// Without optimisation, the cache costs more than it saves.
-#[cfg(all(debug_assertions, not(test)))]
 #[global_allocator]
-static UNCACHED: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Under a flood of large requests the allocator keeps some 600 MiB that are free. Smaller budgets than this have no room for them.
 const ROOMY_BYTES_MIN: u64 = 2 << 30;
@@ -72,11 +64,9 @@ pub fn threads_max() -> Option<usize> {
     usize::try_from(tight_data_limit()?.div_ceil(DATA_BYTES_PER_THREAD)).ok()
 }
 
-/// With little memory, returns free pages to the system at once, and uses neither huge pages nor the threads' caches.
-/// That costs some speed.
+/// With little memory, returns free pages to the system at once, and uses no huge pages. That costs some speed.
 pub fn fit(memory_bytes: u64) {
     if memory_bytes >= ROOMY_BYTES_MIN {
-        ALLOCATOR.enable();
         return;
     }
     mi_option_set(PURGE_DELAY, 0);
