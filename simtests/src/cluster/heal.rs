@@ -94,7 +94,7 @@ impl Cluster {
                     && (status.leader, status.term) == (statuses[0].leader, statuses[0].term)
                     && self.is_configured(status, &numbers)
             };
-            if all && statuses.iter().all(agreed) {
+            if all && statuses.iter().all(agreed) && self.learners_reach_leader(these, &statuses).await? {
                 return Ok(());
             }
             if now() - since > RECOVERY_TIME_MAX {
@@ -104,6 +104,29 @@ impl Cluster {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// A learner never campaigns, so it names its leader also while they are cut off from each other.
+    async fn learners_reach_leader(
+        &mut self,
+        these: &BTreeSet<usize>,
+        statuses: &[NodeStatus],
+    ) -> Result<bool, Violation> {
+        let nodes = || these.iter().copied().zip(statuses);
+        let Some((leader, leading)) = nodes().find(|(_, it)| it.leader == Some(it.node)) else { return Ok(false) };
+        for (learner, status) in nodes().filter(|(_, it)| it.learners.contains(&it.node)) {
+            if !self.is_connected(learner, leading.node).await? || !self.is_connected(leader, status.node).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn is_connected(&mut self, index: usize, peer: u64) -> Result<bool, Violation> {
+        let Some(handle) = self.slots[index].handle().cloned() else { return Ok(false) };
+        let members = handle.run(|databases| async move { databases.main().node().members().unwrap_or_default() });
+        let members = self.poll_during(async { Ok(members.await.unwrap_or_default()) }).await?;
+        Ok(members.iter().any(|it| it.node == peer && it.connection.as_ref().is_some_and(|to| to.connected)))
     }
 
     pub(super) async fn finish_workload(&mut self) -> Result<(), Violation> {
