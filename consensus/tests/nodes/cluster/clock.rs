@@ -17,6 +17,8 @@ async fn the_agreed_time_follows_the_majority_of_clocks() {
         cluster.nodes[&1].status().voters.len() == 3 && cluster.nodes[&1].members().unwrap().iter().all(is_connected)
     })
     .await;
+    // Until then, the last comparison may be that of a sole voter, which follows its own clock.
+    until("all clocks are compared", || async { cluster.nodes[&1].clock_status().offsets_micros.len() == 3 }).await;
     until("the clocks agree", || async { hours_ahead().await == Some(0) }).await;
     skew(1, 5);
     assert_ne!(hours_ahead().await, Some(5), "a jump is noticed before the next probe");
