@@ -51,6 +51,9 @@ export function liveList(
       return true;
     });
 
+  /** The last page as it is shown. While pages are rearranged, the current one has other records, or none yet. */
+  let tail: Edge[] = [];
+  let lastShown: unknown;
   const update = () => {
     const snapshots = pages.map(([, , query]) => query.snapshot);
     const all = snapshots.map(snapshot => edgesOf(snapshot.value));
@@ -61,11 +64,18 @@ export function liveList(
     } else if (!rearrange(all, all.length - 1)) {
       // A page that a commit did not change keeps its older version.
       const version = snapshots.reduce((newest, { version = 0n }) => (version > newest ? version : newest), 0n);
-      const hasMore = (all[all.length - 1] as Edge[]).length > pageSize;
+      tail = all[all.length - 1] as Edge[];
+      const hasMore = tail.length > pageSize;
       const shown = all.flat().slice(0, hasMore ? -1 : undefined);
       // A map keeps the first position of a record that two pages have.
       const nodes = [...new Map(shown.map(({ node }) => [node.id, node])).values()];
-      list.snapshot = { value: { nodes, hasMore }, version, error };
+      // Earlier pages may have shown a part of the loaded one already.
+      if (list.snapshot.loadingMore && hasMore && nodes.slice(-pageSize).some(node => node.id === lastShown)) {
+        split(all.length - 1, tail, pageSize);
+      } else {
+        lastShown = nodes.at(-1)?.id;
+        list.snapshot = { value: { nodes, hasMore }, version, error };
+      }
     }
     onChange();
   };
@@ -77,11 +87,9 @@ export function liveList(
     },
     stop: () => replace(0, pages.length),
     loadMore() {
-      const last = pages.length - 1;
-      const edges = edgesOf(pages[last]?.[2].snapshot.value);
-      if (!edges?.[pageSize] || list.snapshot.loadingMore) return;
+      if (!tail[pageSize] || list.snapshot.loadingMore) return;
       list.snapshot = { ...list.snapshot, loadingMore: true };
-      split(last, edges, pageSize);
+      split(pages.length - 1, tail, pageSize);
       update();
     },
   });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import type { LiveState } from '@vivarium-db/client';
+import { WebSocket } from 'ws';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { Network, Paged, type Post, Posts, record, Send, startChat, texts } from './posts.js';
 
@@ -81,6 +82,38 @@ test('a list loses no record between its pages', async t => {
   list.get().loadMore();
   await reaches(({ nodes, hasMore }) => texts(nodes).join('') === '987654321' && !hasMore);
   for (const { nodes } of states) assert.ok('987654321'.includes(texts(nodes).join('')), texts(nodes).join(''));
+});
+
+test('a list loads a further record while its pages are rearranged', async t => {
+  let onSubscribe: (() => void) | undefined;
+  class Watched extends WebSocket {
+    override send(message: string) {
+      super.send(message);
+      if (message.includes('"subscribe"')) onSubscribe?.();
+    }
+  }
+  const db = open({ WebSocket: Watched });
+  const send = (rank: number) => db.request(Send, { room: 'overlap', text: `${rank}`, rank });
+  for (const rank of [9, 2, 1]) await send(rank);
+  const list = db.liveList(Paged, { room: 'overlap' }, { pageSize: 1 });
+  const { reaches } = record(t, list);
+  await reaches(({ hasMore }) => hasMore);
+  list.get().loadMore();
+  await reaches(({ nodes }) => texts(nodes).join('') === '92');
+  // Both pages get these, and the last one is split once it has no other.
+  await send(8);
+  await reaches(({ nodes }) => texts(nodes).join('') === '98');
+  const asked = new Promise<ReturnType<typeof list.get>>(resolve => {
+    onSubscribe = () => {
+      onSubscribe = undefined;
+      list.get().loadMore();
+      resolve(list.get());
+    };
+  });
+  await send(7);
+  const before = await asked;
+  assert.ok(before.loadingMore);
+  await reaches(({ nodes, loadingMore }) => nodes.length > before.nodes.length && !loadingMore);
 });
 
 test('an optimistic write shows at once, and never twice', async t => {
