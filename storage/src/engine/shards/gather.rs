@@ -94,11 +94,16 @@ impl PinnedShards {
                 return Ok(ExportPage { rows, until: Some(key.to_vec()) });
             }
             bytes += key.len() + value.len();
-            if table != Table::Past || history_end(&key).is_some_and(|end| end <= self.at) {
+            if table != Table::Past || self.has_history(&key, &value) {
                 rows.extend(restrict_row(table, &key, value, self.shards)?.map(|value| (key.to_vec(), value.to_vec())));
             }
         }
         Ok(ExportPage { rows, until: None })
+    }
+
+    /// Each store leaves out its own erased rows: the exporting one may have compacted, and unloaded their markers.
+    fn has_history(&self, key: &[u8], row: &[u8]) -> bool {
+        history_end(key).is_some_and(|end| end <= self.at) && !self.snapshot.erasures.covers(Table::Past, key, row)
     }
 
     fn rows(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
