@@ -96,21 +96,26 @@ impl Schema {
     /// Drops the checks that read one of these columns and that SQL can declare again, and returns their names and
     /// conditions. Their directives fit the columns' fields, which are about to change.
     pub(super) fn take_checks(&mut self, table: &str, columns: &[String]) -> Vec<(String, Expr)> {
-        let mut taken = Vec::new();
-        for name in Vec::from_iter(self.tables[table].checks.iter().map(|check| check.name.clone())) {
-            let check = self.tables[table].checks.iter().find(|check| check.name == name).cloned();
-            let Some(check) = check.filter(|check| check.columns.iter().any(|it| columns.contains(it))) else {
+        let checks = self.declarable_checks(table, columns);
+        checks.iter().for_each(|(name, _)| self.drop_check(table, name));
+        checks
+    }
+
+    /// The checks that [`Schema::take_checks`] would drop. One with a message of its own was written in the SDL.
+    pub(super) fn declarable_checks(&mut self, table: &str, columns: &[String]) -> Vec<(String, Expr)> {
+        let mut found = Vec::new();
+        for check in self.tables[table].checks.clone() {
+            if !check.columns.iter().any(|it| columns.contains(it)) {
                 continue;
-            };
+            }
             let directives = self.check_directives(table, &check);
             let directive = &directives[check.position(directives)];
             let has_message = texts(directive.argument("message")).iter().any(|it| names::check_name(it).is_none());
             if let Some(expr) = self.condition_of(table, &check).filter(|_| !has_message) {
-                self.drop_check(table, &name);
-                taken.push((name, expr));
+                found.push((check.name, expr));
             }
         }
-        taken
+        found
     }
 
     /// Declares again what [`Schema::take_checks`] returned.
@@ -317,6 +322,7 @@ impl Translator<'_> {
 
     fn compare(&mut self, column: &Expr, operator: &str, written: &Expr) -> Result<Input> {
         let operand = constant(written).filter(|operand| *operand != Constant::Null).ok_or_else(unsupported)?;
+        let column = self.schema.without_text_cast(self.table, column, operator, &operand).ok_or_else(unsupported)?;
         let slot = self.column(column)?;
         // A filter on an integer takes no fraction.
         let is_fraction = matches!(&operand, Constant::Text(text) if text.contains('.') && text.parse::<f64>().is_ok());
@@ -338,7 +344,9 @@ impl Translator<'_> {
     }
 
     fn among(&mut self, column: &Expr, operator: &str, items: Option<Constant>) -> Result<Input> {
-        let (items, slot) = (items.ok_or_else(unsupported)?, self.column(column)?);
+        let items = items.ok_or_else(unsupported)?;
+        let column = self.schema.without_text_cast(self.table, column, operator, &items).ok_or_else(unsupported)?;
+        let slot = self.column(column)?;
         let ty = slot.sql.ty.array().ok_or_else(unsupported)?;
         let items = self.schema.operand(self.table, (&slot.path[0], ty), &items)?;
         self.test(column, operator, items)
@@ -377,6 +385,10 @@ impl Translator<'_> {
                 SqlState::UNDEFINED_FUNCTION,
                 format!("column \"{}\" is not of a text type", slot.sql.name),
             ));
+        }
+        // A filter would not read the label.
+        if self.schema.enum_of_key(self.table, &slot.sql.name).is_some() {
+            return Err(unsupported());
         }
         let mut filter = vec![(operator.to_owned(), Input::String(pattern))];
         filter.extend((case == Case::Ignored).then(|| ("ignoreCase".to_owned(), Input::Bool(true))));

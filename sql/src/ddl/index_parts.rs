@@ -3,7 +3,7 @@
 //! A unique index stores each expression in a hidden computed field, and its predicate in one that is null where the
 //! predicate does not hold: nulls never collide. Another index stores its leading columns for all rows.
 
-use super::formula::Formula;
+use super::formula::{Formula, read_names};
 use super::index::{ELEMENTS_MAX, NewIndex, column_names};
 use super::index_method::{GIN, UNORDERED, no_default_class, operator_class};
 use super::schema::{Schema, texts};
@@ -133,6 +133,17 @@ impl Schema {
                     operator_class(method, classes.get(at).map(String::as_str).filter(|it| !it.is_empty()), ty)?;
                 }
             }
+        }
+        self.probe_formulas(table, &texts(directive.argument("fields"))).map_err(|detail| refusal().with_detail(detail))
+    }
+
+    /// Fails unless the SDL still takes the formulas among the fields of an index.
+    fn probe_formulas(&self, table: &str, fields: &[String]) -> Result<(), String> {
+        let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
+        for member in item.members.iter().filter(|it| fields.contains(&it.name) && it.directive("hidden").is_some()) {
+            let Some(formula) = texts(member.argument("computed", "expr")).pop() else { continue };
+            let read = Vec::from_iter(read_names(&formula).map(str::to_owned));
+            self.probe(table, &read, |item| item.push(member.clone()))?;
         }
         Ok(())
     }

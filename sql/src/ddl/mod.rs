@@ -7,6 +7,7 @@ mod by_value;
 mod cache;
 mod check;
 mod column;
+mod column_cast;
 mod column_type;
 mod constraint;
 mod constraint_comment;

@@ -3,8 +3,10 @@
 //! Invariant: rows are converted only where both produce the same value, or the SDL rejects the row.
 
 use super::check::unnested;
+use super::column_cast::casts_column;
 use super::column_type::FieldType;
 use super::enum_type::label;
+use super::formula::read_names;
 use super::schema::{Schema, Slot, named_type, texts};
 use crate::tables::deparse::{operands_mut, parse_expression};
 use crate::tables::names;
@@ -26,6 +28,15 @@ pub struct TextCast {
     pub column: String,
     /// Its new type.
     pub to: Type,
+}
+
+/// A check that was dropped while its column gets another type.
+struct ReleasedCheck {
+    name: String,
+    /// Its condition as PostgreSQL declares it again, with the casts that the old type needed.
+    typed: Expr,
+    /// The condition without those casts, if that tests the same.
+    written: Option<Expr>,
 }
 
 impl Schema {
@@ -62,22 +73,10 @@ impl Schema {
         }
         self.note_conversion((table, field), &old, &new, using);
         let has_enum = self.enum_of_key(table, column).is_some() || self.definition(&new.name).is_some();
-        if self.enum_of_key(table, column).is_some_and(|name| name != new.name) {
-            self.refuse_computed_index(table, column)?;
-        }
         let category = Some(from.category()).filter(|category| *category == new.ty.category() && !has_enum);
-        // A filter takes only constants of its field's type.
-        let has_other_constants = match (from, new.ty) {
-            // A date and a time cannot be compared in a formula, and the other column may be changed next.
-            (Type::Date, Type::Timestamp) => self.is_checked_alone(table, column),
-            _ => from != new.ty && category == Some('N'),
-        };
-        let checks = if has_other_constants { self.take_checks(table, &[column.to_owned()]) } else { Vec::new() };
-        let typed = checks.iter().map(|(name, expr)| (name.clone(), self.with_types(table, column, expr.clone())));
-        let typed = Vec::from_iter(typed);
-        if category.is_some() {
-            // Of the checks that are left, only one with a list is shown differently afterwards.
-            self.spell_out_types(table, column, has_list);
+        let checks = self.release_checks((table, column), (from, new.ty), category);
+        if has_enum && self.enum_of_key(table, column).is_none_or(|name| name != new.name) {
+            self.refuse_computed_index(table, column)?;
         }
         let default = self.declared_default(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
@@ -91,15 +90,51 @@ impl Schema {
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
         self.refit_indexes(table, column)?;
-        if !checks.is_empty() {
-            let without_checks = self.clone();
-            // Not every cast has a translation.
-            if self.restore_checks(table, typed).is_err() {
-                *self = without_checks;
-                self.restore_checks(table, checks)?;
+        self.refit_checks(table, checks)?;
+        default.map_or(Ok(()), |default| self.set_default(table, column, &default))
+    }
+
+    /// Drops the checks that must be declared again for a column's new type. `category` is that of both types, if they
+    /// share one.
+    fn release_checks(
+        &mut self,
+        (table, column): (&str, &str),
+        (from, to): (Type, Type),
+        category: Option<char>,
+    ) -> Vec<ReleasedCheck> {
+        // A filter takes only constants of its field's type.
+        let has_other_constants = match (from, to) {
+            // A date and a time cannot be compared in a formula, and the other column may be changed next.
+            (Type::Date, Type::Timestamp) => self.is_checked_alone(table, column),
+            _ => from != to && category == Some('N'),
+        };
+        let mut released = Vec::new();
+        for (name, written) in self.declarable_checks(table, &[column.to_owned()]) {
+            let typed = self.with_types(table, column, written.clone());
+            if has_other_constants || category.is_none() && casts_column(typed.clone(), column) {
+                self.drop_check(table, &name);
+                released.push(ReleasedCheck { name, typed, written: has_other_constants.then_some(written) });
             }
         }
-        default.map_or(Ok(()), |default| self.set_default(table, column, &default))
+        if category.is_some() {
+            // Of the checks that are left, only one with a list is shown differently afterwards.
+            self.spell_out_types(table, column, has_list);
+        }
+        released
+    }
+
+    fn refit_checks(&mut self, table: &str, checks: Vec<ReleasedCheck>) -> Result<()> {
+        for ReleasedCheck { name, typed, written } in checks {
+            let without_check = self.clone();
+            // Not every cast has a translation.
+            if let Err(error) = self.restore_checks(table, vec![(name.clone(), typed)]) {
+                let hint = format!("Drop the check \"{name}\", change the type, and add a check of the new type.");
+                let written = written.ok_or_else(|| error.with_hint(hint))?;
+                *self = without_check;
+                self.restore_checks(table, vec![(name, written)])?;
+            }
+        }
+        Ok(())
     }
 
     /// Whether the new type is the one that SQL shows for a field that the SDL restricts further, such as an `Email`.
@@ -117,13 +152,13 @@ impl Schema {
         is_same
     }
 
-    /// A formula names the values of the column's enum, which need not be its labels.
+    /// A formula names the values of an enum, which need not be its labels.
     fn refuse_computed_index(&mut self, table: &str, column: &str) -> Result<()> {
         let field = self.own_field(table, column)?;
-        let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let null_test = format!("({field} == {field})");
         let mut formulas =
             self.item(table).members.iter().flat_map(|member| texts(member.argument("computed", "expr")));
-        if formulas.any(|formula| formula.split(|letter| !is_word(letter)).any(|word| word == field)) {
+        if formulas.any(|formula| read_names(&formula.replace(&null_test, "")).any(|word| word == field)) {
             return Err(Error::unsupported(format_args!(
                 "a new type for \"{column}\", whose labels an expression tests,"
             ))

@@ -310,3 +310,55 @@ def test_the_constants_of_a_check_keep_their_types_when_its_column_gets_another(
                 connection.execute(f"ALTER TABLE tags ALTER {change}")
                 shown.append(connection.execute(CATALOG_QUERIES["constraints"]).fetchall())
         assert shown[0] == shown[1]
+
+
+def outcome(connection: Connection[Any], statements: list[str], values: list[str]) -> Any:
+    """The code of the first refusal, or else the constraints and what they make of each value, inserted twice."""
+    with connection.transaction(force_rollback=True):
+        for statement in ["CREATE TYPE mood AS ENUM ('y', 'x')", *statements]:
+            if error := send(connection, statement).error:
+                return error[:5]
+        codes = []
+        for value in values:
+            with connection.transaction(force_rollback=True):
+                codes.append(send(connection, f"INSERT INTO tags VALUES ('{value}', 0), ('{value}', 0)").error[:5])
+        return connection.execute(CATALOG_QUERIES["constraints"]).fetchall(), codes
+
+
+def test_a_check_of_a_varchar_goes_on_comparing_texts_when_its_column_gets_another_type(
+    connections: Connections,
+) -> None:
+    numbers, days, labels = ["1", "2", "6", "10"], ["2020-01-01", "2020-01-02", "2020-10-01"], ["x", "y"]
+    for rule, new, values, is_refused in [
+        ("CHECK (a > '5')", "integer", numbers, False),
+        ("CHECK (a > '5' OR b > 1)", "bigint", numbers, False),
+        ("CHECK (a IN ('1', '2'))", "numeric", [*numbers, "1.0"], False),
+        ("CHECK (a <> '' AND length(a) < 2)", "integer", numbers, False),
+        ("CHECK (a >= '2020-01-02')", "date", days, False),
+        ("CHECK (a IN ('x'))", "mood", labels, False),
+        ("CHECK ((a = 'x') = (b = 0))", "mood", labels, False),
+        ("CHECK (a > '5')", "double precision", numbers, True),
+        ("CHECK (a > '2020-1-1')", "date", days, True),
+        ("CHECK (a > 'x')", "mood", labels, True),
+        ("CHECK (length(a) < 3)", "mood", labels, True),
+        ("UNIQUE WHERE a IS NOT NULL", "mood", labels, False),
+        ("UNIQUE WHERE a > '5'", "integer", numbers, True),
+    ]:
+        declaration = rule.replace("CHECK", "ALTER TABLE tags ADD CHECK")
+        statements = [
+            "CREATE TABLE tags (a varchar(20), b integer)",
+            declaration.replace("UNIQUE", "CREATE UNIQUE INDEX ON tags (b)"),
+            f"ALTER TABLE tags ALTER a TYPE {new} USING a::{new}",
+        ]
+        found, expected = (outcome(connection, statements, values) for connection in connections)
+        assert isinstance(expected, tuple), (rule, new)
+        assert found == ("0A000" if is_refused else expected), (rule, new)
+
+
+def test_a_unique_index_does_not_take_the_names_of_an_enum_for_its_labels(connections: Connections) -> None:
+    statements = [
+        "CREATE TABLE tags (a text, b integer)",
+        "CREATE UNIQUE INDEX ON tags (b) WHERE a = 'x'",
+        "ALTER TABLE tags ALTER a TYPE mood USING a::mood",
+    ]
+    assert [outcome(connection, statements, ["x"]) for connection in connections] == ["0A000", "42883"]

@@ -11,6 +11,7 @@ use vivarium_sql_engine::{Error, Result, SqlState, identifier};
 impl<'a> Translator<'a> {
     /// `=` or `<>` between a column of an enum and a label, or that column itself. `None` if no operand is such a column.
     pub(super) fn enum_test(&mut self, left: &Expr, operator: &Operator, right: &Expr) -> Result<Option<String>> {
+        let (left, right) = (self.without_text_cast(left, right), self.without_text_cast(right, left));
         let found = self.enum_of(left).map(|it| (it, right)).or_else(|| self.enum_of(right).map(|it| (it, left)));
         let Some(((column, values), other)) = found else { return Ok(None) };
         let field = self.field(&column)?;
@@ -32,6 +33,12 @@ impl<'a> Translator<'a> {
             Operator::NotEq => Ok(Some(format!("(not {test})"))),
             _ => Err(unsupported()),
         }
+    }
+
+    /// An enum's column in place of its text, if `other` is one of its labels.
+    fn without_text_cast<'e>(&self, expr: &'e Expr, other: &Expr) -> &'e Expr {
+        let column = constant(other).and_then(|label| self.schema.without_text_cast(self.table, expr, "eq", &label));
+        column.filter(|column| self.enum_of(column).is_some()).unwrap_or(expr)
     }
 
     /// The column that an expression is, and the values of its enum.

@@ -356,6 +356,12 @@ impl Translator<'_> {
     }
 }
 
+/// The words of a formula outside its strings: the fields that it reads, and the names of functions and operators.
+pub(super) fn read_names(formula: &str) -> impl Iterator<Item = &str> {
+    let outside_strings = formula.split('\'').step_by(2);
+    outside_strings.flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric() && letter != '_'))
+}
+
 /// Whether values of this type are stored as the text that SQL casts them to.
 fn is_text(ty: Type) -> bool {
     matches!(ty, Type::Text | Type::Varchar | Type::Bpchar | Type::Time | Type::Unknown)
