@@ -1,6 +1,6 @@
 //! What is built in here, and an extension in PostgreSQL: pgvector, `pg_trgm` and `uuid-ossp`.
 //!
-//! Invariant: an extension is listed only while the schema uses it, so `pg_dump` writes it just where a restore needs it.
+//! Invariant: `pg_extension` lists one only while the schema uses it, so `pg_dump` writes it just where a restore needs it.
 //! pgvector's types are then in `public`. Otherwise they are in `pg_catalog`, of which `pg_dump` writes nothing.
 
 use super::SystemCatalog;
@@ -14,11 +14,21 @@ use vivarium_sql_engine::{Comparison, Filter, Row, Scan, Type, Value};
 const PG_EXTENSION: u32 = 3079;
 const VECTOR_OID: u32 = EXTENSION_OID - 1;
 const TRIGRAM_OID: u32 = EXTENSION_OID - 2;
+/// What `CREATE EXTENSION` accepts, with the versions that the catalogs show.
+const VERSIONS: [(&str, &str); 5] =
+    [("pg_trgm", "1.6"), ("pgcrypto", "1.3"), ("plpgsql", "1.0"), ("uuid-ossp", "1.1"), ("vector", "0.8.0")];
 const VECTOR_TYPES: [Type; 2] = [Type::Vector, Type::HalfVec];
 
 /// Whether it is a type of pgvector, or an array of one.
 pub(super) fn is_vector_type(oid: u32) -> bool {
     vector_oids().any(|each| each == oid)
+}
+
+/// The rows of `pg_available_extensions`. What is built in is always installed.
+pub(super) fn available_extensions(rows: &mut Rows) {
+    for (name, version) in VERSIONS {
+        rows.add().set("name", name).set("default_version", version).set("installed_version", version);
+    }
 }
 
 impl SystemCatalog {
@@ -27,11 +37,12 @@ impl SystemCatalog {
         let mut defaults = self.objects().tables().flat_map(Relation::columns).filter_map(|it| it.default.as_ref());
         let has_uuids = defaults.any(|default| default.text.contains("uuid_generate_v4()"));
         let used = [
-            (has_uuids, EXTENSION_OID, "uuid-ossp", "1.1", PG_CATALOG_OID),
-            (self.has_vectors(), VECTOR_OID, "vector", "0.8.0", self.vector_namespace()),
-            (self.indexes().any(Index::has_trigrams), TRIGRAM_OID, "pg_trgm", "1.6", PUBLIC_OID),
+            (has_uuids, EXTENSION_OID, "uuid-ossp", PG_CATALOG_OID),
+            (self.has_vectors(), VECTOR_OID, "vector", self.vector_namespace()),
+            (self.indexes().any(Index::has_trigrams), TRIGRAM_OID, "pg_trgm", PUBLIC_OID),
         ];
-        for (_, oid, name, version, namespace) in used.into_iter().filter(|each| each.0) {
+        for (_, oid, name, namespace) in used.into_iter().filter(|each| each.0) {
+            let (_, version) = VERSIONS.into_iter().find(|(each, _)| *each == name).expect("each has a version");
             rows.add().set("oid", oid).set("extname", name).set("extversion", version);
             rows.set("extowner", USER_OID).set("extnamespace", namespace).set("extrelocatable", true);
         }

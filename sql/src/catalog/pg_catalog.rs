@@ -2,7 +2,7 @@
 
 use super::SystemCatalog;
 use super::built_in::BuiltIn;
-use super::extension::is_vector_type;
+use super::extension::{available_extensions, is_vector_type};
 use super::functions::Style;
 use super::layout::Rows;
 use super::objects::{DATABASE_OID, DATABASE_OWNER, Kind, Objects, PUBLIC_OID, Relation, Rule, Shape};
@@ -45,6 +45,7 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_tablespace" => add_named("spcname", &[(1663, "pg_default")]),
         "pg_namespace" => namespaces(objects, rows),
         "pg_extension" => catalog.extensions(rows),
+        "pg_available_extensions" => available_extensions(rows),
         "pg_roles" => {
             rows.add().set("rolname", user).set("rolsuper", is_admin).set("rolbypassrls", is_admin);
             rows.add().set("oid", DATABASE_OWNER.0).set("rolname", DATABASE_OWNER.1).set("rolcanlogin", false);

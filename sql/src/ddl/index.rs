@@ -100,6 +100,9 @@ impl Schema {
         let name = self.index_name(table, &new, &[&parts.labels[..], &include[..]].concat())?;
         let is_stored = new.method.is_none_or(|method| !UNORDERED.contains(&method));
         let with = new.method.filter(|it| is_of_vectors(it)).map(|it| parameters(it, new.with)).transpose()?;
+        if with.is_none() && !new.with.is_empty() {
+            self.notices.push(format!("WITH is ignored for index \"{name}\": only hnsw and ivfflat keep parameters"));
+        }
         let paths = if is_stored { self.stored_paths(table, &name, &parts, new.kind)? } else { Vec::new() };
         let is_key = new.kind <= IndexKind::Unique && parts.is_over_columns();
         let kind = if is_key || new.kind == IndexKind::Plain { new.kind } else { IndexKind::UniquePartial };

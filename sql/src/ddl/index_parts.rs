@@ -198,6 +198,9 @@ fn column_of(expr: &Expr) -> Option<String> {
 
 /// The operator class and the order of an element, without the defaults. Texts sort by their bytes in every class.
 fn options(element: &IndexColumn, ty: Type) -> Result<String> {
+    if ty.is_vector() {
+        return Err(Error::unsupported("an ordered index or a key of vectors").with_hint("Use USING hnsw."));
+    }
     if ty == Type::Json || ty.is_spatial() {
         return Err(no_default_class(ty));
     }

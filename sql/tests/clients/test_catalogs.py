@@ -17,6 +17,7 @@ CATALOGS = """
 KEYS = {
     "columns": "table_name, column_name",
     "pg_attribute": "attrelid::regclass, attname",
+    "pg_available_extensions": "name",
     "pg_class": "relname",
     "pg_database": "datname",
     "pg_description": "objoid, classoid",
@@ -36,6 +37,7 @@ KEYS = {
 # Rows that PostgreSQL has only with extensions, hides, has in a later release, or that are Vivarium's.
 ADDED = {
     "pg_am": {"8114", "8115"},
+    "pg_available_extensions": {"vector"},
     "pg_opclass": set(map(str, range(8120, 8135))),
     "pg_opfamily": set(map(str, range(8140, 8155))),
     "pg_proc": set(map(str, range(8102, 8114))),
@@ -48,6 +50,7 @@ ADDED = {
 UNKNOWN = {
     "columns": "collation_catalog collation_schema collation_name domain_catalog domain_schema domain_name",
     "pg_attribute": "attacl attoptions",
+    "pg_available_extensions": "comment",
     "pg_class": "relacl",
     "pg_namespace": "nspacl",
     "pg_proc": "proargdefaults prosqlbody",
@@ -69,6 +72,8 @@ OWN = {
     # Their texts have the default collation, which is "C". PostgreSQL gives some of their arrays no dimensions.
     "pg_attribute": "attrelid attcollation attndims",
     "columns": "is_updatable",
+    # They are built in.
+    "pg_available_extensions": "installed_version",
     "pg_database": "oid datfrozenxid datminmxid",
     "pg_extension": "oid",
     "pg_namespace": "oid",

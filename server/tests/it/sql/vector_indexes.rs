@@ -43,6 +43,17 @@ fn an_index_of_vectors_is_listed_altered_and_dropped() {
 }
 
 #[test]
+fn pgvector_is_installed_from_the_start_and_what_it_lacks_is_not_supported() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE EXTENSION vector");
+    assert_eq!(session.rows("SELECT installed_version FROM pg_available_extensions WHERE name = 'vector'"), "0.8.0");
+    session.run(TABLE);
+    session.fails("CREATE INDEX ON t (e)", "0A000");
+    session.fails("ALTER TABLE t ADD UNIQUE (e)", "0A000");
+    session.fails("SELECT vector_l2_squared_distance(e, e) FROM t", "0A000");
+}
+
+#[test]
 fn a_partial_index_is_refused_as_in_postgresql() {
     let server = SqlServer::start();
     let mut session = server.session(&format!("{TABLE}; CREATE INDEX a ON t USING hnsw (e vector_ip_ops)"));
