@@ -223,10 +223,14 @@ impl Session<'_> {
         if is_evicted { Err(SessionError::Fatal(evicted())) } else { Ok(()) }
     }
 
-    /// Lets a transaction that began by taking a lock see what the previous holder has committed.
+    /// Lets a transaction that has taken a lock see what the previous holder has committed, if its reads so far allow.
     pub(super) fn follow_locks(&mut self) -> Result<()> {
         let is_newer = std::mem::take(&mut lock(&self.context.locks).is_newer_than_snapshot);
-        if is_newer { self.leave_unread_snapshot() } else { Ok(()) }
+        if is_newer {
+            self.leave_unread_snapshot()?;
+            self.try_refresh_if(|_| true)?;
+        }
+        Ok(())
     }
 }
 

@@ -113,10 +113,15 @@ impl Session<'_> {
 
     /// Lets a caller with rules go on after a change of the schema that has not touched its tables.
     pub(super) fn follow_rules(&mut self) -> Result<()> {
+        // If it cannot, the statement's check of its caller says so.
+        self.try_refresh_if(Interactive::has_outdated_rules)
+    }
+
+    /// Moves a block to the newest snapshot between two statements, unless something that it has read has changed.
+    pub(super) fn try_refresh_if(&mut self, is_due: fn(&Interactive) -> bool) -> Result<()> {
         let can_move = self.transaction.block == Block::Open && !self.portals.has_running();
         let Some(source) = self.transaction.source().filter(|_| can_move) else { return Ok(()) };
-        if source.with(|open| Ok(open.has_outdated_rules()))? {
-            // If it cannot, the statement's check of its caller says so.
+        if source.with(|open| Ok(is_due(open)))? {
             let _refreshed = source.wait(async |open| Ok(open.refresh().await))?;
         }
         Ok(())

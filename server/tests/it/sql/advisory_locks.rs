@@ -73,6 +73,23 @@ fn a_transaction_that_has_waited_for_a_lock_reads_what_its_holder_has_committed(
 }
 
 #[test]
+fn a_block_that_has_used_rows_follows_a_lock_unless_one_of_them_has_changed() {
+    let server = SqlServer::start();
+    let mut holder = server.session(&format!("{ACCOUNTS}; CREATE TABLE log (line text)"));
+    let balance = "SELECT balance FROM accounts WHERE id = 1";
+    for (earlier, step) in [("INSERT INTO log VALUES ('x')", 1), ("SELECT count(*) FROM log", 1), (balance, 0)] {
+        let before: i64 = holder.rows(balance).parse().unwrap();
+        let mut waiter = server.session(&format!("BEGIN; {earlier}"));
+        holder.run("BEGIN; SELECT pg_advisory_xact_lock(1); UPDATE accounts SET balance = balance + 1 WHERE id = 1");
+        waiter.start("SELECT pg_advisory_xact_lock(1)");
+        holder.run("COMMIT");
+        assert_eq!(waiter.answer().code(), "");
+        assert_eq!(waiter.rows(balance), (before + step).to_string(), "{earlier}");
+        waiter.run("COMMIT");
+    }
+}
+
+#[test]
 #[ignore = "make long"]
 fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits_nothing() {
     let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
