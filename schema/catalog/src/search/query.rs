@@ -166,7 +166,8 @@ impl Grammar<'_> {
     /// The tokens that have words. A quote that is not closed runs to the end. One after a digit is an inch.
     fn tokens(self, text: &str) -> Vec<Token> {
         // Phones type these for a quote.
-        let text = text.replace(['“', '”', '„', '"'], if self.has_operators { "\"" } else { " " });
+        let is_quote = |it: char| "“”„\"".contains(it) || !self.analyzer.is_first() && "«»".contains(it);
+        let text = text.replace(is_quote, if self.has_operators { "\"" } else { " " });
         let is_number = |token: &str| !self.analyzer.is_first() && token.starts_with(|it: char| it.is_ascii_digit());
         let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
         while !rest.is_empty() {
@@ -500,13 +501,16 @@ mod tests {
     }
 
     #[test]
-    fn a_compound_or_a_number_is_needed_whole_by_the_second_analyzer() {
+    fn the_second_analyzer_needs_a_compound_a_number_or_a_phrase_in_guillemets_whole() {
         for (query, text, verdicts) in [
             ("t-shirts", "Men shirt", [true, false]),
             ("t-shirts", "Red T-shirt", [true, true]),
             ("t-shirts", "tshirt", [false, true]),
             ("in-ear", "over-ear", [true, false]),
             ("vitamin-e", "vitamin", [false, false]),
+            ("«shock wave»", "wave of shock", [true, false]),
+            ("« shock wave »", "a shock wave", [true, true]),
+            ("500ml", "a bottle of 500 ml", [false, true]),
             ("men's shirt", "shirt for men", [true, true]),
             ("shirt -t-shirts", "Red T-shirt", [true, false]),
             ("shirt -t-shirts", "Men shirt", [true, true]),

@@ -17,11 +17,15 @@ const CHARACTERS_MAX: usize = 64;
 /// The steps of the meter for the analysis of one byte.
 const BYTE_STEPS: usize = 16;
 
-/// What stands between the parts of `Wi-Fi`, `node.js`, `O'Brien` or `AT&T`.
-const JOINERS: [&str; 8] = ["-", "\u{2010}", "\u{2011}", ".", "_", "'", "\u{2019}", "&"];
+/// What stands between the parts of `Wi-Fi`, `node.js` or `AT&T`.
+const JOINERS: [&str; 6] = ["-", "\u{2010}", "\u{2011}", ".", "_", "&"];
+/// The same for `O'Brien` or `Hawaiʻi`. Unicode counts the last two as letters.
+const APOSTROPHES: [&str; 4] = ["'", "\u{2019}", "\u{2BB}", "\u{2BC}"];
 
-/// The number of a model, as in `iPhone 15`, has at most this many digits.
+/// The number of a model or a size, as in `iPhone 15` and `128 GB`, has at most this many digits.
 const MODEL_DIGITS_MAX: usize = 4;
+/// The unit of a size has at most this many letters.
+const UNIT_LETTERS_MAX: usize = 4;
 
 /// A function from texts to words, with the rules by which queries find and rank them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -197,14 +201,18 @@ impl Text {
         }
     }
 
-    /// Joins the words between which only a joiner stands, and a word with the short number after it.
+    /// Joins the words between which only a joiner stands, a word with the short number after it, and
+    /// such a number with its unit.
     fn add_joined(&mut self, text: &str) {
         let gap = |one: &Word, next: &Word| text.get(one.span.end..next.span.start).unwrap_or_default();
         let is_digit = |character: char| character.is_ascii_digit();
         let are_joined = |one: &Word, next: &Word| {
             let (gap, one, next) = (gap(one, next), &one.spelling.folded, &next.spelling.folded);
             let is_fraction = gap == "." && one.ends_with(is_digit) && next.starts_with(is_digit);
-            JOINERS.contains(&gap) && !is_fraction && !is_unspaced(one) && !is_unspaced(next)
+            (JOINERS.contains(&gap) || APOSTROPHES.contains(&gap))
+                && !is_fraction
+                && !is_unspaced(one)
+                && !is_unspaced(next)
         };
         let (mut aliases, mut start) = (Vec::new(), 0);
         let join = |parts: Range<usize>| {
@@ -214,15 +222,18 @@ impl Text {
         for chain in self.words.chunk_by(are_joined) {
             if chain.len() > 1 {
                 let is_code = chain.iter().any(|word| word.spelling.folded.contains(is_digit));
-                let is_compound = chain.windows(2).all(|pair| !matches!(gap(&pair[0], &pair[1]), "'" | "\u{2019}"));
+                let is_compound = chain.windows(2).all(|pair| !APOSTROPHES.contains(&gap(&pair[0], &pair[1])));
                 aliases.push(Alias { is_code, is_compound, ..join(start..start + chain.len()) });
             }
             start += chain.len();
         }
+        let is_number = |word: &str| word.len() <= MODEL_DIGITS_MAX && word.chars().all(is_digit);
+        let is_unit = |word: &str| word.chars().count() <= UNIT_LETTERS_MAX && word.chars().all(char::is_alphabetic);
         for (at, pair) in self.words.windows(2).enumerate() {
-            let (name, number) = (&pair[0].spelling.folded, &pair[1].spelling.folded);
-            let is_number = number.len() <= MODEL_DIGITS_MAX && number.chars().all(is_digit);
-            if is_number && gap(&pair[0], &pair[1]) == " " && !name.ends_with(is_digit) && !is_unspaced(name) {
+            let (one, next) = (&pair[0].spelling.folded, &pair[1].spelling.folded);
+            let is_model = is_number(next) && !one.ends_with(is_digit) && !is_unspaced(one);
+            let is_size = is_number(one) && is_unit(next) && !is_unspaced(next);
+            if (is_model || is_size) && gap(&pair[0], &pair[1]) == " " {
                 aliases.push(join(at..at + 2));
             }
         }
@@ -256,7 +267,8 @@ pub(super) fn fold(written: &str) -> String {
     let mut plain = String::with_capacity(written.len());
     for character in written.nfd() {
         match character {
-            '\u{300}'..='\u{36F}' | '\u{653}'..='\u{655}' => {}
+            // The last is the nukta of Devanagari.
+            '\u{300}'..='\u{36F}' | '\u{653}'..='\u{655}' | '\u{93C}' => {}
             'ß' => plain.push_str("ss"),
             'œ' => plain.push_str("oe"),
             'æ' => plain.push_str("ae"),
@@ -299,7 +311,7 @@ impl Splitter {
     fn classify(&mut self, original: char, span: &Range<usize>) {
         match original {
             // U+FE0F makes a picture of the character before it.
-            '™' | '℠' | '\u{FE0F}' => self.end_run(),
+            '™' | '℠' | '\u{FE0F}' | '\u{2BB}' | '\u{2BC}' => self.end_run(),
             '\u{200B}' if self.script == Script::Spaced => self.end_run(),
             _ if IN_WORDS.has(original) || UNSPACED.has(original) || IGNORED.has(original) => {
                 self.add_decomposed(original, span);
@@ -438,6 +450,13 @@ mod tests {
     }
 
     #[test]
+    fn a_nukta_is_an_accent_and_modifier_letters_are_apostrophes() {
+        let folded = |text: &str| Words2.single_word(text).unwrap().folded;
+        assert_eq!(["\u{91C}\u{93C}\u{930}", "\u{95B}\u{930}"].map(folded), ["\u{91C}\u{930}"; 2]);
+        assert_eq!(split(Words2, "Hawai\u{2BB}i м\u{2BC}ясо"), split(Words2, "Hawai'i м'ясо"));
+    }
+
+    #[test]
     fn signs_and_marks_hide_no_word() {
         assert_eq!(
             split(Words2, "Windows™ 11 ⚠️Warning ❤️ Ver\u{AD}sion a\u{200B}b"),
@@ -450,7 +469,8 @@ mod tests {
     fn joined_words_have_an_alias() {
         assert_eq!(split(Words2, "Wi-Fi, node.js. AB-1234-X"), "wi fi node js ab 1234 x wifi nodejs ab1234x");
         assert_eq!(split(Words2, "iPhone 15, 3.14 27"), "iphone 15 3 14 27 iphone15");
-        assert_eq!(split(Words2, "C++17 C#, C Notepad++ bug#1 a++b"), "c++ 17 c# c notepad++ bug 1 a b notepad");
+        assert_eq!(split(Words2, "128 GB, 2 people, 12345 ml"), "128 gb 2 people 12345 ml 128gb");
+        assert_eq!(split(Words2, "C++17 C#, C Notepad++ bug#1 a++b"), "c++ 17 c# c notepad++ bug 1 a b notepad 1a");
     }
 
     #[test]
@@ -491,7 +511,7 @@ mod tests {
         let all =
             Vec::from_iter(('\0'..='\u{1FFFF}').chain('\u{2F800}'..='\u{2FA1F}').chain('\u{E0000}'..='\u{E0FFF}'));
         let of_word = |characters: &[char]| split(Words2, &format!("x{}", String::from_iter(characters)));
-        assert_eq!(hash(all.chunks(16).map(of_word)), 0x6826_2CE7_5A0E_FC30);
+        assert_eq!(hash(all.chunks(16).map(of_word)), 0x87F4_E8F5_1666_C20E);
     }
 
     proptest! {
