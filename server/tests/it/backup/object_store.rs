@@ -109,6 +109,8 @@ fn a_series_belongs_to_one_cluster_and_each_failure_is_named() {
     store.state().objects.insert("nightly".to_owned(), Vec::new());
     run("restore s3://backups/nightly --data refused").fail(8, "is both an object and a folder");
     store.state().objects.remove("nightly");
+    store.fail("GET", Fault::ServeFolder);
+    run("restore s3://backups/nightly --data refused").fail(8, "a backup file such as");
     store.fail("PUT", Fault::Hang);
     run("backup --out s3://backups/a").env("VIVARIUM_BACKUP_TIMEOUT_MS", "200").fail(3, "gave no complete answer");
     store.fail("PUT", Fault::Refuse(400, "ExpiredToken"));

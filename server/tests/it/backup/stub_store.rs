@@ -37,6 +37,8 @@ pub enum Fault {
     /// It is closed after half of the answer's body, unless a range was asked for.
     CutAnswer,
     IgnoreCondition,
+    /// As in SeaweedFS, a folder is read as an empty object with an empty tag.
+    ServeFolder,
 }
 
 struct Request {
@@ -93,7 +95,9 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
         if fault == Some(Fault::IgnoreCondition) {
             request.headers.remove("if-none-match");
         }
+        let is_folder = fault == Some(Fault::ServeFolder) && state.has_folder(&request);
         let answer = match fault {
+            _ if is_folder => Some((200, Vec::new())),
             Some(Fault::Hang | Fault::Cut) => None,
             Some(Fault::Refuse(status, code)) => {
                 Some(error(status, code, request.headers.get("x-amz-security-token").map_or("", String::as_str)))
@@ -105,7 +109,8 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
             io::copy(&mut input, &mut io::sink())?;
         }
         let Some((status, body)) = answer else { break };
-        let head = format!("HTTP/1.1 {status} Stub\r\netag: \"tag\"\r\ncontent-length: {}\r\n\r\n", body.len());
+        let tag = if is_folder { "" } else { "tag" };
+        let head = format!("HTTP/1.1 {status} Stub\r\netag: \"{tag}\"\r\ncontent-length: {}\r\n\r\n", body.len());
         let is_cut = fault == Some(Fault::CutAnswer) && status != 206;
         stream.write_all(&[head.as_bytes(), &body[..if is_cut { body.len() / 2 } else { body.len() }]].concat())?;
         if is_cut {
@@ -168,6 +173,11 @@ impl State {
             _ => drop(self.uploads.remove(key)),
         }
         (200, text.into_bytes())
+    }
+
+    fn has_folder(&self, request: &Request) -> bool {
+        let name = request.line.split(' ').nth(1).and_then(|path| path.strip_prefix("/backups/"));
+        name.is_some_and(|name| self.objects.keys().any(|key| key.starts_with(&format!("{name}/"))))
     }
 
     fn list(&self, query: &BTreeMap<&str, &str>) -> String {

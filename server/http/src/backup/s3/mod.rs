@@ -20,6 +20,8 @@ const PART_BYTES_MAX: usize = 160 << 20;
 const PAGE_NAMES_MAX: usize = 1_000;
 /// Few enough that the frames after the last bundle are read in seconds.
 const BUNDLE_FRAMES: u64 = 256;
+/// SeaweedFS answers a read of a folder with an empty body under this tag, which no object has.
+const FOLDER_TAG: &str = "\"\"";
 
 /// A store and its credentials.
 pub struct S3Store {
@@ -99,6 +101,9 @@ impl ObjectStore for S3Store {
             opened => opened.map_err(|failure| failed(&failure))?,
         };
         let tag = entity_tag(&response).ok_or_else(|| failed(&Failure::Foreign))?;
+        if tag == FOLDER_TAG {
+            return Ok(None);
+        }
         let (connection, body) = (self.connection.clone(), response.into_body().into_reader());
         Ok(Some(Box::new(Download { connection, key: key.to_owned(), tag, body, offset: 0, began: 0 })))
     }
