@@ -14,8 +14,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_backup::{
-    BackupRefusal, Encryption, Fetch, FetchError, FollowOptions, Follower, Location, Notice, Result, recovery_point,
-    store,
+    BackupRefusal, Encryption, ErrorKind, Fetch, FetchError, FollowOptions, Follower, Location, Notice, Result,
+    recovery_point, store,
 };
 use vivarium_consensus::{LogHolder, Node, Role};
 use vivarium_storage::Version;
@@ -28,6 +28,8 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(15);
 /// The pause after a failure doubles from the first to the second.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A leader that has been replaced knows that by then.
+const DEPOSITION_TIME: Duration = Duration::from_secs(2);
 
 /// The backup of `[backup]` at one node.
 pub struct OwnBackup {
@@ -67,6 +69,10 @@ impl OwnBackup {
             let pause = match worked {
                 Ok(()) if was_leader => Duration::ZERO,
                 Ok(()) => WATCH_INTERVAL,
+                Err(error) if was_leader && error.kind == ErrorKind::File && self.is_deposed() => {
+                    tracing::info!("another node has taken the backup over");
+                    Duration::ZERO
+                }
                 Err(error) => {
                     if began.elapsed() > RETRY_PAUSE_MAX {
                         retry_pause = RETRY_PAUSE_MIN;
@@ -147,7 +153,7 @@ impl OwnBackup {
             BackupRefusal::Gap(_) => FetchError::Gap(refusal.to_string()),
             BackupRefusal::OtherSource => {
                 let message = format!("{} has a backup of one database. Choose another prefix.", self.target.display());
-                vivarium_backup::Error::new(vivarium_backup::ErrorKind::Usage, message).into()
+                vivarium_backup::Error::new(ErrorKind::Usage, message).into()
             }
             refusal => FetchError::Postponed(refusal.to_string()),
         })
@@ -194,6 +200,11 @@ impl OwnBackup {
                 return true;
             }
         }
+    }
+
+    /// A leader that was paused meets the files of its successor before it hears of the election.
+    fn is_deposed(&self) -> bool {
+        self.wait(runtime::now() + DEPOSITION_TIME, true) && !self.leads()
     }
 
     fn is_stopped_within(&self, time: Duration) -> bool {
