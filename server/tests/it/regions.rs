@@ -69,6 +69,9 @@ fn a_far_node_crosses_to_the_leader_once_and_serves_only_bounded_reads_when_it_i
     let check = run(&["cluster", "shards", "--check", "--wait", "--url", &url]);
     let words = String::from_utf8_lossy(&check.stderr);
     assert!(check.status.success() && words.contains("After the loss of near, writes stop"), "{words}");
+    let check: Value =
+        serde_json::from_str(&succeed(&["cluster", "shards", "--check", "--json", "--url", &url])).unwrap();
+    assert!(check["nodes"].is_array() && check["regionWarnings"].to_string().contains("loss of near"), "{check}");
     for (list, reason) in
         [("mars", "the regions are far, near"), ("near,near", "listed twice"), ("near,none", "\"none\"")]
     {

@@ -18,7 +18,7 @@ use crate::terminal::{CliError, Exit, output};
 use check::Check;
 use clap::Args;
 use membership::Membership;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use vivarium_consensus::shards::Replicas;
@@ -62,6 +62,15 @@ struct Outcome {
     reason: Option<String>,
 }
 
+/// What `--check --json` prints.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Checked<'a> {
+    #[serde(flatten)]
+    layout: &'a Layout,
+    region_warnings: &'a [String],
+}
+
 impl Shards {
     /// Makes the changes, waits if asked to, and prints a row for each node.
     ///
@@ -96,7 +105,7 @@ impl Shards {
         let time_max = self.timeout.and_then(|limit| limit.0).map_or(Duration::MAX, Duration::from_secs);
         let check = if self.wait { Check::wait(client, time_max) } else { Check::fetch(client) }?;
         if self.json {
-            output::json(&check.layout)?;
+            output::json(&Checked { layout: &check.layout, region_warnings: &check.region_warnings })?;
         }
         check.region_warnings.iter().for_each(|warning| output::print_info(warning));
         output::print_info(check.verdict()?);
