@@ -4,7 +4,8 @@
 use crate::harness::cluster::{Cluster, Load, free_address, member, post, until};
 use crate::harness::network::Endpoint;
 use crate::harness::{Server, TestDir, fail, succeed};
-use serde_json::json;
+use crate::sql::client::Client;
+use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -456,27 +457,34 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
 fn free_ports() -> u16 {
     until("ports are free", || {
         let base: u16 = free_address().rsplit(':').next()?.parse().ok()?;
-        let all = [0, 1, 2, 100, 101, 102].map(|above| base.checked_add(above));
+        let all = [0, 1, 2, 3, 4, 5, 100, 101, 102].map(|above| base.checked_add(above));
         let held: Option<Vec<_>> =
             all.into_iter().map(|port| std::net::TcpListener::bind(("127.0.0.1", port?)).ok()).collect();
         held.map(|_| base)
     })
 }
 
-#[test]
-fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
-    let test_dir = TestDir::new();
+/// A demo of three nodes, each with its address and its process.
+struct Demo {
+    process: std::process::Child,
+    words: std::thread::JoinHandle<String>,
+    nodes: Vec<(String, String)>,
+}
+
+/// `options` gets the first node's port.
+fn start_demo(test_dir: &TestDir, options: impl Fn(u16) -> String) -> Demo {
     let base = free_ports();
-    let mut demo = crate::harness::vivarium()
-        .args(["demo", "--nodes", "3", "--data", &test_dir.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
+    let mut process = crate::harness::vivarium()
+        .args(["demo", "--data", &test_dir.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
+        .args(options(base).split(' '))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let words = BufReader::new(demo.stderr.take().unwrap());
+    let words = BufReader::new(process.stderr.take().unwrap());
     let words = std::thread::spawn(move || words.lines().map_while(Result::ok).collect::<Vec<_>>().join("\n"));
-    let lines = BufReader::new(demo.stdout.take().unwrap()).lines().take(3).map_while(Result::ok);
+    let lines = BufReader::new(process.stdout.take().unwrap()).lines().take(3).map_while(Result::ok);
     let nodes: Vec<(String, String)> = lines
         .map(|line| {
             let parts: Vec<&str> = line.split_whitespace().collect();
@@ -484,9 +492,38 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
         })
         .collect();
     assert_eq!(nodes.len(), 3);
-    let signal = |name: &str, process: &str| {
-        assert!(Command::new("kill").args([name, process]).status().unwrap().success());
-    };
+    Demo { process, words, nodes }
+}
+
+fn signal(name: &str, process: &str) {
+    assert!(Command::new("kill").args([name, process]).status().unwrap().success());
+}
+
+#[test]
+fn the_demo_of_regions_delays_its_links_and_prefers_the_first() {
+    let test_dir = TestDir::new();
+    let options = |base: u16| format!("--regions 3 --sql-listen 127.0.0.1:{}", base + 3);
+    let Demo { process: mut demo, words, nodes } = start_demo(&test_dir, options);
+    let last: u16 = nodes[2].0.rsplit(':').next().unwrap().parse().unwrap();
+    let mut session = Client::connect(&format!("127.0.0.1:{}", last + 3)).sign_in(&[("user", "someone")], "").unwrap();
+    assert_eq!(session.rows("SELECT count(*) FROM products"), "62");
+    drop(session);
+    let url = format!("http://{}", nodes[0].0);
+    let survey = until("the round trip from the first region to the last is measured", || {
+        let survey: Value = serde_json::from_str(&succeed(&["cluster", "regions", "--json", "--url", &url])).unwrap();
+        survey["regions"][0]["roundTripsSeconds"][2].is_number().then_some(survey)
+    });
+    signal("-INT", &demo.id().to_string());
+    assert!(demo.wait().unwrap().success());
+    assert_eq!(survey["preferredRegions"], json!(["eu-central", "eu-west", "us-west"]));
+    assert!(survey["regions"][0]["roundTripsSeconds"][2].as_f64().unwrap() >= 0.15, "{survey}");
+    assert!(words.join().unwrap().contains("In us-west, a read asks the leader once"));
+}
+
+#[test]
+fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
+    let test_dir = TestDir::new();
+    let Demo { process: mut demo, words, nodes } = start_demo(&test_dir, |_| "--nodes 3".to_owned());
     signal("-KILL", &nodes[0].1);
     let query = json!({ "query": "mutation { createCustomer(data: { name: \"Ada\", email: \"ada@example.org\" }) { customer { name } } }" });
     until("the others write", || {

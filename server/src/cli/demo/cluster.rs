@@ -59,10 +59,14 @@ fn specs(settings: &Settings, nodes: u16) -> Result<Vec<NodeSpec>, CliError> {
         let message = format!("The nodes need consecutive ports, and {base} is too high.");
         return Err(CliError::new(Exit::Usage, message));
     }
+    let sql_base = settings.sql.address()?;
+    // With the port 0, each node gets a free one.
+    let sql_port = |first: u16, number: u16| if first == 0 { 0 } else { first.saturating_add(number - 1) };
     let spec = |number: u16| NodeSpec {
         number,
         data: settings.data.join(number.to_string()),
         listen: SocketAddr::new(base.ip(), base.port() + number - 1),
+        sql_listen: sql_base.map(|first| SocketAddr::new(first.ip(), sql_port(first.port(), number))),
         cluster_listen: SocketAddr::new(base.ip(), base.port() + CLUSTER_PORT_OFFSET + number - 1),
         region: None,
         round_trips_ms: Vec::new(),
@@ -152,7 +156,8 @@ fn guide(program: &str, processes: &[Process], leader: &str, distances: &str) ->
         .map(|Process { spec, id, .. }| {
             let leads = if spec.number.to_string() == leader { "   leads" } else { "" };
             let region = spec.region.map(|region| format!("{region:<13}")).unwrap_or_default();
-            format!("    node {}   {}   {region}pid {id}{leads}\n", spec.number, spec.url())
+            let sql = spec.sql_listen.map(|address| format!("SQL at {address}   ")).unwrap_or_default();
+            format!("    node {}   {}   {sql}{region}pid {id}{leads}\n", spec.number, spec.url())
         })
         .collect();
     let ask = |spec: &NodeSpec, query: &str| {

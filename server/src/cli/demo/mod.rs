@@ -79,6 +79,11 @@ impl Demo {
             return Err(CliError::new(Exit::Usage, message));
         }
         if nodes > 1 {
+            if self.flags.config.is_some() {
+                output::print_info(
+                    "With several nodes, the demo takes only its folder and addresses from the configuration.",
+                );
+            }
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
             if settings.cluster.is_some() {
                 let message = "With --nodes the demo assigns the node addresses. Omit --cluster-listen.";

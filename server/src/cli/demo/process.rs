@@ -27,6 +27,8 @@ pub struct NodeSpec {
     pub data: PathBuf,
     /// The client address.
     pub listen: SocketAddr,
+    /// The address for PostgreSQL's clients, if the demo has one.
+    pub sql_listen: Option<SocketAddr>,
     /// Where it listens for other nodes.
     pub cluster_listen: SocketAddr,
     /// Its region, if the demo has regions.
@@ -69,6 +71,7 @@ impl NodeSpec {
             cluster_listen.to_string(),
             "--dev-access".to_owned(),
         ];
+        arguments.extend(self.sql_listen.map(|address| format!("--sql-listen={address}")));
         arguments.extend(self.region.map(|region| format!("--region={region}")));
         arguments
             .extend(self.round_trips_ms.iter().map(|(address, millis)| format!("--delay-link={address}={millis}")));
