@@ -233,6 +233,7 @@ fn unsafe_settings_stop_the_start() {
         (provider("a", page) + &provider("b", page), "a page of its own"),
         (provider("a", "http://app.example.com/back"), "http only for localhost"),
         (provider("a", PAGE), "as a browser does"),
+        ((0..17).map(|nth| provider(&format!("p{nth}"), &format!("{page}/{nth}"))).collect(), "more than 16 providers"),
         (provider("a", page).replace("127.0.0.1:1", "sso.example"), "`issuer` must be an https URL"),
         ("[auth.passkeys]\nrp_id = \"https://example.com\"\norigins = []".to_owned(), "must be a domain"),
     ] {

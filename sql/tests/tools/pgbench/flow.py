@@ -25,10 +25,11 @@ def bench(script: str, protocol: str) -> None:
 def load_as_in_the_manual() -> None:
     [script] = re.findall(r"\\set scale 10\n(.*?)```", MANUAL, re.DOTALL)
     succeed(PGBENCH, "-i", "-I", "dtp", DATABASE_URL)
-    options = ["--no-psqlrc", "--set=ON_ERROR_STOP=1", "--set=scale=2"]
+    # The least scale that one transaction does not hold.
+    options = ["--no-psqlrc", "--set=ON_ERROR_STOP=1", "--set=scale=3"]
     succeed(str(POSTGRES_BIN / "psql"), *options, DATABASE_URL, stdin=script)
-    same(rows("SELECT count(*), max(aid), max(bid) FROM pgbench_accounts"), [(200_000, 200_000, 2)])
-    assert "scaling factor: 2" in succeed(PGBENCH, "--transactions=10", DATABASE_URL)
+    same(rows("SELECT count(*), max(aid), max(bid) FROM pgbench_accounts"), [(300_000, 300_000, 3)])
+    assert "scaling factor: 3" in succeed(PGBENCH, "--transactions=10", DATABASE_URL)
 
 
 def main() -> None:
