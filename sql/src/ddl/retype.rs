@@ -55,6 +55,7 @@ impl Schema {
             let shows_casts =
                 Type::from_ast(data_type).is_ok_and(|(to, _)| to != from && matches!(from.category(), 'N' | 'D'));
             self.spell_out_types(table, column, |typed| shows_casts || has_list(typed));
+            self.pin_reference_types(table, column);
             return self.retype_reference(table, column, data_type);
         }
         let (new, old) = (self.field_type((table, column), data_type)?, self.column(table, column)?.clone());

@@ -312,6 +312,17 @@ def test_the_constants_of_a_check_keep_their_types_when_its_column_gets_another(
         assert shown[0] == shown[1]
 
 
+def test_a_foreign_key_keeps_its_type_when_the_one_that_it_refers_to_is_widened(connections: Connections) -> None:
+    for connection in connections:
+        connection.execute("""
+            CREATE TABLE users (id integer PRIMARY KEY);
+            CREATE TABLE posts (a integer UNIQUE REFERENCES users, b integer REFERENCES posts (a));
+            CREATE TABLE tags (a integer REFERENCES posts (a))""")
+        connection.execute("ALTER TABLE posts ALTER a TYPE bigint")
+    found, expected = (connection.execute(CATALOG_QUERIES["columns"]).fetchall() for connection in connections)
+    assert found == expected
+
+
 def outcome(connection: Connection[Any], statements: list[str], values: list[str]) -> Any:
     """The code of the first refusal, or else the constraints and what they make of each value, inserted twice."""
     with connection.transaction(force_rollback=True):
