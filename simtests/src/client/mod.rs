@@ -56,6 +56,8 @@ struct Inner {
     network: ClientNetwork,
     /// In-flight requests that no client waits for.
     detached_requests: usize,
+    /// No client gives up on a call before this time.
+    patience_min: Duration,
     circumstances: Circumstances,
     subscribers: Subscribers,
     application: Option<Run>,
@@ -107,6 +109,11 @@ impl Shared {
     /// Acts on the network between clients and nodes.
     pub fn with_network<R>(&self, act: impl FnOnce(&mut ClientNetwork) -> R) -> R {
         act(&mut self.inner().network)
+    }
+
+    /// Makes clients wait at least so long for each response from now on.
+    pub fn set_patience_min(&self, patience: Duration) {
+        self.inner().patience_min = patience;
     }
 
     /// Requests that may still arrive though no client waits for them.
@@ -278,7 +285,8 @@ impl Client {
                 self.send_again(&handle, step.clone(), after);
             }
             let patience = self.client_policy.as_mut().map(ClientPolicy::patience);
-            let patience = patience.map(|patience| if declares { DECLARE_TIME_MAX } else { patience });
+            let least = self.shared.inner().patience_min;
+            let patience = patience.map(|patience| if declares { DECLARE_TIME_MAX } else { patience.max(least) });
             let call = send(&self.shared, handle, (self.number, step), patience, fate).await;
             match self.shared.with_history(|history| history.calls[call].end.clone()) {
                 End::Refused(_) => return None,
