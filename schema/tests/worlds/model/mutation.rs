@@ -65,8 +65,8 @@ impl Write {
                 return Err("PRECONDITION_FAILED");
             }
         }
-        // A failed mutation returns no ids, so its records get distinct placeholders.
-        let numbered = (0..).map(|number| format!("unknown{number:05}"));
+        // A failed mutation returns no ids, so its records get distinct placeholders. A random order reads all 20 bytes.
+        let numbered = (0..).map(|number| format!("unknown{number:019}A"));
         let existing = world.records.get(&object.name).map(|all| all.keys().cloned().collect::<BTreeSet<Id>>());
         let mut unknown = numbered.filter(|id: &Id| !existing.as_ref().is_some_and(|existing| existing.contains(id)));
         let mut id_of =
