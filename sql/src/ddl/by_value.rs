@@ -133,6 +133,11 @@ impl Schema {
         if [constraint.on_delete, constraint.on_update].contains(&Some(ReferentialAction::SetNull)) {
             return refuse("SET NULL");
         }
+        // In PostgreSQL the earlier key acts first, and this one then ignores the rows that it has cleared.
+        let sets_null = |it: &&Item| it.argument("relation", "onDelete") == Some(&Input::Enum("SET_NULL".to_owned()));
+        if self.members(table, &key.columns).iter().any(sets_null) {
+            return refuse("a column that another foreign key sets to null");
+        }
         if constraint.match_kind == Some(ConstraintReferenceMatchKind::Full) {
             return refuse("MATCH FULL");
         }

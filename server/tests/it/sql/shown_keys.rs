@@ -128,6 +128,17 @@ fn a_column_belongs_to_several_foreign_keys() {
 }
 
 #[test]
+fn no_key_by_value_acts_on_a_row_that_an_earlier_key_would_clear() {
+    let server = SqlServer::start();
+    let mut session = server.session(TENANTS);
+    session.run("CREATE TABLE docs (org int REFERENCES orgs ON DELETE SET NULL, owner int)");
+    for key in ["(org) REFERENCES orgs", "(org, owner) REFERENCES members"] {
+        session.fails(&format!("ALTER TABLE docs ADD FOREIGN KEY {key} ON DELETE CASCADE"), "0A000");
+        session.fails(&format!("ALTER TABLE docs ADD FOREIGN KEY {key}"), "0A000");
+    }
+}
+
+#[test]
 fn overlapping_foreign_keys_are_added_and_dropped_over_rows_in_any_order() {
     const ADD: &str =
         "ALTER TABLE docs ADD CONSTRAINT b FOREIGN KEY (org, editor) REFERENCES members ON DELETE CASCADE";
