@@ -150,6 +150,22 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
+    /// A violation by a change of these columns is a refusal if `NO ACTION` would let a later row take over the old key.
+    pub fn unless_key_is_taken_later(&self, changed: &[usize], error: Error) -> Error {
+        let may_wait = |referrer: Referrer<'_>| {
+            referrer.key.on_update == ReferentialAction::NoAction
+                && referrer.shown.iter().any(|at| changed.contains(at))
+        };
+        if error.code != SqlState::FOREIGN_KEY_VIOLATION || !self.referrers().any(may_wait) {
+            return error;
+        }
+        Error {
+            detail: error.detail,
+            ..Error::unsupported("changing a referenced key before the last row of an upsert")
+        }
+        .with_hint("Use a statement for each row.")
+    }
+
     /// Refuses an update that sets a foreign key to a key which it also changes. The reference would be looked up before
     /// that change, and follow it as under `CASCADE`.
     pub fn refuse_references_to_old_keys(&self, rows: &[Row], changes: &[Cells]) -> Result<()> {

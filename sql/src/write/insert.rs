@@ -101,8 +101,8 @@ impl Insert {
             return target.link(links, rows, self.conflict.as_ref()).map(NewRows::Links);
         }
         let Some(conflict) = &self.conflict else { return target.create(rows).map(NewRows::Records) };
-        let (mut ids, mut written) = (Vec::new(), BTreeSet::new());
-        for cells in rows {
+        let (mut ids, mut written, count) = (Vec::new(), BTreeSet::new(), rows.len());
+        for (at, cells) in rows.into_iter().enumerate() {
             let id = match conflict {
                 OnConflict::SkipAny => target.create_if_unique(cells)?,
                 OnConflict::Skip(key) | OnConflict::Update(key, _) => {
@@ -115,7 +115,13 @@ impl Insert {
                             ));
                         }
                         (Inserted::Existing(id), OnConflict::Update(_, upsert)) => {
-                            upsert.apply(target, execution, id, cells)?
+                            match upsert.apply(target, execution, id, cells) {
+                                Err(error) if at + 1 < count => {
+                                    let changed = Vec::from_iter(upsert.assignments.columns());
+                                    return Err(target.unless_key_is_taken_later(&changed, error));
+                                }
+                                applied => applied?,
+                            }
                         }
                         (Inserted::Existing(_), _) => None,
                     }

@@ -15,6 +15,17 @@ fn code(server: &SqlServer, mutation: &str) -> String {
 }
 
 #[test]
+fn a_key_that_a_later_row_of_an_upsert_takes_over_is_no_violation() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE staff (no int PRIMARY KEY); CREATE TABLE desks (owner int REFERENCES staff);
+         INSERT INTO staff VALUES (1); INSERT INTO desks VALUES (1)",
+    );
+    session.fails("INSERT INTO staff VALUES (1), (1) ON CONFLICT (no) DO UPDATE SET no = 5", "0A000");
+    session.fails("INSERT INTO staff VALUES (2), (1) ON CONFLICT (no) DO UPDATE SET no = 5", "23503");
+}
+
+#[test]
 fn a_new_reference_follows_a_key_that_its_statement_changes_only_by_a_cascade() {
     let server = SqlServer::start();
     let mut session = server.session(
