@@ -37,6 +37,8 @@ const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(32);
 const DETACHED_TIME_MAX: Duration = Duration::from_secs(40);
 /// How long a client waits for a schema declaration: longer than a node's own timeout.
 const DECLARE_TIME_MAX: Duration = Duration::from_secs(50);
+/// The longest calls, those of `ledger`, take fewer. A client that gives up sooner queues behind its own attempts.
+const CALL_ROUND_TRIPS: u32 = 40;
 /// Pages of one walk: more than the workload ever fills.
 const PAGES_MAX: usize = 30;
 
@@ -56,8 +58,8 @@ struct Inner {
     network: ClientNetwork,
     /// In-flight requests that no client waits for.
     detached_requests: usize,
-    /// No client gives up on a call before this time.
-    patience_min: Duration,
+    /// The longest round trip between regions, once the cluster is healed.
+    round_trip: Duration,
     circumstances: Circumstances,
     subscribers: Subscribers,
     application: Option<Run>,
@@ -111,9 +113,9 @@ impl Shared {
         act(&mut self.inner().network)
     }
 
-    /// Makes clients wait at least so long for each response from now on.
-    pub fn set_patience_min(&self, patience: Duration) {
-        self.inner().patience_min = patience;
+    /// From now on, clients and subscribers allow for this distance between nodes.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        self.inner().round_trip = round_trip;
     }
 
     /// Requests that may still arrive though no client waits for them.
@@ -285,7 +287,7 @@ impl Client {
                 self.send_again(&handle, step.clone(), after);
             }
             let patience = self.client_policy.as_mut().map(ClientPolicy::patience);
-            let least = self.shared.inner().patience_min;
+            let least = self.shared.inner().round_trip * CALL_ROUND_TRIPS;
             let patience = patience.map(|patience| if declares { DECLARE_TIME_MAX } else { patience.max(least) });
             let call = send(&self.shared, handle, (self.number, step), patience, fate).await;
             match self.shared.with_history(|history| history.calls[call].end.clone()) {

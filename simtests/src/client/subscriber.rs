@@ -16,6 +16,8 @@ use vivarium_storage::runtime::sometimes;
 
 /// A healthy node delivers a message that is due well within this time.
 const SILENCE: Duration = Duration::from_millis(500);
+/// Between regions it has so many round trips more, for its reads from distant replicas.
+const MESSAGE_ROUND_TRIPS: u32 = 16;
 /// The pause after a connection has failed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -95,7 +97,8 @@ impl Subscriber {
         let (pull, mut pulled) = oneshot::channel();
         pulls.try_send(pull).ok()?;
         loop {
-            match timeout(SILENCE, &mut pulled).await {
+            let silence = SILENCE + self.client.shared.inner().round_trip * MESSAGE_ROUND_TRIPS;
+            match timeout(silence, &mut pulled).await {
                 Ok(reply) => return reply.ok(),
                 Err(_) if handle.is_off() => return None,
                 Err(_) => self.record_silence(handle),

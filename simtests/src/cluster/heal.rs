@@ -20,8 +20,6 @@ use vivarium_storage::runtime;
 const PROBES: usize = 20;
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
-/// The longest calls, those of `ledger`, take fewer. A client that gives up sooner queues behind its own attempts.
-const CALL_ROUND_TRIPS: u64 = 40;
 
 impl Cluster {
     /// Ends all faults. Clocks that jumped or drift stay wrong: nothing may depend on them.
@@ -36,7 +34,7 @@ impl Cluster {
         self.stale_nodes.end();
         self.shared.with_network(ClientNetwork::heal);
         let round_trip_ms = self.plan.knobs.geography.iter().flat_map(|it| it.round_trips_ms).max().unwrap_or(0);
-        self.shared.set_patience_min(Duration::from_millis(CALL_ROUND_TRIPS * round_trip_ms));
+        self.shared.set_round_trip(Duration::from_millis(round_trip_ms));
         for slot in &mut self.slots {
             slot.heal(&self.shared);
         }
