@@ -248,6 +248,7 @@ impl Translator<'_> {
                 Ok(if *op == Operator::And { all(parts) } else { object("or", Input::List(parts)) })
             }
             Expr::UnaryOp { op: UnaryOperator::Not, expr } => Ok(object("not", self.predicate(expr, depth)?)),
+            test if self.schema.compares_date_with_time(self.table, test) => Err(unsupported()),
             test => match self.filter(test) {
                 Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED => self.formula(test),
                 filter => filter,

@@ -39,19 +39,40 @@ impl Schema {
         };
         is_alike.then_some(column)
     }
+
+    /// Whether a test compares a date with a constant that has a time of day, which a filter of dates would drop.
+    pub(super) fn compares_date_with_time(&self, table: &str, test: &Expr) -> bool {
+        let is_date = |at: &usize| self.tables[table].columns[*at].sql.ty == Type::Date;
+        let has_time = |expr: &Expr| {
+            let shown = self.deparse(table, expr).filter(|shown| shown.columns.is_empty());
+            shown
+                .is_some_and(|it| matches!(it.ty(), Type::Timestamp | Type::TimestampTz) && !is_midnight(&it.text.full))
+        };
+        self.deparse(table, test).is_some_and(|shown| shown.columns.iter().any(is_date))
+            && has_part(test.clone(), has_time)
+    }
 }
 
 /// Whether an expression with its types spelled out casts this column.
-pub(super) fn casts_column(mut typed: Expr, column: &str) -> bool {
+pub(super) fn casts_column(typed: Expr, column: &str) -> bool {
     let is_column = |expr: &Expr| matches!(unnested(expr), Expr::Identifier(name) if identifier(name) == column);
-    let mut pending = vec![&mut typed];
+    has_part(typed, |part| matches!(part, Expr::Cast { expr, .. } if is_column(expr)))
+}
+
+fn has_part(mut whole: Expr, is_wanted: impl Fn(&Expr) -> bool) -> bool {
+    let mut pending = vec![&mut whole];
     while let Some(expr) = pending.pop() {
-        if matches!(expr, Expr::Cast { expr, .. } if is_column(expr)) {
+        if is_wanted(expr) {
             return true;
         }
         pending.extend(operands_mut(expr));
     }
     false
+}
+
+/// For a constant as the catalogs print it.
+fn is_midnight(shown: &str) -> bool {
+    [" 00:00:00'", " 00:00:00+00'", "'::date"].iter().any(|end| shown.contains(end))
 }
 
 /// Whether a constant is written as a value of this type is printed. Such texts sort as their values do.

@@ -103,15 +103,16 @@ impl Schema {
         (from, to): (Type, Type),
         category: Option<char>,
     ) -> Vec<ReleasedCheck> {
-        // A filter takes only constants of its field's type.
-        let has_other_constants = match (from, to) {
-            // A date and a time cannot be compared in a formula, and the other column may be changed next.
-            (Type::Date, Type::Timestamp) => self.is_checked_alone(table, column),
-            _ => from != to && category == Some('N'),
-        };
         let mut released = Vec::new();
         for (name, written) in self.declarable_checks(table, &[column.to_owned()]) {
             let typed = self.with_types(table, column, written.clone());
+            // A filter takes only constants of its field's type.
+            let has_other_constants = match category.filter(|_| from != to) {
+                Some('N') => true,
+                // A date and a time cannot be compared in a formula, and the other column may be changed next.
+                Some('D') => [from, to].contains(&Type::Date) && self.tests_value(table, column, written.clone()),
+                _ => false,
+            };
             if has_other_constants || category.is_none() && casts_column(typed.clone(), column) {
                 self.drop_check(table, &name);
                 released.push(ReleasedCheck { name, typed, written: has_other_constants.then_some(written) });
@@ -170,9 +171,20 @@ impl Schema {
         Ok(())
     }
 
-    fn is_checked_alone(&self, table: &str, column: &str) -> bool {
-        let reads_column = |columns: &[String]| columns.iter().any(|each| each == column);
-        self.tables[table].checks.iter().all(|check| check.columns.len() == 1 || !reads_column(&check.columns))
+    /// Whether a part of a condition tests the value of this column, and reads no other.
+    fn tests_value(&self, table: &str, column: &str, mut condition: Expr) -> bool {
+        let is_own = |at: &usize| self.tables[table].columns[*at].sql.name == column;
+        let mut pending = vec![&mut condition];
+        while let Some(expr) = pending.pop() {
+            if is_connective(expr) {
+                pending.extend(operands_mut(expr));
+            } else if !matches!(expr, Expr::IsNull(_) | Expr::IsNotNull(_))
+                && self.deparse(table, expr).is_some_and(|test| matches!(&test.columns[..], [only] if is_own(only)))
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Spells out the types in the tests of a column. In PostgreSQL a check's constants keep theirs when it gets another.

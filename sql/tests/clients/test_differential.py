@@ -366,6 +366,27 @@ def test_a_check_of_a_varchar_goes_on_comparing_texts_when_its_column_gets_anoth
         assert found == ("0A000" if is_refused else expected), (rule, new)
 
 
+def test_a_check_compares_dates_and_times_as_before_when_its_column_changes_between_them(
+    connections: Connections,
+) -> None:
+    days = ["2020-01-01", "2020-01-02", "2020-01-03"]
+    for old, condition, new, is_refused in [
+        ("date", "a = '2020-01-02' OR b = 1", "timestamp", False),
+        ("date", "a IN ('2020-01-01', '2020-01-02') AND b IS NOT NULL", "timestamp", False),
+        ("timestamp", "a >= '2020-01-02' OR b = 1", "date", False),
+        ("timestamp", "a IN ('2020-01-01', '2020-01-02')", "date", False),
+        ("timestamp", "a >= '2020-01-02 10:30'", "date", True),
+        ("timestamp", "a NOT IN ('2020-01-01', '2020-01-02 10:30')", "date", True),
+    ]:
+        statements = [
+            f"CREATE TABLE tags (a {old}, b integer, CHECK ({condition}))",
+            f"ALTER TABLE tags ALTER a TYPE {new}",
+        ]
+        found, expected = (outcome(connection, statements, days) for connection in connections)
+        assert isinstance(expected, tuple), condition
+        assert found == ("0A000" if is_refused else expected), condition
+
+
 def test_a_unique_index_does_not_take_the_names_of_an_enum_for_its_labels(connections: Connections) -> None:
     statements = [
         "CREATE TABLE tags (a text, b integer)",
