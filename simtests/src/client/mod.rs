@@ -170,10 +170,19 @@ impl Shared {
 
     /// Records in the history that clocks may be far off from now on.
     pub fn record_clock_jump(&self) {
+        self.record_marker(notes::Task::ClocksJump);
+    }
+
+    /// Records in the history that one clock is far off.
+    pub fn record_clock_step(&self) {
+        self.record_marker(notes::Task::ClockIsOutvoted);
+    }
+
+    fn record_marker(&self, marker: notes::Task) {
         self.with_history(|history| {
             let (stamp, micros) = history.calls.last().map_or((0, 0), |call| (call.begun.stamp, call.begun.micros));
             let moment = history.moment(stamp, micros);
-            let call = history.begin(0, None, Action::Notes(notes::Task::ClocksJump), moment);
+            let call = history.begin(0, None, Action::Notes(marker), moment);
             history.end(call, moment, End::Lost("a marker, which is sent to no node".into()));
         });
     }

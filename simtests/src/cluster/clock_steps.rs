@@ -39,6 +39,7 @@ impl Cluster {
         if Some(index) == self.leader() {
             sometimes("the leader's clock steps far");
         }
+        self.shared.record_clock_step();
         self.slots[index].machine.skew(skew_micros, None);
         self.clock_steps = ClockSteps { wrong: Some((index, now() + lasts)), rested_at: Some(now() + REST) };
         Some(index)

@@ -8,12 +8,17 @@ use crate::history::{Call, End, History};
 use crate::workload::notes::Task;
 use serde_json::Value;
 
+/// The longest trip of a message in the profile `clocks`.
+const TRIP_MICROS_MAX: u64 = 10_000;
+
 pub(super) struct Evidence<'h> {
     pub(super) history: &'h History,
     pub(super) replay: &'h Replay,
     pub(super) responses: Vec<Response<'h>>,
     /// The position in the call order from which clocks may be far off.
     clocks_jump_at: u64,
+    /// How far the time of a node may be behind. Only that of an outvoted one is.
+    pub(super) lag_micros_max: u64,
 }
 
 /// A successful call.
@@ -32,7 +37,15 @@ impl<'h> Evidence<'h> {
         };
         let jump = history.calls.iter().find(|call| call.action.note_task() == Some(&Task::ClocksJump));
         let responses = history.calls.iter().filter_map(response).collect();
-        Evidence { history, replay, responses, clocks_jump_at: jump.map_or(u64::MAX, |call| call.begun.order) }
+        let is_outvoted = history.calls.iter().any(|call| call.action.note_task() == Some(&Task::ClockIsOutvoted));
+        let lag_micros_max = if is_outvoted { TRIP_MICROS_MAX } else { 0 };
+        Evidence {
+            history,
+            replay,
+            responses,
+            lag_micros_max,
+            clocks_jump_at: jump.map_or(u64::MAX, |call| call.begun.order),
+        }
     }
 
     pub(super) fn at(&self, version: u64) -> &'h NoteState {

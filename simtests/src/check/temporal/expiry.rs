@@ -49,7 +49,9 @@ fn check_read(evidence: &Evidence<'_>, read: &Response<'_>, gone: &mut BTreeSet<
     for lease in evidence.at(read.version).leases.values() {
         let is_long = lease.life_ms == LONG_LIFE_MS;
         let class = match shown.remove(&lease.stamp) {
-            false if is_long || has_right_clocks && read.version < lease.expiry => "expired-early",
+            false if is_long || has_right_clocks && read.version + evidence.lag_micros_max < lease.expiry => {
+                "expired-early"
+            }
             false => {
                 sometimes("a read lacks an expired lease");
                 gone.insert(lease.stamp);

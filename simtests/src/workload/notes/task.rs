@@ -178,6 +178,8 @@ pub enum Task {
     Silence(Viewer, Feed, u64),
     /// In histories: from here on wall clocks may be far off, so history and leases may end early.
     ClocksJump,
+    /// In histories: from here on a node may take its time from the others, which is behind by the trip of their answers.
+    ClockIsOutvoted,
 }
 
 impl Query {
