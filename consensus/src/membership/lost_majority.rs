@@ -38,7 +38,6 @@ impl LostMajority {
     pub(crate) fn of(node: &RunningNode) -> Option<LostMajority> {
         let (transport, status) = (node.address_book.transport()?, node.raft_status.load());
         let reaches = |id: u64| id == node.identity.node || transport.is_connected(id);
-        // A learner never campaigns, and so keeps naming a leader that is gone.
         if status.leader.is_some_and(reaches) {
             return None;
         }

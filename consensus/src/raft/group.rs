@@ -345,9 +345,12 @@ impl Group {
         self.raw.raft.term
     }
 
-    /// The leader that it knows of.
+    /// The leader that it has heard within an election timeout. raft-rs forgets one only in a campaign, which a learner
+    /// never begins.
     pub fn leader(&self) -> Option<u64> {
-        Some(self.raw.raft.leader_id).filter(|leader| *leader != 0)
+        let raft = &self.raw.raft;
+        let is_recent = raft.election_elapsed < ELECTION_TICKS_MAX || mutant("learner-keeps-silent-leader");
+        Some(raft.leader_id).filter(|leader| *leader != 0 && is_recent)
     }
 
     /// True if this node can serve a [`GroupInput::ReadIndex`]; raft-rs silently drops the request otherwise (raft-rs

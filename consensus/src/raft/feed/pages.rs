@@ -72,6 +72,7 @@ impl Group {
         }
         if mutant("page-counts-as-sign-of-leader") {
             self.liveness.record_message(self.raw.raft.leader_id);
+            self.raw.raft.election_elapsed = 0;
         }
         page.msg_type = MessageType::MsgAppend;
         self.truncate_append(&mut page);

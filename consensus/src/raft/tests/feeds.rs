@@ -111,6 +111,19 @@ fn a_page_proves_nothing_about_the_leader() {
 }
 
 #[test]
+fn a_learner_that_is_cut_off_with_its_leader_forgets_it() {
+    let mut cluster = fed(4);
+    let is_cut_off = |node| [1, 4].contains(&node);
+    cluster.tap = Box::new(move |message| is_cut_off(message.from) == is_cut_off(message.to));
+    ticks(&mut cluster, 42);
+    assert_eq!(cluster.node(4).group.leader(), None);
+    cluster.tap = Box::new(|_| true);
+    let leader = cluster.elect();
+    ticks(&mut cluster, 4);
+    assert_eq!(cluster.node(4).group.leader(), Some(leader));
+}
+
+#[test]
 fn a_page_is_acknowledged_and_followed_only_once_it_is_durable() {
     let mut cluster = fed(4);
     cluster.stalled.insert(4);
@@ -209,6 +222,7 @@ fn planted_bugs_are_detected() {
         ("page-includes-uncommitted", "a_page_has_only_committed_entries"),
         ("page-of-another-term-accepted", "a_page_of_a_later_term_is_dropped"),
         ("page-counts-as-sign-of-leader", "a_page_proves_nothing_about_the_leader"),
+        ("learner-keeps-silent-leader", "a_learner_that_is_cut_off_with_its_leader_forgets_it"),
         ("log-purged-under-a-feed", "a_source_and_its_leader_purge_only_after_a_stalled_feed_has_ended"),
         ("promoted-learner-stays-fed", "a_promoted_learner_gets_appends"),
         ("feed-outlives-its-leader", "a_leader_that_returns_begins_with_appends"),

@@ -1,6 +1,8 @@
-//! Feeds over real connections.
+//! Learners and their feeds, over real connections.
 
-use super::fixture::{Cluster, read, soon, until, write};
+use super::fixture::{Cluster, key, read, soon, until, write};
+use vivarium_consensus::{CommitOptions, Consistency, Error};
+use vivarium_storage::{Space, runtime};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_fed_learner_serves_outlives_its_source_and_takes_its_vote() {
@@ -30,4 +32,25 @@ async fn a_fed_learner_serves_outlives_its_source_and_takes_its_vote() {
     learner.remove_member(source, soon()).await.unwrap();
     cluster.until_votes(8).await;
     until("a voter has no source", || async { learner.feeds().source.is_none() }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_learner_without_a_leader_refuses_before_the_deadline() {
+    let mut cluster = Cluster::of(7).await;
+    let number = cluster.admit().await;
+    let learner = cluster.open(number).await;
+    until("the learner serves", || async { write(&learner, "a", "1").await.is_ok() }).await;
+    let leader = cluster.leader(None).await;
+    for voter in (1..=7).filter(|voter| *voter != leader) {
+        cluster.close(voter).await;
+    }
+    let refused = read(&learner, "a").await;
+    assert!(matches!(refused, Err(Error::Unavailable { .. })), "beside the former leader: {refused:?}");
+
+    cluster.close(leader).await;
+    let deadline = soon();
+    let mut transaction = learner.begin(Consistency::Stale, deadline).await.unwrap();
+    transaction.put(Space::Index, key("a"), b"2".to_vec());
+    let refused = transaction.commit(CommitOptions::default(), deadline).await;
+    assert!(matches!(refused, Err(Error::Unavailable { .. })) && runtime::now() < deadline, "alone: {refused:?}");
 }
