@@ -104,9 +104,9 @@ impl Survey {
             }
             [_] => "All nodes are in one region.",
             regions if regions.iter().all(|region| region.loss.is_none()) => {
-                "The cluster survives the loss of any one region."
+                "With all nodes up, the cluster survives the loss of any one region."
             }
-            _ => "The cluster does not survive the loss of every region.",
+            _ => "There is a region whose loss the cluster does not survive.",
         };
         let leader = match self.preferred_regions.join(", then ").as_str() {
             "" => "The leader may be in any region: choose with --prefer.".to_owned(),
