@@ -157,8 +157,11 @@ upgrade-from-%: nextest $(call release,%)
 # Make would delete them after the tests, as intermediate files.
 .PRECIOUS: $(call release,%)
 
-# Debug builds, like the binary beside them: optimised ones take about an hour of CPU time.
+# Debug builds, like the binary beside them: optimised ones take about an hour of CPU time. They share their
+# dependencies. Cargo would also take the crates of one release for those of the next, so these are deleted first.
 $(call release,%):
+	mkdir -p target/releases/build
+	find target/releases/build -name 'vivarium-*' -prune -exec rm -rf {} +
 	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target/releases/build" CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
 		cargo install --quiet --locked --debug --git "file://$(CURDIR)" --rev $* --root target/releases/$* vivarium-server
 
