@@ -1,7 +1,8 @@
 //! What the feeds of a healed cluster owe: they keep up, and a learner that is cut off from its source still serves.
+//! One that is cut off from all nodes gives up its leader.
 
 use super::regions::violation;
-use super::{Cluster, RECOVERY_TIME_MAX};
+use super::{Cluster, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::check::Violation;
 use crate::timeline;
 use std::time::Duration;
@@ -10,8 +11,6 @@ use vivarium_storage::runtime::{self, sometimes};
 
 /// A feed that fell back before the healing has begun again by then.
 const RETURN_TIME: Duration = Duration::from_secs(12);
-/// Nodes that were cut off from each other have connected again by then.
-const RECONNECT_TIME: Duration = Duration::from_secs(5);
 
 impl Cluster {
     /// Writes and reads through the last fed learner, with and without its source.
@@ -39,8 +38,37 @@ impl Cluster {
         let partition = self.network.split([(learner, source), (source, learner)].into());
         self.expect_service(learner).await?;
         self.network.end_partition(partition);
-        self.poll_for(RECONNECT_TIME).await?;
+        self.isolate(learner).await?;
+        self.await_connections(learner).await?;
         self.recover().await
+    }
+
+    /// While a node names a leader, its requests wait for that one until their deadline.
+    async fn isolate(&mut self, learner: usize) -> Result<(), Violation> {
+        let others = self.members.iter().copied().filter(|other| *other != learner);
+        let partition = self.network.split(others.flat_map(|other| [(learner, other), (other, learner)]).collect());
+        let deadline = now() + RECOVERY_TIME_MAX;
+        let leader = |cluster: &Cluster| cluster.slots[learner].machine.status().and_then(|status| status.leader);
+        while leader(self).is_some() && now() < deadline {
+            self.poll_for(POLL_INTERVAL).await?;
+        }
+        self.network.end_partition(partition);
+        leader(self).map_or(Ok(()), |leader| {
+            violation("silent-leader-kept", format!("machine {} is cut off, and follows node {leader}", learner + 1))
+        })
+    }
+
+    async fn await_connections(&mut self, index: usize) -> Result<(), Violation> {
+        let deadline = now() + RECOVERY_TIME_MAX;
+        for other in self.members.clone().into_iter().filter(|other| *other != index) {
+            while !self.are_connected(index, other).await? {
+                if now() > deadline {
+                    return violation("no-reconnection", format!("between machines {} and {}", index + 1, other + 1));
+                }
+                self.poll_for(POLL_INTERVAL).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn feeds_of(&mut self, index: usize) -> Result<FeedStatus, Violation> {

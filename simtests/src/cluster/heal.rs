@@ -108,23 +108,28 @@ impl Cluster {
         }
     }
 
-    /// A learner never campaigns, so it names its leader also while they are cut off from each other.
+    /// A learner names its leader for a while after they were cut off from each other.
     async fn learners_reach_leader(
         &mut self,
         these: &BTreeSet<usize>,
         statuses: &[NodeStatus],
     ) -> Result<bool, Violation> {
         let nodes = || these.iter().copied().zip(statuses);
-        let Some((leader, leading)) = nodes().find(|(_, it)| it.leader == Some(it.node)) else { return Ok(false) };
-        for (learner, status) in nodes().filter(|(_, it)| it.learners.contains(&it.node)) {
-            if !self.is_connected(learner, leading.node).await? || !self.is_connected(leader, status.node).await? {
+        let Some((leader, _)) = nodes().find(|(_, it)| it.leader == Some(it.node)) else { return Ok(false) };
+        for (learner, _) in nodes().filter(|(_, it)| it.learners.contains(&it.node)) {
+            if !self.are_connected(learner, leader).await? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    async fn is_connected(&mut self, index: usize, peer: u64) -> Result<bool, Violation> {
+    pub(super) async fn are_connected(&mut self, one: usize, other: usize) -> Result<bool, Violation> {
+        Ok(self.is_connected(one, other).await? && self.is_connected(other, one).await?)
+    }
+
+    async fn is_connected(&mut self, index: usize, to: usize) -> Result<bool, Violation> {
+        let Some(peer) = self.slots[to].machine.status().map(|status| status.node) else { return Ok(false) };
         let Some(handle) = self.slots[index].handle().cloned() else { return Ok(false) };
         let members = handle.run(|databases| async move { databases.main().node().members().unwrap_or_default() });
         let members = self.poll_during(async { Ok(members.await.unwrap_or_default()) }).await?;
