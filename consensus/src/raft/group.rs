@@ -58,6 +58,8 @@ pub(crate) struct GroupOptions {
 pub(crate) enum GroupInput {
     /// One tick of the logical clock.
     Tick,
+    /// A tick that passed while the process did not run. It counts towards a heartbeat, but towards no timeout.
+    MissedTick,
     /// Start an election without waiting for the timeout.
     Campaign,
     /// A message from a peer.
@@ -215,6 +217,10 @@ impl Group {
                 group.unanswered_probes.tick();
                 group.tick();
                 group.retry_snapshots();
+                Vec::new()
+            }
+            GroupInput::MissedTick => {
+                group.tick_heartbeats();
                 Vec::new()
             }
             GroupInput::Campaign => {
@@ -398,14 +404,10 @@ impl Group {
     /// Advances the clock, but defers an election while committed entries are unapplied: raft-rs 0.7.0 would read them
     /// all at once (raft-rs #530), and a new leader must apply them before serving anyway.
     fn tick(&mut self) {
-        let raft = &mut self.raw.raft;
         if !self.election_pace.counts_tick() {
-            // Only the heartbeats advance.
-            let elapsed = std::mem::take(&mut raft.election_elapsed);
-            self.raw.tick();
-            self.raw.raft.election_elapsed = elapsed;
-            return;
+            return self.tick_heartbeats();
         }
+        let raft = &mut self.raw.raft;
         let is_due = raft.state != StateRole::Leader && raft.election_elapsed + 1 >= raft.randomized_election_timeout();
         if is_due && raft.raft_log.applied < raft.raft_log.committed {
             sometimes("an election waits for the applier");
@@ -414,6 +416,12 @@ impl Group {
         } else {
             self.raw.tick();
         }
+    }
+
+    fn tick_heartbeats(&mut self) {
+        let elapsed = std::mem::take(&mut self.raw.raft.election_elapsed);
+        self.raw.tick();
+        self.raw.raft.election_elapsed = elapsed;
     }
 
     fn campaign(&mut self) {

@@ -221,8 +221,9 @@ impl Driver {
             return Ok(());
         }
         // Missed ticks are skipped; catching up would cause spurious timeouts.
+        let is_late = now >= self.next_tick + TICK;
         self.next_tick = now + TICK;
-        self.replicas.values_mut().filter(|replica| replica.needs_ticks()).try_for_each(Replica::tick)
+        self.replicas.values_mut().filter(|replica| replica.needs_ticks()).try_for_each(|replica| replica.tick(is_late))
     }
 
     fn process_ready(&mut self) -> StepResult {

@@ -1,8 +1,9 @@
 //! Faults that are injected one at a time into the healed cluster, where every effect can be attributed to them.
 //!
-//! A short stall of a disk must cause no election, and an endless one must. An older copy of a folder must be detected
-//! while the same leader leads.
+//! Short pauses of a process or a disk must cause no election, and an endless stall must. An older copy of a folder must
+//! be detected while the same leader leads.
 
+use super::regions::violation;
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::{Violation, muted_checkers};
 use crate::history::End;
@@ -28,6 +29,11 @@ const FOR_EVER: Duration = Duration::from_secs(1 << 30);
 const ACKNOWLEDGEMENT_TIME: Duration = Duration::from_millis(500);
 /// The leader reconnects to a restarted follower and sends it a heartbeat within this time.
 const DETECTION_TIME_MAX: Duration = Duration::from_secs(20);
+/// With a heartbeat's interval it is still under the shortest election timeout. Two of them are not.
+const THROTTLED_TIME: Duration = Duration::from_millis(320);
+/// How long a throttled process runs between two pauses: less than a tick.
+const RUNNING_TIME: Duration = Duration::from_millis(20);
+const THROTTLED_PAUSES: usize = 6;
 /// Above the numbers of the liveness probes.
 const FIRST_PROBE: u64 = 400;
 
@@ -55,9 +61,26 @@ impl Cluster {
                 IsolatedFault::FollowerStall(files) => self.stall(follower, files, probe).await?,
                 IsolatedFault::EndlessStall(files) => self.stall_for_ever(leader, follower, files, probe).await?,
                 IsolatedFault::RestoreOlderCopy => self.restore_older_copy(follower, probe).await?,
+                IsolatedFault::ThrottledLeader => self.throttle(leader).await?,
             }
         }
         self.recover().await
+    }
+
+    async fn throttle(&mut self, leader: usize) -> Result<(), Violation> {
+        let term = self.newest_term();
+        for _ in 0..THROTTLED_PAUSES {
+            self.slots[leader].machine.pause();
+            sleep(THROTTLED_TIME).await;
+            self.slots[leader].machine.resume();
+            sleep(RUNNING_TIME).await;
+        }
+        self.poll_for(ACKNOWLEDGEMENT_TIME).await?;
+        if self.newest_term() != term {
+            return violation("election-while-throttled", format!("short pauses deposed machine {}", leader + 1));
+        }
+        sometimes("a throttled leader keeps its term");
+        Ok(())
     }
 
     /// Stalls one disk while a write goes through the leader, and then a strong read through the stalled node.

@@ -282,4 +282,6 @@ pub enum IsolatedFault {
     EndlessStall(Files),
     /// A follower restarts on an older copy of its folder. It must stop, and rejoin under a new number.
     RestoreOlderCopy,
+    /// The leader runs only for moments, between pauses that are shorter than an election timeout. It must keep its term.
+    ThrottledLeader,
 }

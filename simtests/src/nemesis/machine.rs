@@ -48,5 +48,8 @@ pub fn draw_isolated(rng: &mut Rng) -> Vec<IsolatedFault> {
     if rng.chance(1, 3) {
         drawn.push(IsolatedFault::EndlessStall(*rng.pick(&FILES)));
     }
+    if rng.chance(1, 2) {
+        drawn.push(IsolatedFault::ThrottledLeader);
+    }
     drawn
 }

@@ -117,6 +117,22 @@ fn an_election_waits_for_the_timeout_that_the_distance_needs() {
 }
 
 #[test]
+fn missed_ticks_bring_heartbeats_but_no_timeout() {
+    let (mut cluster, leader, followers) = elected(3);
+    for _ in 0..40 {
+        let mut recipients = Vec::new();
+        for node in cluster.nodes.values_mut() {
+            node.group.step(GroupInput::MissedTick).unwrap();
+            node.group.step(GroupInput::MissedTick).unwrap();
+            recipients.extend(node.perform().iter().flat_map(|(messages, _)| messages).map(Message::to));
+            assert_eq!(node.group.leader(), Some(leader));
+        }
+        recipients.sort_unstable();
+        assert_eq!(recipients, followers);
+    }
+}
+
+#[test]
 fn a_large_probe_is_repeated_only_after_it_could_have_arrived() {
     let (mut cluster, leader, followers) = elected(3);
     let node = cluster.node(leader);

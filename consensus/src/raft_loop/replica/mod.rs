@@ -150,8 +150,8 @@ impl Replica {
             || self.context.address_book.member_table().present().any(|(node, _)| node != own)
     }
 
-    /// Advances the logical clock by one tick.
-    pub fn tick(&mut self) -> StepResult {
+    /// Advances the logical clock by one tick. After a late one, a leader's heartbeat is due.
+    pub fn tick(&mut self, is_late: bool) -> StepResult {
         self.reads.tick();
         self.installer.tick();
         self.context.snapshot_sender.expire();
@@ -161,6 +161,10 @@ impl Replica {
         self.refuse_reads_if_cut_off();
         self.renewals.tick(&mut self.reads, &self.context.progress, now());
         self.follow_round_trips();
+        // A planted bug: a leader that is paused again and again sends a heartbeat only after every second pause.
+        if is_late && !mutant("pauses-delay-heartbeats") {
+            self.step(GroupInput::MissedTick)?;
+        }
         self.step(GroupInput::Tick)?;
         self.assign_feeds()?;
         if let Some(index) = self.group.tick_purges() {
