@@ -21,7 +21,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use vivarium_admin::SetupWarnings;
-use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
+use vivarium_consensus::{Node, NodeOptions, Role, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
 use vivarium_http::master_keys::{KeyLoader, KeySource};
 use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, OutsideServices, ServiceOptions, Tls};
@@ -311,10 +311,14 @@ async fn wait_until_replicated(node: &Node) {
     while !is_replicated(&node.status()) {
         if Instant::now() >= log_at {
             log_at = Instant::now() + LOG_INTERVAL;
-            tracing::warn!(
-                "waiting for a second voter: with a join token, a cluster of one serves no clients. Start the other nodes, \
-                 or serve this one without the token"
-            );
+            if node.status().role == Role::Leader {
+                tracing::warn!(
+                    "waiting for a second voter: with a join token, a cluster of one serves no clients. Start the other \
+                     nodes, or serve this one without the token"
+                );
+            } else {
+                tracing::warn!("waiting to catch up with the cluster that this node has joined");
+            }
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
