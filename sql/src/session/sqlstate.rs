@@ -10,8 +10,9 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
         TransactionError::Consensus(NodeError::Conflict | NodeError::Reopened) => {
             Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to a concurrent change")
                 .with_detail(
-                    "Another transaction has changed rows that this one has read without FOR UPDATE, or a table that \
-                     it has used. A condition without an index reads every row of its table.",
+                    "Another transaction has changed rows that this one has read and not kept locked with FOR UPDATE, \
+                     or a table that it has used. A condition without an index reads every row of its table. After \
+                     DDL of its own, a transaction cannot lock a row that has changed.",
                 )
                 .with_hint("The transaction has no effect: run it again.")
         }
