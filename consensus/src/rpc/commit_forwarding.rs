@@ -115,7 +115,7 @@ impl LeaderClient {
 
     /// Commits on behalf of another node, which orders its own operations in its own retry queues.
     pub async fn commit_forwarded(
-        &self,
+        self: &Arc<Self>,
         commit: CommitRequest,
         queue_position: Option<QueuePosition>,
         deadline: Instant,
@@ -139,13 +139,17 @@ impl LeaderClient {
                 Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
             }
             Err(CommitRejection::Failed(error)) => Err(error),
+            // A node of the first release would use up its few attempts at once.
+            Err(CommitRejection::Locked(commit, row)) if queue_position.is_none() => {
+                let _has_waited = Box::pin(self.wait_for_row(&commit, row, &mut None, deadline)).await;
+                Err(Error::Conflict)
+            }
             Err(CommitRejection::Locked(_, row)) => {
                 contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
                 let range = KeyRange { end: successor(&row), start: row };
                 let contended = Some(ContendedRange { space: Space::Document, range });
                 // Earlier releases take it for a conflict, and retry.
-                let locked = Response::Conflict { version: 0, contended, mode: AccessMode::Writes };
-                queue_position.map(|_| locked).ok_or(Error::Conflict)
+                Ok(Response::Conflict { version: 0, contended, mode: AccessMode::Writes })
             }
             Err(CommitRejection::Conflict(conflict, mode)) => {
                 let error = self.await_retry(contender, conflict.clone(), mode, deadline).await;

@@ -56,6 +56,10 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
         json!({ "query": r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 2 }) { __typename } }"# });
     let answer = post(&cluster.endpoint(OLD).unwrap(), "/graphql", &[], &update, Duration::from_secs(1));
     assert!(answer.is_err(), "the mutation of an older node has not waited");
+    session.run("COMMIT");
+    cluster.with(OLD, |server| server.data(view, json!({})));
+
+    session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE");
     lead(OLD);
     session.fails("COMMIT", "40001");
 }
