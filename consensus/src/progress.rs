@@ -49,6 +49,8 @@ pub(crate) struct Progress {
     sole_leader: AtomicBool,
     /// The leader that the driver knows of; 0 for none.
     leader: AtomicU64,
+    /// The driver has long heard no leader, and reaches too few voters to elect one.
+    is_cut_off: AtomicBool,
     /// Mirrors [`NodeState::Reopening`] for reads, which must not take a lock.
     reopening: AtomicBool,
     waiting: Mutex<Waiters>,
@@ -110,6 +112,7 @@ impl Progress {
             driver_wakeup: Notify::new(),
             sole_leader: AtomicBool::new(false),
             leader: AtomicU64::new(0),
+            is_cut_off: AtomicBool::new(false),
             reopening: AtomicBool::new(false),
             waiting: Mutex::default(),
         }
@@ -230,6 +233,16 @@ impl Progress {
         self.leader.store(leader.unwrap_or_default(), Ordering::Relaxed);
     }
 
+    pub fn set_cut_off(&self, is_cut_off: bool) {
+        self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
+    /// Whether no further entry can be applied until this node reaches the others again.
+    fn is_stranded(&self) -> bool {
+        // The driver names a new leader at once, and clears the flag only with its next tick.
+        self.is_cut_off.load(Ordering::Relaxed) && self.leader().is_none() && self.queued_bytes() == 0
+    }
+
     /// A channel that closes at the next [`Progress::announce_election`], and when the node stops or reopens.
     ///
     /// # Errors
@@ -306,10 +319,13 @@ impl Progress {
     /// Waits until `target` is applied, for a client that could also turn to another node.
     ///
     /// # Errors
-    /// As [`Progress::wait_for_index`] and [`Progress::check_checkpoint`].
+    /// As [`Progress::wait_for_index`] and [`Progress::check_checkpoint`]; `Unavailable` while it is cut off.
     pub async fn wait_or_refuse(&self, target: Target, deadline: Instant) -> Result<()> {
         while !self.has_reached(target) {
             self.check_checkpoint()?;
+            if self.is_stranded() && !mutant("cut-off-node-waits-for-version") {
+                return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+            }
             let until = deadline.min(now() + CHECKPOINT_WAIT_MAX);
             match self.wait_for(target, until).await {
                 Err(Error::DeadlineExceeded) if until < deadline => {}

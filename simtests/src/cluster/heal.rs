@@ -72,6 +72,9 @@ impl Cluster {
         self.recover_these(&others).await?;
         self.finish_workload().await?;
         self.probe("core", &others).await?;
+        for index in broken {
+            self.read_while_cut_off(index).await?;
+        }
         self.heal();
         Ok(())
     }

@@ -1,13 +1,14 @@
 //! What a healed cluster over regions owes: its leader is where it is preferred and stays, and each request crosses to
-//! the leader as often as the manual says. Virtual time counts those round trips.
+//! the leader as often as the manual says. Virtual time counts those round trips. A node that is cut off owes a refusal.
 
-use super::{Cluster, now};
+use super::{Cluster, RECOVERY_TIME_MAX, now};
 use crate::check::{Violation, muted_checkers};
 use crate::node::CHANGE_TIME_MAX;
 use crate::plan::Geography;
 use crate::{timeline, trace};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node};
+use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, sometimes};
 
 /// A voter has kept up for 30 s, and one attempt to hand over to it may have failed a moment before.
@@ -45,6 +46,21 @@ impl Cluster {
             return violation("election-in-calm", format!("the term was {term:?}, and is {:?}", self.newest_term()));
         }
         Ok(())
+    }
+
+    /// A node that is cut off must not let a reader wait for a version that it lacks.
+    pub(super) async fn read_while_cut_off(&mut self, index: usize) -> Result<(), Violation> {
+        let Some(handle) = self.slots[index].handle().cloned() else { return Ok(()) };
+        let reading = handle.run(|databases| async move {
+            let (later, deadline) = (Consistency::AtLeast(Version(u64::MAX)), runtime::now() + RECOVERY_TIME_MAX);
+            databases.main().node().begin(later, deadline).await.map(drop)
+        });
+        match self.poll_during(async { Ok(reading.await) }).await? {
+            Some(Err(Error::DeadlineExceeded)) => {
+                violation("cut-off-node-waits", format!("a read waits at machine {} until its deadline", index + 1))
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn set_preferred(&mut self, regions: Vec<String>) -> Result<(), Violation> {

@@ -14,20 +14,22 @@ impl Replica {
         self.group.set_election_ticks_min(longest.unwrap_or_default().div_duration_f32(TICK).ceil() as usize);
     }
 
-    /// Refuses the waiting readers if no leader was heard for as long as a reader waits for one, and this node reaches
-    /// neither a leader nor enough voters to elect one.
+    /// While this node is cut off, refuses the readers that wait for a read index or a version.
     pub(super) fn refuse_reads_if_cut_off(&mut self) {
         self.leaderless_ticks = if self.group.hears_leader() { 0 } else { self.leaderless_ticks + 1 };
-        let Some(transport) = self.context.address_book.transport() else { return };
-        if self.leaderless_ticks <= LEADER_TICKS_MAX || self.reads.len() == 0 {
-            return;
-        }
-        let reaches = |node: u64| node == self.group.node() || transport.is_connected(node);
-        let voters = self.group.voters();
-        let lacks_majority = 2 * voters.iter().filter(|voter| reaches(**voter)).count() <= voters.len();
-        if lacks_majority && !self.group.leader().is_some_and(reaches) {
+        let is_cut_off = self.leaderless_ticks > LEADER_TICKS_MAX && !self.reaches_leader_or_majority();
+        self.context.progress.set_cut_off(is_cut_off);
+        if is_cut_off && self.reads.len() > 0 {
             sometimes("a node that is cut off refuses reads at once");
             self.reads.reject_all();
         }
+    }
+
+    fn reaches_leader_or_majority(&self) -> bool {
+        let Some(transport) = self.context.address_book.transport() else { return true };
+        let reaches = |node: u64| node == self.group.node() || transport.is_connected(node);
+        let voters = self.group.voters();
+        self.group.leader().is_some_and(reaches)
+            || 2 * voters.iter().filter(|voter| reaches(**voter)).count() > voters.len()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::fixture::{Cluster, key, read, soon, until, write};
 use vivarium_consensus::{CommitOptions, Consistency, Error};
-use vivarium_storage::{Space, runtime};
+use vivarium_storage::{Space, Version, runtime};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_fed_learner_serves_outlives_its_source_and_takes_its_vote() {
@@ -46,6 +46,8 @@ async fn a_learner_without_a_leader_refuses_before_the_deadline() {
     }
     let refused = read(&learner, "a").await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "beside the former leader: {refused:?}");
+    let refused = learner.begin(Consistency::AtLeast(Version(u64::MAX)), soon()).await.map(drop);
+    assert!(matches!(refused, Err(Error::Unavailable { .. })), "a version that it lacks: {refused:?}");
 
     cluster.close(leader).await;
     let deadline = soon();
