@@ -146,8 +146,7 @@ def large(run: Run) -> None:
     posts_each, order = 100, {"number": NUMBER, "lines": {"create": [{"quantity": 1}] * 9}}
     cases = [
         Case("cold updates", [body(UPDATE, n=NUMBER)], random_max=run.scaled(AUTHORS) * posts_each - 1),
-        # With all connections, twelve rationed nodes have failed this case, once with an election.
-        Case("orders of 10 records", [body(ORDER, order=order)], connections_each=CONNECTIONS_EACH // 4),
+        Case("orders of 10 records", [body(ORDER, order=order)]),
         Case("a hot record", [body(UPDATE, n=0)], has_target=False, connections_each=1),
         Case("strong reads", [body("{post(by:{number:1}){text}}")], has_target=False),
     ]
