@@ -17,7 +17,7 @@ use vivarium_storage::runtime::sometimes;
 /// A healthy node delivers a message that is due well within this time.
 const SILENCE: Duration = Duration::from_millis(500);
 /// Between regions it has so many round trips more, for its reads from distant replicas.
-const MESSAGE_ROUND_TRIPS: u32 = 16;
+pub(super) const MESSAGE_ROUND_TRIPS: u32 = 16;
 /// The pause after a connection has failed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
