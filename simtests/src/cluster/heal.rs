@@ -20,6 +20,8 @@ use vivarium_storage::runtime;
 const PROBES: usize = 20;
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
+/// A client may have 25 online schema changes left, and each takes up to 40 round trips.
+const WORKLOAD_ROUND_TRIPS: u32 = 1_000;
 
 impl Cluster {
     /// Ends all faults. Clocks that jumped or drift stay wrong: nothing may depend on them.
@@ -33,11 +35,14 @@ impl Cluster {
         self.end_clock_step();
         self.stale_nodes.end();
         self.shared.with_network(ClientNetwork::heal);
-        let round_trip_ms = self.plan.knobs.geography.iter().flat_map(|it| it.round_trips_ms).max().unwrap_or(0);
-        self.shared.set_round_trip(Duration::from_millis(round_trip_ms));
+        self.shared.set_round_trip(self.longest_round_trip());
         for slot in &mut self.slots {
             slot.heal(&self.shared);
         }
+    }
+
+    fn longest_round_trip(&self) -> Duration {
+        Duration::from_millis(self.plan.knobs.geography.iter().flat_map(|it| it.round_trips_ms).max().unwrap_or(0))
     }
 
     /// Leaves a minority broken, if the plan says so: the others must recover without it. Then restores it.
@@ -59,6 +64,10 @@ impl Cluster {
         if self.cluster.sharding.is_some() && (broken.len() > 2 || !self.cluster.is_redundant()) {
             return Ok(());
         }
+        // Two nodes may be a majority of a shard's replicas, and alone have the values that the third has missed.
+        if self.cluster.sharding.is_some() && missing > 1 {
+            self.catch_up(&others).await?;
+        }
         trace::event("nemesis", &format!("leaves {broken:?} broken, cut off: {}", broken_minority.cut_off), &[]);
         self.stats.broken_minorities += 1;
         timeline::stage("core");
@@ -76,6 +85,23 @@ impl Cluster {
             self.read_while_cut_off(index).await?;
         }
         self.heal();
+        Ok(())
+    }
+
+    /// Waits until these nodes have applied all that a member now knows to be committed.
+    async fn catch_up(&mut self, these: &BTreeSet<usize>) -> Result<(), Violation> {
+        let statuses = self.members.iter().filter_map(|index| self.slots[*index].machine.status());
+        let committed = statuses.map(|status| status.committed_index).max().unwrap_or(0);
+        let deadline = now() + RECOVERY_TIME_MAX;
+        for index in these {
+            while self.slots[*index].machine.status().is_none_or(|status| status.applied_index < committed) {
+                if now() > deadline {
+                    let detail = format!("machine {} does not apply entry {committed}", index + 1);
+                    return Err(Violation::new("liveness", "no-recovery", detail));
+                }
+                self.poll_for(POLL_INTERVAL).await?;
+            }
+        }
         Ok(())
     }
 
@@ -143,7 +169,7 @@ impl Cluster {
         let (since, clients) = (now(), self.plan.client_count());
         while self.shared.finished() < clients || self.shared.detached_requests() > 0 {
             self.poll()?;
-            if now() - since > HANG_TIMEOUT {
+            if now() - since > HANG_TIMEOUT + self.longest_round_trip() * WORKLOAD_ROUND_TRIPS {
                 return Err(Violation::new("liveness", "hangs", "the clients do not finish"));
             }
             sleep(POLL_INTERVAL).await;
