@@ -237,10 +237,9 @@ impl Progress {
         self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
     }
 
-    /// Whether no further entry can be applied until this node reaches the others again.
-    fn is_stranded(&self) -> bool {
+    fn is_cut_off(&self) -> bool {
         // The driver names a new leader at once, and clears the flag only with its next tick.
-        self.is_cut_off.load(Ordering::Relaxed) && self.leader().is_none() && self.queued_bytes() == 0
+        self.is_cut_off.load(Ordering::Relaxed) && self.leader().is_none()
     }
 
     /// A channel that closes at the next [`Progress::announce_election`], and when the node stops or reopens.
@@ -321,14 +320,17 @@ impl Progress {
     /// # Errors
     /// As [`Progress::wait_for_index`] and [`Progress::check_checkpoint`]; `Unavailable` while it is cut off.
     pub async fn wait_or_refuse(&self, target: Target, deadline: Instant) -> Result<()> {
+        let mut has_waited = false;
         while !self.has_reached(target) {
             self.check_checkpoint()?;
-            if self.is_stranded() && !mutant("cut-off-node-waits-for-version") {
+            // The entries that it has yet to apply get one chance.
+            let may_arrive = !has_waited && self.queued_bytes() > 0;
+            if self.is_cut_off() && !may_arrive && !mutant("cut-off-node-waits-for-version") {
                 return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
             }
             let until = deadline.min(now() + CHECKPOINT_WAIT_MAX);
             match self.wait_for(target, until).await {
-                Err(Error::DeadlineExceeded) if until < deadline => {}
+                Err(Error::DeadlineExceeded) if until < deadline => has_waited = true,
                 waited => return waited,
             }
         }
@@ -600,6 +602,15 @@ mod tests {
         progress.advance(position(3, 20));
         assert_eq!(waiting.join_all().await, [(3, Version(20)); 2]);
         assert!(progress.waiting().indexes.is_empty() && progress.waiting().versions.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_cut_off_node_refuses_a_client_although_its_applier_is_stuck() {
+        let progress = Progress::new(position(1, 10));
+        progress.set_cut_off(true);
+        progress.queue(100);
+        let waited = progress.wait_or_refuse(Target::Index(2), now() + 10 * CHECKPOINT_WAIT_MAX).await;
+        assert!(matches!(waited, Err(Error::Unavailable { .. })), "{waited:?}");
     }
 
     #[tokio::test]
