@@ -1,8 +1,8 @@
 //! What the feeds of a healed cluster owe: they keep up, and a learner that is cut off from its source still serves.
 //! One that is cut off from all nodes gives up its leader.
 
-use super::regions::violation;
-use super::{Cluster, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
+use super::liveness::violation;
+use super::{Cluster, RECOVERY_TIME_MAX};
 use crate::check::Violation;
 use crate::timeline;
 use std::time::Duration;
@@ -47,11 +47,8 @@ impl Cluster {
     async fn isolate(&mut self, learner: usize) -> Result<(), Violation> {
         let others = self.members.iter().copied().filter(|other| *other != learner);
         let partition = self.network.split(others.flat_map(|other| [(learner, other), (other, learner)]).collect());
-        let deadline = now() + RECOVERY_TIME_MAX;
         let leader = |cluster: &Cluster| cluster.slots[learner].machine.status().and_then(|status| status.leader);
-        while leader(self).is_some() && now() < deadline {
-            self.poll_for(POLL_INTERVAL).await?;
-        }
+        self.poll_until(async |cluster| Ok(leader(cluster).is_none())).await?;
         self.network.end_partition(partition);
         leader(self).map_or(Ok(()), |leader| {
             violation("silent-leader-kept", format!("machine {} is cut off, and follows node {leader}", learner + 1))
@@ -59,14 +56,16 @@ impl Cluster {
     }
 
     async fn await_connections(&mut self, index: usize) -> Result<(), Violation> {
-        let deadline = now() + RECOVERY_TIME_MAX;
-        for other in self.members.clone().into_iter().filter(|other| *other != index) {
-            while !self.are_connected(index, other).await? {
-                if now() > deadline {
-                    return violation("no-reconnection", format!("between machines {} and {}", index + 1, other + 1));
+        let reaches_all = async |cluster: &mut Cluster| {
+            for other in cluster.members.clone().into_iter().filter(|other| *other != index) {
+                if !cluster.are_connected(index, other).await? {
+                    return Ok(false);
                 }
-                self.poll_for(POLL_INTERVAL).await?;
             }
+            Ok(true)
+        };
+        if !self.poll_until(reaches_all).await? {
+            return violation("no-reconnection", format!("machine {} does not reach all others", index + 1));
         }
         Ok(())
     }

@@ -92,17 +92,16 @@ impl Cluster {
     async fn catch_up(&mut self, these: &BTreeSet<usize>) -> Result<(), Violation> {
         let statuses = self.members.iter().filter_map(|index| self.slots[*index].machine.status());
         let committed = statuses.map(|status| status.committed_index).max().unwrap_or(0);
-        let deadline = now() + RECOVERY_TIME_MAX;
-        for index in these {
-            while self.slots[*index].machine.status().is_none_or(|status| status.applied_index < committed) {
-                if now() > deadline {
-                    let detail = format!("machine {} does not apply entry {committed}", index + 1);
-                    return Err(Violation::new("liveness", "no-recovery", detail));
-                }
-                self.poll_for(POLL_INTERVAL).await?;
-            }
-        }
-        Ok(())
+        let lagging = |cluster: &Cluster| {
+            let lags =
+                |index: &usize| cluster.slots[*index].machine.status().is_none_or(|it| it.applied_index < committed);
+            these.iter().copied().find(lags)
+        };
+        self.poll_until(async |cluster| Ok(lagging(cluster).is_none())).await?;
+        lagging(self).map_or(Ok(()), |index| {
+            let detail = format!("machine {} does not apply entry {committed}", index + 1);
+            Err(Violation::new("liveness", "no-recovery", detail))
+        })
     }
 
     /// Waits, with a timeout, until the nodes of all members are up, and agree on a leader and on the members.

@@ -3,7 +3,7 @@
 //! Short pauses of a process or a disk must cause no election, and an endless stall must. An older copy of a folder must
 //! be detected while the same leader leads.
 
-use super::regions::violation;
+use super::liveness::violation;
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::{Violation, muted_checkers};
 use crate::history::End;
@@ -205,14 +205,5 @@ impl Cluster {
 
     pub(super) fn newest_term(&self) -> Option<u64> {
         self.members.iter().filter_map(|index| self.slots[*index].machine.status()).map(|status| status.term).max()
-    }
-
-    pub(super) async fn poll_for(&mut self, time: Duration) -> Result<(), Violation> {
-        let until = now() + time;
-        while now() < until {
-            sleep(POLL_INTERVAL).await;
-            self.poll()?;
-        }
-        Ok(())
     }
 }

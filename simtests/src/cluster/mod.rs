@@ -11,6 +11,7 @@ mod images;
 mod inject;
 mod isolated_faults;
 mod isolated_revocation;
+mod liveness;
 mod lost_majority;
 mod membership;
 mod procedures;

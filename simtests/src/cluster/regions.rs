@@ -1,8 +1,9 @@
 //! What a healed cluster over regions owes: its leader is where it is preferred and stays, and each request crosses to
 //! the leader as often as the manual says. Virtual time counts those round trips. A node that is cut off owes a refusal.
 
-use super::{Cluster, RECOVERY_TIME_MAX, now};
-use crate::check::{Violation, muted_checkers};
+use super::liveness::violation;
+use super::{Cluster, now};
+use crate::check::Violation;
 use crate::node::CHANGE_TIME_MAX;
 use crate::plan::Geography;
 use crate::{timeline, trace};
@@ -19,6 +20,8 @@ const OVERHEAD_MAX: Duration = Duration::from_millis(100);
 const MEASUREMENTS: usize = 3;
 /// The bound of the read that has to be local.
 const STALENESS_MAX: Duration = Duration::from_secs(2);
+/// By then a node has noticed that it is cut off, even if that has just happened.
+const REFUSAL_TIME_MAX: Duration = Duration::from_secs(15);
 
 impl Cluster {
     /// Sets the preferred region, if the plan has one.
@@ -52,7 +55,7 @@ impl Cluster {
     pub(super) async fn read_while_cut_off(&mut self, index: usize) -> Result<(), Violation> {
         let Some(handle) = self.slots[index].handle().cloned() else { return Ok(()) };
         let reading = handle.run(|databases| async move {
-            let (later, deadline) = (Consistency::AtLeast(Version(u64::MAX)), runtime::now() + RECOVERY_TIME_MAX);
+            let (later, deadline) = (Consistency::AtLeast(Version(u64::MAX)), runtime::now() + REFUSAL_TIME_MAX);
             databases.main().node().begin(later, deadline).await.map(drop)
         });
         match self.poll_during(async { Ok(reading.await) }).await? {
@@ -143,8 +146,4 @@ async fn measure(node: &Node) -> Result<[Duration; 3], Error> {
     let began = runtime::now();
     drop(node.begin(Consistency::Within(STALENESS_MAX), deadline).await?);
     Ok([commit, strong, began.elapsed()])
-}
-
-pub(super) fn violation(class: &str, detail: String) -> Result<(), Violation> {
-    muted_checkers::unless_muted(Err(Violation::new("liveness", class, detail))).map(drop)
 }
