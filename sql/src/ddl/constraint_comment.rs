@@ -36,7 +36,7 @@ impl Schema {
 
     /// Removes the comments whose constraints no longer exist.
     pub(super) fn forget_comments_of_dropped(&mut self) {
-        for item in self.outline.definitions.iter_mut().filter(|item| item.directive(DIRECTIVE).is_some()) {
+        for item in self.outline.definitions.iter_mut().filter(|item| item.has_constraint_comments()) {
             let table = self.tables.values().find(|entry| entry.type_name == item.name && entry.links.is_none());
             let exists = |name: String| table.is_none_or(|entry| constraint_names(entry).any(|each| each == name));
             item.directives.retain(|directive| commented(directive).is_none_or(exists));

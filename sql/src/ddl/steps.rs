@@ -38,7 +38,7 @@ impl Draft {
         let has_empty = |entry: &Entry| entry.columns.iter().any(|slot| slot.is_empty);
         for (name, entry) in &mut self.schema.tables {
             let Some(known) = earlier.and_then(|earlier| earlier.schema.tables.get(name)) else { continue };
-            if !has_empty(known) && !has_empty(entry) {
+            if Arc::ptr_eq(known, entry) || !has_empty(known) && !has_empty(entry) {
                 continue;
             }
             for slot in &mut Arc::make_mut(entry).columns {

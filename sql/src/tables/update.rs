@@ -73,10 +73,11 @@ fn has_same_column_names(one: &Tables, other: &Tables, collection: CollectionId)
     one.eq(other)
 }
 
-/// Whether the columns of a table lead through one of these collections, other than its own.
+/// Whether the foreign keys of a table lead through one of these collections, other than its own.
 fn shows_other(table: &Table, collections: &BTreeSet<CollectionId>) -> bool {
     let is_among = |id: CollectionId| id != table.collection && collections.contains(&id);
-    table.columns.iter().any(|column| {
+    let keys = table.foreign_keys.iter().flat_map(|key| &key.columns);
+    keys.map(|at| &table.columns[*at]).any(|column| {
         matches!(&column.content, Content::Id(id) if is_among(*id))
             || column.steps.iter().any(|step| is_among(step.collection))
     })

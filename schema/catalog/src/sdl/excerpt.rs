@@ -4,8 +4,9 @@
 //! Invariant: its catalog is that of the whole text. It returns none where it cannot tell, or if the text has an error.
 
 use super::document::TYPES_MAX;
+use super::parts::{NameFilter, Part, definitions};
 use super::{Origin, compile_parsed, table};
-use crate::catalog::{Catalog, Collection, Collections, Field, Scalar, key_values};
+use crate::catalog::{Catalog, Collection, Collections, Field, key_values};
 use apollo_compiler::Name;
 use apollo_compiler::ast::{self, Definition, DirectiveList, ObjectTypeDefinition};
 use std::collections::BTreeSet;
@@ -60,26 +61,16 @@ pub(super) fn is_local(definition: &Definition) -> bool {
     has_local_parts && are_local(definition.directives())
 }
 
-/// The types of a definition's fields, without those that have the name of a scalar.
-pub(super) fn targets(definition: &Definition) -> Vec<Name> {
-    let fields = definition.as_object_type_definition().into_iter().flat_map(|object| &object.fields);
-    fields.map(|field| field.ty.inner_named_type()).filter(|name| !is_scalar(name)).cloned().collect()
-}
-
-pub(super) fn is_scalar(name: &str) -> bool {
-    Scalar::named(name).is_some()
-}
-
 impl<'a> Excerpt<'a> {
-    /// The definitions of both texts must be local. All that are no collections stay in the excerpt. `near` must have
-    /// those with a field of a changed type.
-    pub(super) fn of(definitions: &[&Definition], near: &[&Definition], changed: BTreeSet<&'a str>) -> Excerpt<'a> {
-        let inside = needed(definitions, near, &changed);
-        let is_outside = |name: &Name| !inside.contains(name.as_str()) && collection(definitions, name).is_some();
+    /// The definitions of both texts must be local. All that are no collections stay in the excerpt.
+    pub(super) fn of(parts: &[&Part], changed: BTreeSet<&'a str>) -> Excerpt<'a> {
+        let inside = needed(parts, &changed);
+        let names = NameFilter::of(inside.iter().copied());
+        let is_outside = |name: &Name| !inside.contains(name.as_str()) && collection(parts, name).is_some();
         let mut document = ast::Document::new();
-        for definition in definitions {
+        for definition in definitions(parts, |part| !part.has_only_objects || part.names.may_overlap(names)) {
             let Definition::ObjectTypeDefinition(object) = definition else {
-                document.definitions.push((*definition).clone());
+                document.definitions.push(definition.clone());
                 continue;
             };
             if inside.contains(object.name.as_str()) {
@@ -125,16 +116,17 @@ impl<'a> Excerpt<'a> {
 }
 
 /// The names of the collections that the excerpt needs.
-fn needed<'d>(definitions: &[&'d Definition], near: &[&'d Definition], changed: &BTreeSet<&str>) -> BTreeSet<&'d str> {
+fn needed<'d>(parts: &[&'d Part], changed: &BTreeSet<&str>) -> BTreeSet<&'d str> {
     let is_changed = |name: &Name| changed.contains(name.as_str());
     let mut ahead: Vec<&'d Name> = Vec::new();
-    for object in definitions.iter().copied().filter_map(Definition::as_object_type_definition) {
+    let names = NameFilter::of(changed.iter().copied());
+    for object in objects(parts, |part| part.names.may_overlap(names)) {
         if is_changed(&object.name) {
             ahead.push(&object.name);
             ahead.extend(object.fields.iter().map(|field| field.ty.inner_named_type()));
         }
     }
-    for object in near.iter().copied().filter_map(Definition::as_object_type_definition) {
+    for object in objects(parts, |part| part.field_types.may_overlap(names)) {
         if object.fields.iter().any(|it| is_changed(it.ty.inner_named_type())) && !mutant("edit-forgets-its-referrers")
         {
             ahead.push(&object.name);
@@ -143,7 +135,7 @@ fn needed<'d>(definitions: &[&'d Definition], near: &[&'d Definition], changed: 
     let (mut seen, mut inside) = (BTreeSet::new(), BTreeSet::new());
     while let Some(name) = ahead.pop() {
         if seen.insert(name.as_str())
-            && let Some(object) = collection(definitions, name)
+            && let Some(object) = collection(parts, name)
         {
             inside.insert(name.as_str());
             let single = object.fields.iter().filter(|field| !field.ty.is_list());
@@ -153,9 +145,13 @@ fn needed<'d>(definitions: &[&'d Definition], near: &[&'d Definition], changed: 
     inside
 }
 
-fn collection<'d>(definitions: &[&'d Definition], name: &Name) -> Option<&'d ObjectTypeDefinition> {
-    let mut objects = definitions.iter().copied().filter_map(Definition::as_object_type_definition);
-    objects.find(|object| object.name == *name).map(|object| &**object)
+fn collection<'d>(parts: &[&'d Part], name: &Name) -> Option<&'d ObjectTypeDefinition> {
+    let names = NameFilter::of([name.as_str()]);
+    objects(parts, |part| part.names.may_overlap(names)).find(|object| object.name == *name)
+}
+
+fn objects<'d>(parts: &[&'d Part], test: impl Fn(&Part) -> bool) -> impl Iterator<Item = &'d ObjectTypeDefinition> {
+    definitions(parts, test).filter_map(|each| Some(&**each.as_object_type_definition()?))
 }
 
 /// A `File` adds a type, and a derived field reads the fields of other collections.

@@ -34,6 +34,7 @@ mod index;
 mod key_conversion;
 mod lifetime;
 pub mod outline;
+mod parts;
 mod plural;
 mod previous;
 pub mod redeclare;

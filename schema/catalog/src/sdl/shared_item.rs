@@ -1,6 +1,6 @@
 //! A definition of an outline, which the copies of that outline share until one of them edits it.
 //!
-//! Invariant: the text and the names that it keeps are those of its item, since all mutable access discards them.
+//! Invariant: what it keeps beside its item is true of that, since all mutable access discards it.
 
 use super::outline::Item;
 use crate::Input;
@@ -12,14 +12,20 @@ use std::sync::{Arc, OnceLock};
 #[derive(Clone)]
 pub struct SharedItem(Arc<Printed>);
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Printed {
     item: Item,
     text: OnceLock<String>,
     sequences: OnceLock<Vec<String>>,
+    has_constraint_comments: OnceLock<bool>,
 }
 
 impl SharedItem {
+    /// Whether it has a `@sqlComment`.
+    pub fn has_constraint_comments(&self) -> bool {
+        *self.0.has_constraint_comments.get_or_init(|| self.directive("sqlComment").is_some())
+    }
+
     /// Whether it or one of its members has a `@sequence` with this `name`.
     pub fn names_sequence(&self, name: &str) -> bool {
         let Printed { item, sequences, .. } = &*self.0;
@@ -34,7 +40,7 @@ impl SharedItem {
 
 impl From<Item> for SharedItem {
     fn from(item: Item) -> SharedItem {
-        SharedItem(Arc::new(Printed { item, text: OnceLock::new(), sequences: OnceLock::new() }))
+        SharedItem(Arc::new(Printed { item, ..Printed::default() }))
     }
 }
 
@@ -51,6 +57,7 @@ impl DerefMut for SharedItem {
         let own = Arc::make_mut(&mut self.0);
         own.text.take();
         own.sequences.take();
+        own.has_constraint_comments.take();
         &mut own.item
     }
 }
