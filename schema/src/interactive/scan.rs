@@ -108,6 +108,22 @@ impl Interactive {
         self.scan_from(query, Some(nearest).filter(|nearest| nearest.count <= TOP_MAX))
     }
 
+    /// Plans a scan of all records in order, for a caller that will probably stop near the query's limit. `None` if
+    /// no index has that order, or if [`Interactive::scan`] fails.
+    pub fn scan_leading(&self, query: &Query) -> Option<Scan> {
+        let mut scan = self.scan(query).ok().filter(Scan::is_ordered)?;
+        if !scan.parts.iter().all(|part| part.plan.access_path.has_cheap_pages()) {
+            return None;
+        }
+        // The caller may reject most records, so an index for the criteria is safer than one for the order alone.
+        let scans = |scan: &Scan| scan.parts.iter().any(|part| part.plan.access_path.scans);
+        if scans(&scan) && !scans(&self.scan(&Query { limit: None, ..query.clone() }).ok()?) {
+            return None;
+        }
+        scan.parts.iter_mut().for_each(Batches::read_past_window);
+        Some(Scan { left: if mutant("join-reads-only-its-limit") { scan.left } else { usize::MAX }, ..scan })
+    }
+
     fn scan_from(&self, query: &Query, nearest: Option<&Nearest>) -> Result<Scan, ApiError> {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));

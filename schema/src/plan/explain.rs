@@ -364,6 +364,7 @@ impl SelectExplainer<'_> {
         if let Some((most, fallback)) = &access_path.fallback {
             let when = match *most {
                 usize::MAX => "in order, where there are many, by:".to_owned(),
+                _ if access_path.sampled_records().is_some() => "where few match, instead:".to_owned(),
                 most => format!("beyond {most} entries instead:"),
             };
             let mut node = PlanNode::new("Otherwise", when);

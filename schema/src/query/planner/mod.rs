@@ -1,8 +1,8 @@
 //! The planner: chooses the cheapest access path for a select.
 //!
 //! `filter_to_index_range` finds the bounds that a filter puts on indexed fields, `candidate` and `combine` enumerate access paths,
-//! `index_order` tells which of them have the order, `cost` prices them, `optimizer` picks one and `fallback` a second, and
-//! `key_ranges` encodes their bounds as ranges of keys.
+//! `index_order` tells which of them have the order, `cost` prices them, `optimizer` picks one and `fallback` a second,
+//! `subquery_path` adds one whose estimate says little, and `key_ranges` encodes their bounds as ranges of keys.
 
 pub(crate) mod access_path;
 pub(crate) mod aggregate;
@@ -16,6 +16,7 @@ mod index_order;
 pub(super) mod key_ranges;
 mod optimizer;
 pub(crate) mod place;
+mod subquery_path;
 pub(super) mod text;
 
 use super::order::{Order, OrderKey};

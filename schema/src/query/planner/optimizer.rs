@@ -55,6 +55,7 @@ impl AccessPath {
         let is_refused = |it: &Candidate| planner.refuses_scans && it.sorts_ties && enumerator.scans(it);
         let at = cheapest(&candidates, |it| !is_refused(it)).expect("there is always a scan");
         let chosen = candidates.swap_remove(at);
+        let by_subqueries = enumerator.subquery_path(&chosen, &candidates);
         let mut access_path = enumerator.access_path(chosen);
         access_path.count(planner);
         // An ordered read stops at the limit.
@@ -65,7 +66,10 @@ impl AccessPath {
             access_path.rows = access_path.rows.min(limit as f64);
         }
         access_path.fallback = enumerator.fallback(&access_path, &mut candidates);
-        access_path
+        match by_subqueries {
+            Some(other) => enumerator.with_subquery_path(access_path, other),
+            None => access_path,
+        }
     }
 
     /// The access path of a search, and whether it reads the indexes of words: see [`super::SearchPlan`].

@@ -51,6 +51,11 @@ impl Batches {
         Batches { size: plan.window.count.clamp(1, BATCH), plan, state, is_new: true }
     }
 
+    /// Makes it go on page by page after its window. See `AccessPath::has_cheap_pages`.
+    pub(crate) fn read_past_window(&mut self) {
+        self.state = State::Streaming;
+    }
+
     /// Makes it return the first candidates of an unordered access path before it has collected all.
     pub(crate) fn read_in_pieces(&mut self) {
         if matches!(self.state, State::Gathering) {

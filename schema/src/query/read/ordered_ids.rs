@@ -21,7 +21,6 @@ pub(super) struct OrderedIdScan<'a> {
     ids: &'a [DocumentId],
     /// The remaining entry budget. Beyond it, reading and sorting all the records is faster.
     left: usize,
-    gave_up: bool,
 }
 
 impl Reader<'_> {
@@ -40,34 +39,36 @@ impl Reader<'_> {
         let entries = self.view.estimated_count(index.collection) as f64;
         let expected = 2.0 * wanted * entries / ids.len().max(1) as f64;
         let is_misjudged = buggify_setting("buggify: an ordered read tries its index with few entries to spare");
-        if selects || index.sorts_ties || index.width() != 1 || expected > left as f64 && !is_misjudged {
+        if selects || !index.needs_no_sort() || index.width() != 1 || expected > left as f64 && !is_misjudged {
             return Ok(None);
         }
-        let mut id_scan = OrderedIdScan { ids, left: if is_misjudged { 2 * ids.len() } else { left }, gave_up: false };
-        let (records, mut page) = self.ordered_page(request, index, elements, None, Some(&mut id_scan)).await?;
-        if id_scan.gave_up {
+        let mut id_scan = OrderedIdScan { ids, left: if is_misjudged { 2 * ids.len() } else { left } };
+        let found = self.ordered_page(request, index, elements, None, Some(&mut id_scan)).await?;
+        let Some((records, mut page)) = found else {
             sometimes("an ordered read gives up its index, and sorts");
             return Ok(None);
-        }
+        };
         sometimes("records are found in order among the entries of an index");
         page.total = ids.len() as u64;
         Ok(Some((records, page)))
     }
 
-    /// Reads until enough of the records are found.
+    /// Reads until enough of the records are found; `None` if the budget ends before.
     pub(super) async fn slice_of_ids(
         &mut self,
         stream: &mut RangeScan,
         collection: CollectionId,
         id_scan: &mut OrderedIdScan<'_>,
         slice: Slice,
-    ) -> Result<SliceRecords, TransactionError> {
+    ) -> Result<Option<SliceRecords>, TransactionError> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
         let mut batch = (4 * (slice.offset + slice.count + 1)).clamp(BATCH_MIN, BATCH);
         while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < id_scan.ids.len() {
             let rows = stream.next(&mut self.view, batch.min(id_scan.left)).await?;
             if rows.is_empty() {
-                id_scan.gave_up |= !stream.has_ended();
+                if !stream.has_ended() {
+                    return Ok(None);
+                }
                 break;
             }
             id_scan.left -= rows.len();
@@ -88,6 +89,6 @@ impl Reader<'_> {
             }
         }
         let records = self.view.records(collection, &found).await?;
-        Ok(SliceRecords { records: require_all(records)?, skipped, more })
+        Ok(Some(SliceRecords { records: require_all(records)?, skipped, more }))
     }
 }

@@ -21,6 +21,9 @@ use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
 
+/// A read in order gives way to a subquery if fewer than one of so many records match.
+const RECORDS_FOR_EACH_MATCH: usize = 32;
+
 /// The pages of one select: one for each parent, or a single one.
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
@@ -102,7 +105,7 @@ impl Reader<'_> {
         };
         let Some(elements) = elements else { return Ok(None) };
         if access_path.is_one_stream(&elements) {
-            return self.ordered_page(request, access_path, &elements, None, None).await.map(Some);
+            return self.ordered_page(request, access_path, &elements, None, None).await;
         }
         Box::pin(self.merged_page(request, access_path, &elements, None, most)).await
     }
@@ -136,6 +139,7 @@ impl Reader<'_> {
 
     /// Seeks to the start of the page in an ordered range and reads only as far as needed. Each equality among
     /// `elements` has a single value. With `id_scan`, membership in that set replaces the residual filter.
+    /// `None` if it gives up because few records match.
     pub(super) async fn ordered_page(
         &mut self,
         request: PageRequest<'_>,
@@ -143,10 +147,10 @@ impl Reader<'_> {
         elements: &[Element],
         parent: Option<DocumentId>,
         mut id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
         let PageRequest { order, window, outputs } = request;
         let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, parent) else {
-            return Ok((Vec::new(), Page::default()));
+            return Ok(Some((Vec::new(), Page::default())));
         };
         let fixed = self.fixed_keys(access_path, elements, order);
         let mut places = [None, None];
@@ -171,8 +175,9 @@ impl Reader<'_> {
             let slice = Slice { offset: window.offset, count: window.count, more };
             self.read_slice(&mut stream, access_path, id_scan.as_deref_mut(), slice).await?
         } else {
-            SliceRecords { records: Vec::new(), skipped: 0, more: false }
+            Some(SliceRecords { records: Vec::new(), skipped: 0, more: false })
         };
+        let Some(part) = part else { return Ok(None) };
         // The ranges above and below the cursors, in key order.
         let mut behind = high.as_ref().map_or_else(|| ordered.range.end.clone(), |high| high.at.clone());
         let mut in_front = low.as_ref().map_or_else(|| ordered.range.start.clone(), |low| low.behind.clone());
@@ -183,14 +188,17 @@ impl Reader<'_> {
         let behind = KeyRange { start: behind.max(ordered.range.start.clone()), end: ordered.range.end.clone() };
         let in_front = KeyRange { start: ordered.range.start.clone(), end: in_front.min(ordered.range.end.clone()) };
         let (earlier, later) = if ordered.reverse { (behind, in_front) } else { (in_front, behind) };
-        let mut page = Page::default();
-        if outputs.previous {
-            let known = if window.backward { part.more } else { part.skipped > 0 };
-            page.previous = known || self.any(ordered.source, earlier, access_path, id_scan.as_deref_mut()).await?;
-        }
-        if outputs.next {
-            let known = if window.backward { part.skipped > 0 } else { part.more };
-            page.next = known || self.any(ordered.source, later, access_path, id_scan.as_deref_mut()).await?;
+        let previous = outputs.previous && if window.backward { part.more } else { part.skipped > 0 };
+        let next = outputs.next && if window.backward { part.skipped > 0 } else { part.more };
+        let mut page = Page { previous, next, ..Page::default() };
+        for (is_wanted, has_any, range) in
+            [(outputs.previous, &mut page.previous, earlier), (outputs.next, &mut page.next, later)]
+        {
+            if is_wanted && !*has_any {
+                let found = self.any(ordered.source, range, access_path, id_scan.as_deref_mut()).await?;
+                let Some(found) = found else { return Ok(None) };
+                *has_any = found;
+            }
         }
         if outputs.total && id_scan.is_none() {
             page.total = match &access_path.access {
@@ -205,17 +213,17 @@ impl Reader<'_> {
         if window.backward {
             records.reverse();
         }
-        Ok((records, page))
+        Ok(Some((records, page)))
     }
 
-    /// Reads until there are enough matching records.
+    /// Reads until there are enough matching records; `None` if it gives up.
     async fn read_slice(
         &mut self,
         stream: &mut RangeScan,
         access_path: &AccessPath,
         id_scan: Option<&mut OrderedIdScan<'_>>,
         slice: Slice,
-    ) -> Result<SliceRecords, TransactionError> {
+    ) -> Result<Option<SliceRecords>, TransactionError> {
         if let Some(id_scan) = id_scan {
             return self.slice_of_ids(stream, access_path.collection, id_scan, slice).await;
         }
@@ -227,7 +235,7 @@ impl Reader<'_> {
             let more = rows.len() > count;
             rows.truncate(count);
             let records = rows.records(&mut self.view).await?;
-            return Ok(SliceRecords { records, skipped, more });
+            return Ok(Some(SliceRecords { records, skipped, more }));
         };
         let (mut records, mut skipped, mut scanned) = (Vec::new(), 0, 0);
         let is_hasty = buggify_setting("buggify: a filtered scan turns to columns after two records");
@@ -244,14 +252,14 @@ impl Reader<'_> {
             let found = rows.records(&mut self.view).await?;
             let mut records = self.matching(Some(filter), found).await?;
             records.truncate(count);
-            return Ok(SliceRecords { records, skipped: offset, more });
+            return Ok(Some(SliceRecords { records, skipped: offset, more }));
         }
         stream.narrow(&mut self.view, Some(filter)).await;
         loop {
             let rows = stream.next_piece(&mut self.view, batch).await?;
             self.record_step(access_path, rows.len(), None);
             let Some(last) = rows.ids().next_back().transpose()? else {
-                return Ok(SliceRecords { records, skipped, more: false });
+                return Ok(Some(SliceRecords { records, skipped, more: false }));
             };
             scanned += rows.len();
             let mut found = rows.records(&mut self.view).await?;
@@ -263,33 +271,37 @@ impl Reader<'_> {
             records.append(&mut matched);
             if records.len() > count {
                 records.truncate(count);
-                return Ok(SliceRecords { records, skipped, more: true });
+                return Ok(Some(SliceRecords { records, skipped, more: true }));
             }
             if skipped == offset && records.len() == count && !more_wanted {
-                return Ok(SliceRecords { records, skipped, more: false });
+                return Ok(Some(SliceRecords { records, skipped, more: false }));
             }
-            if stream.reads_collection_to_its_end(&self.view)
+            if let Some(sampled) = access_path.sampled_records().filter(|_| !mutant("sparse-read-never-gives-way")) {
+                if is_hasty || scanned >= sampled.max((skipped + records.len()) * RECORDS_FOR_EACH_MATCH) {
+                    return Ok(None);
+                }
+            } else if stream.reads_collection_to_its_end(&self.view)
                 && (is_hasty || self.is_selective(records.len(), scanned))
                 && let Some(scan) = self.view.column_scan(access_path.collection, Some(filter), &[]).await?
             {
                 let found = SliceRecords { records, skipped, more: false };
-                return Box::pin(self.finish_slice(scan.after(last), access_path, slice, found)).await;
+                return Box::pin(self.finish_slice(scan.after(last), access_path, slice, found)).await.map(Some);
             }
             batch = (batch * 2).min(if batch * 2 > BATCH && filter.aggregates() { AGGREGATING_BATCH } else { BATCH });
         }
     }
 
-    /// Whether a range has any matching record.
+    /// Whether a range has any matching record; `None` if the search gives up.
     async fn any(
         &mut self,
         source: ScanSource,
         range: KeyRange,
         access_path: &AccessPath,
         id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<bool, TransactionError> {
+    ) -> Result<Option<bool>, TransactionError> {
         let mut stream = self.view.scan(source, range, false);
         let slice = Slice { offset: 0, count: 0, more: true };
-        Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.more)
+        Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.map(|found| found.more))
     }
 
     /// The page of an unordered access: reads all matches and keeps the top k. `None` beyond `most` candidates.

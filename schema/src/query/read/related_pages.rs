@@ -154,7 +154,7 @@ impl Reader<'_> {
             self.check_deadline()?;
             let parent = Some(parents[at]);
             let found = if path.is_one_stream(elements) {
-                Some(Box::pin(self.ordered_page(request, path, elements, parent, None)).await?)
+                Box::pin(self.ordered_page(request, path, elements, parent, None)).await?
             } else {
                 Box::pin(self.merged_page(request, path, elements, parent, usize::MAX)).await?
             };

@@ -295,6 +295,60 @@ fn long_ten_times_the_records_need_no_more_rows() {
     law_seeds(1, QUERIES).for_each(|seed| check(seed, 24_000));
 }
 
+const ORGANISATIONS: &str = r#"
+type User @collection @account(login: "name") { id: ID! name: String! @unique }
+type Org @collection { id: ID! owner: User! }
+type Member @collection { id: ID! user: User! team: Team! @relation(inverse: "members") }
+type Team @collection { id: ID! org: Org! members: [Member!]! @relation(inverse: "team") }
+type Project @collection { id: ID! n: Int! @unique team: Team! }
+type Issue @collection
+  @access(to: [READ], role: "owner", where: { project: { team: { org: { owner: { id: { eq: "$user.id" } } } } } })
+  @access(to: [READ], role: "member", where: { project: { team: { members: { some: { user: { id: { eq: "$user.id" } } } } } } })
+  @access(to: [READ], role: "either", where: { project: { team: { or: [{ org: { owner: { id: { eq: "$user.id" } } } }
+    { members: { some: { user: { id: { eq: "$user.id" } } } } }] } } }) {
+  id: ID! n: Int! @index rank: Int! open: Boolean! @index project: Project! }"#;
+
+#[test]
+fn a_rule_over_several_relations_reads_few_records_of_others() {
+    let app = App::with(ORGANISATIONS, Limits { rows_read_max: 2 * ROWS_READ_MAX, ..Limits::default() });
+    let world = World { app, posts: Vec::new() };
+    let admin = world.app.admin();
+    admin.write(r#"createUsers(data: [{ name: "ann" } { name: "bob" }])"#);
+    for (n, (owner, member)) in [("bob", "bob"), ("ann", "bob"), ("bob", "ann")].into_iter().enumerate() {
+        admin.write(&format!(
+            r#"createProject(data: {{ n: {n} team: {{ create: {{ org: {{ create: {{ owner: {{ connect: {{ name: "{owner}" }} }} }} }}
+                members: {{ create: [{{ user: {{ connect: {{ name: "{member}" }} }} }}] }} }} }} }})"#
+        ));
+    }
+    let project = |n: usize| if (1_500..1_520).contains(&n) { 1 + n % 2 } else { 0 };
+    let issue = |n| format!("{{ n: {n} rank: {n} open: true project: {{ connect: {{ n: {} }} }} }}", project(n));
+    for issues in Vec::from_iter((0..3_000).map(issue)).chunks(100) {
+        admin.write(&format!("createIssues(data: [{}])", issues.concat()));
+    }
+    for (roles, newest, count) in [
+        (&["owner"][..], "1518 1516", "10"),
+        (&["member"], "1519 1517", "10"),
+        (&["either"], "1519 1518", "20"),
+        (&["owner", "member"], "1519 1518", "20"),
+    ] {
+        let client = world.client(roles);
+        for filter in ["", "where: { open: { eq: true } }", "where: { n: { gt: 5 } }"] {
+            let list = |arguments: &str, selection: &str| {
+                client.values(&format!("{{ issues({filter} {arguments}) {{ {selection} }} }}"))
+            };
+            for order in ["{ n: DESC }", "{ rank: DESC }", "[{ n: DESC } { rank: ASC }]"] {
+                assert_eq!(
+                    list(&format!("orderBy: {order} first: 2"), "nodes { n }"),
+                    newest,
+                    "{roles:?} {filter} {order}"
+                );
+            }
+            assert_eq!(list("first: 30", "nodes { n }").split(' ').count().to_string(), count, "{roles:?} {filter}");
+            assert_eq!(list("first: 1", "totalCount"), count, "{roles:?} {filter}");
+        }
+    }
+}
+
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
@@ -307,5 +361,8 @@ fn planted_bugs_are_detected() {
         "end-of-index-may-be-null",
     ] {
         assert_killed(bug, "laws::bounded_plans::a_list_that_an_index_serves_reads_few_rows");
+    }
+    for bug in ["nested-subquery-scans", "sparse-read-never-gives-way"] {
+        assert_killed(bug, "laws::bounded_plans::a_rule_over_several_relations_reads_few_records_of_others");
     }
 }
