@@ -6,8 +6,8 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 
 use crate::{
-    BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Nearest, Result, Row, Rows, SqlState, Summarized, Summary,
-    TextStyle, Threshold, Type, Value,
+    BatchOrder, ColumnBatches, Demand, EnumId, Error, NO_MODIFIER, Nearest, Result, Row, Rows, SqlState, Summarized,
+    Summary, TextStyle, Threshold, Type, Value,
 };
 
 /// The session state that parsing, formatting and casting values depend on.
@@ -281,6 +281,8 @@ pub struct Scan {
     pub limit: Option<u64>,
     /// The source may return the nearest rows first, and the engine then stops when it has enough.
     pub nearest: Option<Nearest>,
+    /// The same for the first key of a sort under a limit. Unlike `order` and `limit`, it passes joins and all conditions.
+    pub first_key: Option<(Order, Demand)>,
 }
 
 /// A condition on a row. Its values are never null and are values of the column's type, though they may be longer or

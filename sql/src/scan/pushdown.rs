@@ -166,7 +166,7 @@ fn is_key(table: &Table, column: usize) -> bool {
     table.columns[column].steps.is_empty() && unique.any(|index| index.columns == [column])
 }
 
-fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
+pub(super) fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
     let column = Some(&table.columns[order.column]).filter(|column| column.is_ordered && column.steps.is_empty())?;
     let Start::Field(path) = &column.start else { return None };
     let direction = if order.descending { Direction::Descending } else { Direction::Ascending };

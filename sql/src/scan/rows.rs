@@ -2,7 +2,7 @@
 
 use super::keys::Keys;
 use super::nearest::NearestScan;
-use super::pushdown::{conjuncts, criteria, document_id, push_down, stored};
+use super::pushdown::{conjuncts, criteria, document_id, push_down, sort_key, stored};
 use super::{TableSource, UsedKeys};
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
@@ -10,7 +10,7 @@ use crate::tables::{Column, Content, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Expression, Field, FieldKind, Function};
-use vivarium_schema::interactive;
+use vivarium_schema::interactive::{self, Query};
 use vivarium_schema::view::Record;
 use vivarium_sql_engine::{Explained, Filter, Lookup, Result, Row, Scan, Type, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value as Stored, ValueRef};
@@ -139,6 +139,11 @@ impl TableSource {
             return Ok((VecDeque::from([Part::Nearest(Box::new(nearest))]), false));
         }
         let pushdown = push_down(catalog, table, scan);
+        if let [query] = &pushdown.queries[..]
+            && let Some((part, is_ordered)) = self.plan_leading(table, scan, query)?
+        {
+            return Ok((VecDeque::from([Part::Planned(part)]), is_ordered));
+        }
         let is_of_keys = conjuncts(scan).iter().any(|filter| matches!(filter, Filter::Among(..)));
         let (mut parts, mut is_ordered) = (VecDeque::new(), pushdown.has_order);
         for query in &pushdown.queries {
@@ -151,6 +156,23 @@ impl TableSource {
             parts.push_back(Part::Planned(part));
         }
         Ok((parts, is_ordered))
+    }
+
+    /// For a sort whose limit has not reached the query: reads along an index that has its order, or at least its
+    /// first key. Returns whether it is the whole order.
+    fn plan_leading(&self, table: &Table, scan: &Scan, query: &Query) -> Result<Option<(interactive::Scan, bool)>> {
+        let Some((key, demand)) = scan.first_key.as_ref().filter(|_| query.limit.is_none()) else { return Ok(None) };
+        let (Some(first), Ok(count)) = (sort_key(table, key), u32::try_from(demand.count)) else { return Ok(None) };
+        let along =
+            |order| self.with(|open| Ok(open.scan_leading(&Query { order, limit: Some(count), ..query.clone() })));
+        if query.order.len() > 1
+            && let Some(part) = along(query.order.clone())?
+        {
+            return Ok(Some((part, true)));
+        }
+        let Some(part) = along(vec![first])? else { return Ok(None) };
+        demand.ascent.begin();
+        Ok(Some((part, query.order.len() == 1)))
     }
 
     /// These columns of records of the table.

@@ -32,7 +32,19 @@ fn queries(rng: &mut Rng, rows: u64) -> Vec<String> {
     let keys = format!("(VALUES ({shop}, {sale}, {n}), (1, {}, 2), (2, 0, 0)) v (shop, sale, n)", sale / 2);
     let same = "l.shop = v.shop AND l.sale = v.sale AND l.n = v.n";
     let newest = format!("SELECT at FROM lines WHERE site = s.id ORDER BY at {way} LIMIT 1");
+    let joined = format!("lines l {} JOIN sites s ON s.id = l.site", rng.pick(&["INNER", "LEFT"]));
+    let paid = format!("paid IN ({}, 7)", 2 * sale + 1);
     vec![
+        format!("SELECT paid, s.id FROM {joined} ORDER BY paid {way} NULLS LAST {page}"),
+        format!("SELECT at FROM {joined} WHERE state = 1 AND s.id + n > 2 ORDER BY at {way} {page}"),
+        format!("SELECT sale, amount FROM {joined} WHERE shop = {shop} ORDER BY sale {way}, amount {other} {page}"),
+        format!("SELECT sale, s.id FROM {joined} WHERE shop = {shop} ORDER BY sale {way}, s.id {other} {page}"),
+        format!("SELECT sale FROM lines WHERE shop = {shop} AND amount % 3 = 0 ORDER BY sale {way} {page}"),
+        format!("SELECT * FROM (SELECT paid, sum(amount) FROM lines GROUP BY paid) t WHERE {paid} ORDER BY 1"),
+        format!("SELECT * FROM (SELECT paid, count(*) OVER (PARTITION BY paid) FROM lines) t WHERE {paid} ORDER BY 1"),
+        format!(
+            "SELECT * FROM (SELECT DISTINCT ON (paid) paid, at FROM lines ORDER BY 1, 2) t WHERE {paid} ORDER BY 1"
+        ),
         format!("SELECT sale FROM lines WHERE shop = {shop} ORDER BY sale {way} {page}"),
         format!("SELECT sale FROM lines WHERE shop = {shop} AND sale {beyond} {sale} ORDER BY sale {way} {page}"),
         format!("SELECT sale, amount FROM lines WHERE shop = {shop} ORDER BY sale {way}, amount {other} {page}"),
@@ -96,7 +108,7 @@ fn long_ten_times_the_rows_need_no_more_reads() {
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_of_plans_are_found() {
-    for bug in ["sql-sorts-ties-by-id", "selected-streams-are-not-merged"] {
+    for bug in ["sql-sorts-ties-by-id", "selected-streams-are-not-merged", "join-reads-only-its-limit"] {
         assert_killed(bug, "laws::bounded_plans::a_statement_that_an_index_serves_reads_few_rows");
     }
 }

@@ -36,8 +36,14 @@ pub(super) struct AggregateState {
 }
 
 impl Env {
-    pub(super) fn aggregate(&self, input: &Plan, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
-        let Groups { mut groups, positions, memory, .. } = self.group(input, plan, seed)?;
+    pub(super) fn aggregate(
+        &self,
+        input: &Plan,
+        plan: &Aggregation,
+        seed: &[Value],
+        below: Pushdown,
+    ) -> Result<Stream> {
+        let Groups { mut groups, positions, memory, .. } = self.group(input, plan, seed, below)?;
         // An empty grouping set produces a group even if there are no rows.
         let missing = (0..plan.sets.len()).filter(|set| plan.sets[*set].is_empty() && positions[*set].is_empty());
         groups.extend(missing.map(|set| Group::new(plan, set, &[], seed.to_vec())));
@@ -57,35 +63,30 @@ impl Env {
     }
 
     /// Groups in the quickest way that the source offers.
-    fn group<'p>(&self, input: &Plan, plan: &'p Aggregation, seed: &[Value]) -> Result<Groups<'p>> {
+    fn group<'p>(&self, input: &Plan, plan: &'p Aggregation, seed: &[Value], below: Pushdown) -> Result<Groups<'p>> {
         if extremes(input, plan).is_some() {
-            return self.group_rows(input, plan, seed, None);
+            return self.group_rows(self.aggregated_rows(input, plan, seed, below)?, plan, None);
         }
         // The source would group by the columns that a key reads, which may have a value for each row.
         let computes_keys = plan.keys.iter().any(|key| key.as_slot().is_none());
-        if computes_keys && let Some(groups) = self.column_groups(input, plan, seed)? {
+        if computes_keys && let Some(groups) = self.column_groups(input, plan, seed, &below)? {
             return Ok(groups);
         }
-        if let Some(partial) = self.partial(input, plan)? {
-            return self.group_rows(&partial.input, plan, seed, Some(&partial));
+        if below.filters.is_empty()
+            && let Some(partial) = self.partial(input, plan)?
+        {
+            return self.group_rows(self.aggregated_rows(&partial.input, plan, seed, below)?, plan, Some(&partial));
         }
-        if !computes_keys && let Some(groups) = self.column_groups(input, plan, seed)? {
+        if !computes_keys && let Some(groups) = self.column_groups(input, plan, seed, &below)? {
             return Ok(groups);
         }
-        self.group_rows(input, plan, seed, None)
+        self.group_rows(self.aggregated_rows(input, plan, seed, below)?, plan, None)
     }
 
-    fn group_rows<'p>(
-        &self,
-        input: &Plan,
-        plan: &'p Aggregation,
-        seed: &[Value],
-        partial: Option<&Partial>,
-    ) -> Result<Groups<'p>> {
+    fn group_rows<'p>(&self, rows: Stream, plan: &'p Aggregation, partial: Option<&Partial>) -> Result<Groups<'p>> {
         let mut found = Groups::new(plan, &self.context);
         let (mut keys, mut key, mut operands, mut own) = (Row::new(), Row::new(), Row::new(), Vec::new());
-        let mut rows = self.aggregated_rows(input, plan, seed)?;
-        rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
+        let rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
         for row in rows {
             let row = row?;
             self.evaluate_into(&plan.keys, &row, &mut keys)?;
@@ -113,8 +114,8 @@ impl Env {
     }
 
     /// Returns all rows of `input`, or only those with the least and greatest values if nothing else is asked for.
-    fn aggregated_rows(&self, input: &Plan, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
-        let Some(ends) = extremes(input, plan) else { return self.open(input, seed, Pushdown::default()) };
+    fn aggregated_rows(&self, input: &Plan, plan: &Aggregation, seed: &[Value], below: Pushdown) -> Result<Stream> {
+        let Some(ends) = extremes(input, plan) else { return self.open(input, seed, below) };
         let mut rows = Stream::new(std::iter::empty());
         for pushdown in ends {
             // A source may refuse an order for which it has no index.

@@ -62,8 +62,9 @@ impl Explainer<'_> {
             }
             Node::Aggregate(input, aggregation) => {
                 self.line(depth, "Aggregate");
-                let mut requests =
-                    extremes(input, aggregation).unwrap_or_else(|| vec![Pushdown::default()]).into_iter();
+                let mut requests = extremes(input, aggregation)
+                    .unwrap_or_else(|| vec![self.env.through_groups(plan, &pushdown)])
+                    .into_iter();
                 requests.try_for_each(|request| self.node(input, request, depth + 1).map(drop)).map(|()| false)
             }
             Node::Sort(input, order) => {
@@ -89,7 +90,7 @@ impl Explainer<'_> {
             Node::Append(first, second) => self.parent("Append", &[first, second], pushdown.unordered(), depth),
             other => {
                 let (name, inputs) = describe(other);
-                self.parent(name, &inputs, Pushdown::default(), depth)
+                self.parent(name, &inputs, self.env.through_groups(plan, &pushdown), depth)
             }
         })?;
         Ok(ordered && wants_order)

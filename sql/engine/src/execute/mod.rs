@@ -9,6 +9,7 @@ mod evaluate;
 mod explain;
 mod filter;
 mod frame;
+mod group_filters;
 mod hash_table;
 mod join;
 mod locking;
@@ -77,8 +78,12 @@ impl Env {
             Node::Join(join) => self.join(join, seed, &pushdown),
             Node::Search(search) => self.search(search, seed, pushdown),
             Node::Filter(input, conditions) => self.filter(input, conditions, seed, pushdown),
-            Node::Aggregate(input, aggregation) => self.aggregate(input, aggregation, seed),
-            Node::Window(input, windows) => self.windows(plain(input)?, windows),
+            Node::Aggregate(input, aggregation) => {
+                self.aggregate(input, aggregation, seed, self.through_column_groups(plan, input, &pushdown)?)
+            }
+            Node::Window(input, windows) => {
+                self.windows(self.open(input, seed, self.through_groups(plan, &pushdown))?, windows)
+            }
             Node::Expand(input, calls) => {
                 let calls = calls.clone();
                 Ok(plain(input)?.expand(move |row| env.expand(&calls, row)))
@@ -91,10 +96,13 @@ impl Env {
             }
             Node::Point(point) => self.point(point, pushdown),
             Node::Sort(input, order) => self.sort(input, order, &pushdown),
-            Node::Distinct(input, columns) => match self.column_distinct(input, columns, &pushdown)? {
-                Some(rows) => Ok(rows),
-                None => Ok(self.distinct(plain(input)?, columns.clone())),
-            },
+            Node::Distinct(input, columns) => {
+                let below = self.through_column_groups(plan, input, &pushdown)?;
+                match self.column_distinct(input, columns, &pushdown, &below)? {
+                    Some(rows) => Ok(rows),
+                    None => Ok(self.distinct(self.open(input, seed, below)?, columns.clone())),
+                }
+            }
             Node::Lock(input, locking) => self.lock_rows(input, locking, pushdown),
             Node::Limit(input, limit) => self.limit(input, limit),
             Node::Append(first, second) => {

@@ -115,9 +115,13 @@ impl Pushdown {
         mapped.filters.retain_mut(|filter| fits(filter, table));
         let Pushdown { mut filters, order, limit, first_key } = mapped.loosened_below(count);
         let limit = limit.filter(|_| filters.len() == count);
-        let nearest = if let Some(FirstKey::Distance(nearest)) = first_key { Some(nearest) } else { None };
+        let (nearest, first_key) = match first_key {
+            Some(FirstKey::Distance(nearest)) => (Some(nearest), None),
+            Some(FirstKey::Column(key, demand)) => (None, Some((key, demand))),
+            None => (None, None),
+        };
         let filter = if filters.len() > 1 { Some(Filter::And(filters)) } else { filters.pop() };
-        Scan { columns: columns.to_vec(), filter, order, limit, nearest }
+        Scan { columns: columns.to_vec(), filter, order, limit, nearest, first_key }
     }
 
     fn loosened(mut self) -> Pushdown {

@@ -49,14 +49,14 @@ fn a_scan_gets_the_columns_the_filter_the_order_and_the_limit() {
         filter: Some(Filter::And(vec![Filter::Compare(1, GreaterOrEqual, 2.into()), Filter::Prefix(2, "PA".into())])),
         order: vec![Order { column: 0, descending: true, nulls_first: true }],
         nearest: None,
+        first_key: None,
         limit: Some(3),
     };
-    assert_eq!(
-        scan(
-            "SELECT id FROM orders WHERE NOT 1 + 1 > customer_id AND status LIKE 'PA%' ORDER BY 1 DESC LIMIT 2 OFFSET 1"
-        ),
-        expected
+    let mut found = scan(
+        "SELECT id FROM orders WHERE NOT 1 + 1 > customer_id AND status LIKE 'PA%' ORDER BY 1 DESC LIMIT 2 OFFSET 1",
     );
+    assert_eq!(found.first_key.take().map(|(key, demand)| (key, demand.count)), Some((expected.order[0], 3)));
+    assert_eq!(found, expected);
     assert_eq!(scan("SELECT count(*) FROM orders"), Scan::default());
     assert_eq!(scan("SELECT EXISTS (SELECT * FROM orders)"), Scan { limit: Some(1), ..Scan::default() });
 }
@@ -117,4 +117,25 @@ fn explain_shows_what_goes_down_and_reads_nothing() {
     let lines = Execution::new(memory.clone(), vec!["it's".into()]).explain(&prepared.query).unwrap();
     assert_eq!(lines.join("\n") + "\n", include_str!("../corpus/explain.out"));
     assert_eq!(*memory.scans.lock().unwrap(), []);
+}
+
+#[test]
+fn a_filter_passes_groups_and_windows_only_if_it_keeps_them_whole() {
+    let [honoured, ignored] = [Pushdown::Honoured, Pushdown::Ignored].map(|pushdown| Memory::new(LARGE, pushdown));
+    for (subquery, passes) in [
+        ("parent_id, sum(id) FROM children GROUP BY 1", true),
+        ("parent_id, sum(id) FROM children GROUP BY ROLLUP (parent_id)", false),
+        ("max(parent_id) AS parent_id, count(*) FROM children GROUP BY id / 4", false),
+        ("parent_id, rank() OVER (PARTITION BY parent_id ORDER BY id) FROM children", true),
+        ("parent_id, rank() OVER (ORDER BY parent_id) FROM children", false),
+        ("parent_id, count(*) OVER (PARTITION BY parent_id), sum(id) OVER () FROM children", false),
+        ("parent_id, sum(count(*)) OVER () FROM children GROUP BY 1", false),
+        ("DISTINCT ON (parent_id) parent_id, id FROM children ORDER BY 1, 2 DESC", true),
+        ("DISTINCT ON (id / 4) parent_id, id FROM children ORDER BY id / 4, 2", false),
+        ("DISTINCT parent_id, 0 FROM children ORDER BY 1 LIMIT 3", false),
+    ] {
+        let sql = format!("SELECT * FROM (SELECT {subquery}) t WHERE parent_id = 7 ORDER BY 2");
+        assert_eq!(honoured.answer(&sql).lines(&sql), ignored.answer(&sql).lines(&sql), "{sql}");
+        assert_eq!(scans(&honoured, &sql).iter().any(|scan| scan.1.filter.is_some()), passes, "{sql}");
+    }
 }

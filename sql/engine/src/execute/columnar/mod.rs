@@ -35,13 +35,20 @@ impl Env {
         input: &Plan,
         plan: &'p Aggregation,
         seed: &[Value],
+        below: &Pushdown,
     ) -> Result<Option<Groups<'p>>> {
-        let Some(pipeline) = Pipeline::of(self, input, seed, Pushdown::default()) else { return Ok(None) };
+        let Some(pipeline) = Pipeline::of(self, input, seed, below.clone()) else { return Ok(None) };
         self.group_batches(&pipeline, plan, usize::MAX)
     }
 
     /// Returns the distinct rows of a select list; `None` if they have to be found among rows, or few are wanted.
-    pub(super) fn column_distinct(&self, input: &Plan, columns: &[usize], wanted: &Pushdown) -> Result<Option<Stream>> {
+    pub(super) fn column_distinct(
+        &self,
+        input: &Plan,
+        columns: &[usize],
+        wanted: &Pushdown,
+        below: &Pushdown,
+    ) -> Result<Option<Stream>> {
         let width = columns.len();
         let has_no_others = matches!(&**input, Node::Project(.., outputs) if outputs.len() == width);
         let stops_early = wanted.limit.is_some() && wanted.order.is_empty();
@@ -50,7 +57,7 @@ impl Env {
         }
         let plan = Aggregation::by(0..width, width, Vec::new());
         let placed = Node::Place(input.clone(), (0..width).map(|at| (at, at)).collect(), None).plan();
-        let pipeline = Pipeline::of(self, &placed, &plan.empty_row(), Pushdown::default());
+        let pipeline = Pipeline::of(self, &placed, &plan.empty_row(), below.clone());
         let Some(pipeline) = pipeline.filter(|pipeline| !pipeline.has_key_in(&plan.keys)) else { return Ok(None) };
         Ok(self.group_batches(&pipeline, &plan, usize::MAX)?.map(|Groups { groups, memory, .. }| {
             Stream::new(groups.into_iter().map(move |mut group| Ok(group.row.split_off(width + 1)))).holding(memory)
