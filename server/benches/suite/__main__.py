@@ -69,7 +69,7 @@ def _in_sequence(*pieces: Callable[[Run], None]) -> Callable[[Run], None]:
     return measure
 
 
-# Those with a table on a page.
+# Those with a table on a page, except the slow `vectors` and `scale_limits`.
 DEFAULT_PARTS = {
     "reads": reads.measure,
     "writes": writes.measure,
@@ -84,7 +84,7 @@ DEFAULT_PARTS = {
     "cluster": clusters.beside_etcd,
     "scale_reads": clusters.scale_reads,
     "scale": scale.measure,
-    "search": _in_sequence(search.measure, vectors.measure),
+    "search": search.measure,
     "features": _in_sequence(*FEATURES.values()),
 }
 PARTS = {
