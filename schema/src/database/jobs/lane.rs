@@ -119,8 +119,8 @@ impl Lane {
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place, conditions.clone()).await;
         }
-        if !is_empty && since.0 > now.cast_unsigned() + runtime::CLOCK_TOLERANCE_MICROS {
-            Box::pin(self.stranded.step(database, &self.name, now)).await?;
+        if !is_empty {
+            Box::pin(self.stranded.step(database, &self.name, since, now)).await?;
         }
         let is_prune_due = self.name.is_empty() && now.abs_diff(self.pruned_micros) >= PRUNE_INTERVAL_MICROS;
         if is_prune_due && !database.prune_failed_jobs(now).await? {

@@ -4,12 +4,13 @@ use super::admin::JobStatus;
 use super::attempt::FAILED_RETENTION_MICROS;
 use super::control::{Control, Pause};
 use super::row::{self, JobState, Place};
+use super::stranded::is_ahead;
 use crate::database::expiry::Clock;
 use crate::{Database, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Result, Transaction};
 use vivarium_storage::key::successor;
-use vivarium_storage::runtime::{CLOCK_TOLERANCE_MICROS, mutant};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId};
 
 /// Counting reads every key.
@@ -86,10 +87,9 @@ pub(in crate::database) async fn next_due(
 
 /// Whether a row may have been written while the clock was ahead.
 async fn has_stranded(snapshot: &mut Transaction, database: DatabaseId, now: i64) -> Result<bool> {
-    if snapshot.version().0 <= now.cast_unsigned() + CLOCK_TOLERANCE_MICROS {
-        return Ok(false);
-    }
+    let newest = snapshot.version();
     let places = row::places(snapshot, JobState::Waiting.range(database), SEARCHED_MAX).await?;
-    let is_stranded = |place: &Place| matches!(place.read(snapshot, database), Ok(Some(job)) if job.earlier_due(place, now).is_some());
-    Ok(places.len() == SEARCHED_MAX || places.iter().any(is_stranded))
+    let is_stranded =
+        |place: &Place| matches!(place.read(snapshot, database), Ok(Some(job)) if job.is_stranded(place, newest, now));
+    Ok(places.len() == SEARCHED_MAX && is_ahead(newest, now) || places.iter().any(is_stranded))
 }

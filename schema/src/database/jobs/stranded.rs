@@ -8,7 +8,7 @@ use crate::{Database, TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Transaction};
 use vivarium_storage::runtime::{self, Instant, mutant};
-use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, key};
+use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, Version, key};
 
 const TOLERANCE_MICROS: i64 = runtime::CLOCK_TOLERANCE_MICROS.cast_signed();
 /// The rows that one round opens, and the bytes that it moves.
@@ -16,27 +16,38 @@ const BATCH: usize = 256;
 const BATCH_BYTES: usize = 1 << 20;
 /// The pause after the last row of a lane.
 const SEARCH_PAUSE: Duration = Duration::from_secs(2);
+/// The pause after each round that finds nothing while the versions are right. A follower's clock leaves no trace in them.
+const ROUTINE_PAUSE: Duration = Duration::from_secs(20);
 
-/// The search of one lane. It runs only while the newest version is ahead of the clock.
+/// The search of one lane.
 pub(super) struct Search {
     /// Where it goes on; `None` before the first row.
     next: Option<Key>,
     resumes_at: Instant,
+    routine_at: Instant,
 }
 
 impl Search {
     pub(super) fn new() -> Search {
-        Search { next: None, resumes_at: runtime::now() }
+        Search { next: None, resumes_at: runtime::now(), routine_at: runtime::now() + ROUTINE_PAUSE }
     }
 
     /// Looks at the next rows of a lane, and moves those that are stranded.
-    pub(super) async fn step(&mut self, database: &Database, lane: &str, now: i64) -> Result<(), TransactionError> {
+    pub(super) async fn step(
+        &mut self,
+        database: &Database,
+        lane: &str,
+        newest: Version,
+        now: i64,
+    ) -> Result<(), TransactionError> {
+        let due = if is_ahead(newest, now) { self.resumes_at } else { self.routine_at };
         // A planted bug: a job from a clock that was ahead waits until the clock is there again.
-        if runtime::now() < self.resumes_at || mutant("stranded-job-stays") {
+        if runtime::now() < due || mutant("stranded-job-stays") {
             return Ok(());
         }
         let places = &self.find(database, lane, now).await?;
         if places.is_empty() {
+            self.routine_at = runtime::now() + ROUTINE_PAUSE;
             return Ok(());
         }
         let moved = database.transact(database.job_options().without_quota(), |attempt| {
@@ -72,7 +83,7 @@ impl Search {
         for (nth, place) in places.iter().enumerate() {
             // A row whose key is missing cannot run either.
             if let Ok(Some(job)) = place.read(&mut snapshot, database.id())
-                && job.earlier_due(place, now).is_some()
+                && job.is_stranded(place, snapshot.version(), now)
             {
                 bytes += job.work.payload_bytes();
                 stranded.push(place.clone());
@@ -87,9 +98,20 @@ impl Search {
     }
 }
 
+/// Whether a version shows that a leader's clock was ahead.
+pub(super) fn is_ahead(version: Version, now: i64) -> bool {
+    version.0 > now.cast_unsigned() + runtime::CLOCK_TOLERANCE_MICROS
+}
+
 impl Job {
+    /// Whether a clock that was ahead has chosen its place: a leader's, or that of the node that created it.
+    pub(super) fn is_stranded(&self, place: &Place, newest: Version, now: i64) -> bool {
+        (is_ahead(newest, now) || self.created_micros > now + TOLERANCE_MICROS)
+            && self.earlier_due(place, now).is_some()
+    }
+
     /// When it is due if its wait begins now, provided that this is clearly earlier than its place.
-    pub(super) fn earlier_due(&self, place: &Place, now: i64) -> Option<i64> {
+    fn earlier_due(&self, place: &Place, now: i64) -> Option<i64> {
         let due = match &self.work {
             _ if self.attempts > 0 => now + self.pause_micros(),
             _ if self.created_micros <= now + TOLERANCE_MICROS => return None,
