@@ -163,6 +163,11 @@ impl TableSource {
     fn plan_leading(&self, table: &Table, scan: &Scan, query: &Query) -> Result<Option<(interactive::Scan, bool)>> {
         let Some((key, demand)) = scan.first_key.as_ref().filter(|_| query.limit.is_none()) else { return Ok(None) };
         let (Some(first), Ok(count)) = (sort_key(table, key), u32::try_from(demand.count)) else { return Ok(None) };
+        // The index's entries count too, so the limit on reads may allow only a plain scan of the whole table.
+        let (rows, reads_left) = (self.with(|open| Ok(open.estimate(table.collection)))?, self.reads_left());
+        if rows.is_none_or(|rows| (reads_left / 2..=reads_left).contains(&rows)) {
+            return Ok(None);
+        }
         let along =
             |order| self.with(|open| Ok(open.scan_leading(&Query { order, limit: Some(count), ..query.clone() })));
         if query.order.len() > 1
