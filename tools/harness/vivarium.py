@@ -62,7 +62,7 @@ class Node(Server):
     def metric(self, name: str) -> float:
         """The name includes the labels."""
         with connect(self) as connection:
-            connection.request("GET", "/metrics")
+            connection.request("GET", "/metrics", headers={"authorization": f"Bearer {self.key}"} if self.key else {})
             page = connection.getresponse().read().decode()
         [value] = re.findall(rf"^{re.escape(name)} (\S+)", page, re.MULTILINE)
         return float(value)

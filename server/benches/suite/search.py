@@ -38,8 +38,10 @@ def measure(run: Run) -> None:
     drawn = _corpus(run)
     for workload in searches.all_of(drawn, records):
         with ExitStack() as cleanup:
-            node = _filled_node(run, cleanup, workload, records)
-            _fill_postgres(run, postgres, workload, records)
+            with ThreadPoolExecutor(1) as pool:
+                filling = pool.submit(_fill_postgres, run, postgres, workload, records)
+                node = _filled_node(run, cleanup, workload, records)
+                filling.result()
             for case in workload.cases:
                 _beside_postgres(run, node, postgres, case)
                 if "insert" in case.title and "@search" in workload.schema:
@@ -56,10 +58,8 @@ def measure(run: Run) -> None:
 def growth(run: Run) -> None:
     drawn, records = _corpus(run), RECORDS // run.size.divisor
     base = f"{records:,} records"
-    # Tenants and rules read their words as the other searches do, and each of their collections would double the time.
-    for workload in (
-        it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema and not it.has_rules
-    ):
+    # Tenants read their words as the other searches do, and their collection would double the time.
+    for workload in (it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema):
         with ExitStack() as cleanup:
             sizes = {base: records, NEW: GROWTH * records}
             nodes = {side: _filled_node(run, cleanup, workload, size) for side, size in sizes.items()}
@@ -113,8 +113,8 @@ def _beside_postgres(run: Run, node: Node, postgres: Postgres, case: Case) -> No
 
 
 def _side(cleanup: ExitStack, node: Node, case: Case) -> Side:
-    connection = cleanup.enter_context(connect(node))
-    return Side(node, lambda values: exchange(connection, body(case.graphql, **values)))
+    connection, token = cleanup.enter_context(connect(node)), "" if case.is_public else node.key
+    return Side(node, lambda values: exchange(connection, body(case.graphql, **values), token=token))
 
 
 def _in_turns(run: Run, case: Case, sides: dict[str, Side]) -> dict[str, list[Slice]]:

@@ -29,6 +29,8 @@ class Case:
     equal_to: str | None = None
     # By how much more work ten times the records are.
     growth: float = 10
+    # It is sent without the admin key, so the rules apply.
+    is_public: bool = False
 
 
 @dataclass(frozen=True)
@@ -42,12 +44,12 @@ class Workload:
     table: str
     indexes: str
     cases: list[Case]
-    # The node asks for credentials, and the requests have none.
+    # The node asks for credentials.
     has_rules: bool = False
 
 
 def all_of(corpus: Corpus, records: int) -> list[Workload]:
-    return [_texts(corpus, records), _ruled(corpus, records), _tenants(corpus, records), _places(corpus)]
+    return [_texts(corpus, records), _tenants(corpus, records), _places(corpus)]
 
 
 TEXTS = """create table items (no int, team int, body text,
@@ -74,6 +76,14 @@ def _texts(corpus: Corpus, records: int) -> Workload:
             requests=round(2 / share),
         )
 
+    plain, visible = list(map(best, sorted(set(PLANTED.values())))), TEAMS // 2
+    rule = f'@access(to: [READ], role: "public", where: {{ team: {{ lt: {visible} }} }})'
+    ruled = replace(
+        plain[-1],
+        title=f"{plain[-1].title}, under a rule",
+        peers={GIN: (BEST.format(f"and team < {visible}"), 20)},
+        is_public=True,
+    )
     insert = Case(
         "insert of 1 kB of text",
         "mutation($body:String!){createPost(data:{no:0,team:0,body:$body}){post{no}}}",
@@ -84,31 +94,11 @@ def _texts(corpus: Corpus, records: int) -> Workload:
     )
     return Workload(
         "Post",
-        'type Post @collection { id: ID! no: Int! team: Int! body: String! @search(language: "en") }',
-        lambda rng: _post(corpus, rng),
-        TEXTS,
-        "create index on items using gin (words)",
-        [*map(best, sorted(set(PLANTED.values()))), insert],
-    )
-
-
-def _ruled(corpus: Corpus, records: int) -> Workload:
-    share, visible = max(PLANTED.values()), TEAMS // 2
-    rule = f'@access(to: [READ], role: "public", where: {{ team: {{ lt: {visible} }} }})'
-    best = Case(
-        f"best 10 of {share * records:,.0f} hits, under a rule",
-        "query($text:String!){posts(search:{text:$text},first:10){nodes{no}}}",
-        lambda rng: {"text": _planted(rng, share)},
-        {GIN: (BEST.format(f"and team < {visible}"), 20)},
-        requests=round(2 / share),
-    )
-    return Workload(
-        "Post",
         f'type Post @collection {rule} {{ id: ID! no: Int! team: Int! body: String! @search(language: "en") }}',
         lambda rng: _post(corpus, rng),
         TEXTS,
         "create index on items using gin (words)",
-        [best],
+        [*plain, ruled, insert],
         has_rules=True,
     )
 
