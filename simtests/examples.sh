@@ -155,6 +155,9 @@ mutation Own($jwt_app_orgs: String!) @step(as: "user") { createDoc(data: { org: 
 mutation Named @step(as: "user app.orgs=[\"acme\"]") { createDoc(data: { org: "acme" }) { doc { id } } }
 END
 exits 0 run claims.graphql "${few[@]}"
+sed -i '/^query Me/d; /^mutation Own/d' claims.graphql
+exits 0 run claims.graphql "${calm[@]}"
+says '^claims.graphql:3:1: warning: All callers have .* as their claim app.orgs'
 
 # A new rule refuses a step that stays valid.
 slot() { echo "type Slot @collection @access(to: [CREATE, READ], role: \"clerk\", where: { n: { lte: $1 } }) { id: ID! n: Int! }"; }
@@ -208,6 +211,16 @@ says 'payments got 24 requests' 'payments accepted 23 requests after an equal on
 sed 's/ref: String!$/order: String!/; /^query/,$d' charge/workload.graphql > misfit.graphql
 exits 1 replay charge/failures/*.toml charge/schema.graphql misfit.graphql
 says '^FAIL expect:payments .*does not fit its collection'
+
+# What a destination does not record, no invariant can judge.
+charging=(charge/schema.graphql unrecorded.graphql --functions charge/fixed/app.js "${calm[@]}")
+sed 's|"/charges"|"/charge"|; /^query/,$d' charge/workload.graphql > unrecorded.graphql
+exits 1 run "${charging[@]}"
+says '^FAIL coverage: no request matched the @destination of Charge' '^FAIL coverage: POST /charges to payments matched no'
+sed 's/ref: String!$/& cnets: Int/' charge/workload.graphql > unrecorded.graphql
+exits 1 run "${charging[@]}"
+says '^FAIL coverage: no request had a value for Charge.cnets '
+exits 0 run "${charging[@]}" --allow coverage:Charge
 
 exits 0 init payment/schema.graphql
 says '^mutation '

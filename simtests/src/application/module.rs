@@ -13,6 +13,9 @@ use vivarium_schema::javascript::{Place, SourceMap};
 /// The root fields of buckets.
 const BUCKET_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
 
+/// The file that the engine names for the text of a `JSON.parse`.
+const PARSED_TEXT: &str = "<input>";
+
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 /// A module with its schema.
@@ -116,9 +119,9 @@ impl Module {
             );
         }
         if !self.actions.is_empty() {
-            notes.push("an action may commit several times, so the commits are not replayed on a calm node".to_owned());
+            notes.push("an action may commit several times, so the checker `replay` is skipped".to_owned());
         } else if self.has_jobs {
-            notes.push("jobs may commit between the steps, so the commits are not replayed on a calm node".to_owned());
+            notes.push("jobs may commit between the steps, so the checker `replay` is skipped".to_owned());
         }
         if self.uses_buckets {
             let unchecked = "reads of buckets and answers of functions are not compared with the past";
@@ -150,7 +153,8 @@ pub fn own_frame(module: &Source, stack: &[String]) -> Option<Place> {
         let (column, line) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
         Some(Place { file: parts.next()?.to_owned(), line, column })
     };
-    stack.iter().filter_map(place).find(Place::is_own).map(|place| beside(module, place))
+    let is_own = |place: &Place| place.is_own() && place.file != PARSED_TEXT;
+    stack.iter().filter_map(place).find(is_own).map(|place| beside(module, place))
 }
 
 /// The files of stacks and source maps are relative to the module's folder.

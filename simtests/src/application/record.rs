@@ -39,9 +39,12 @@ pub struct Record {
     /// What happened beside the steps. The commits of steps are in their order.
     #[serde(default)]
     pub events: Vec<Event>,
-    /// The attempts of requests that each `@destination` has matched, by its `file:line`.
+    /// Each `@destination`, in the order of the files.
     #[serde(default)]
-    pub routes: BTreeMap<String, u64>,
+    pub routes: Vec<RouteRecord>,
+    /// For each destination, the method and the path of a request that has matched no `@destination`.
+    #[serde(default)]
+    pub unmatched: BTreeMap<String, String>,
     /// The first finding of each checker and subject, the gravest first. The first that is not allowed is the verdict.
     pub findings: Vec<Finding>,
 }
@@ -152,6 +155,21 @@ pub struct Attempt {
     pub outcome: Outcome,
     /// The version of the commit that it made, whatever the client saw. A repeat under one key makes none.
     pub committed: Option<u64>,
+}
+
+/// What one `@destination` has met in a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RouteRecord {
+    /// Where it is declared, as `file:line`.
+    pub location: String,
+    /// As in `tx.send`.
+    pub destination: String,
+    /// Where it records requests.
+    pub collection: Option<String>,
+    /// Whether a request has taken it.
+    pub is_matched: bool,
+    /// The fields of that collection for which no request had a value.
+    pub unfilled: Vec<String>,
 }
 
 /// What one invariant was after the commits of a run.

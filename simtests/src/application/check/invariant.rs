@@ -124,7 +124,8 @@ async fn follow(
             }
             record.saw_data |= !operation.is_empty(&viewer.answer);
         }
-        record.commits += u64::from(step.is_some());
+        let is_background = past.background.contains(&version) && nth > 0 && moments[nth - 1].0 != version;
+        record.commits += u64::from(step.is_some() || is_background);
         let holds = viewers.iter().all(|viewer| viewer.failure.is_none());
         let cause = changed.into_iter().find(|(index, _)| viewers[*index].failure.is_none() == holds);
         let Some((index, before)) = cause.filter(|_| holds != held) else { continue };

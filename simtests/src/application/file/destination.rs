@@ -106,6 +106,17 @@ impl Route {
         Some(values)
     }
 
+    /// The fields of its collection that only a request can fill.
+    pub fn expected_fields(&self) -> impl Iterator<Item = &str> {
+        let is_expected = |field: &&Field| {
+            let is_generated = field.computed.is_some() || field.updated_at || field.auto_increment.is_some();
+            let is_value = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_));
+            is_value && field.name != "id" && field.default.is_none() && !is_generated
+        };
+        let fields = self.collection.iter().flat_map(|collection| &collection.fields);
+        fields.filter(is_expected).map(|field| field.name.as_str())
+    }
+
     /// The mutation that records a request with these values, and its variables.
     pub fn recording(&self, values: &Map<String, Json>) -> Option<(String, Json)> {
         let collection = self.collection.as_ref()?;

@@ -182,7 +182,11 @@ impl<'c> Compiler<'c> {
         operation.refuse_exports()?;
         for (variable, node) in operation.variables.iter_mut().zip(&written.node.variables) {
             if variable.draw.is_some() || (!of_caller.contains_key(&variable.name) && variable.default.is_none()) {
-                let message = format!("An invariant draws no values: give ${} a default instead.", variable.name);
+                let name = &variable.name;
+                let message = match name.starts_with("jwt_") && variable.draw.is_none() {
+                    true => format!("The caller has no claim ${name}: name a role that has it, as in `as: \"user\"`."),
+                    false => format!("An invariant draws no values: give ${name} a default instead."),
+                };
                 return Err(written.source.error(node.location(), message).into());
             }
             variable.draw = variable.default.clone().map(|default| super::Draw::Of(vec![default]));

@@ -6,7 +6,7 @@ use super::exported_field::ExportedField;
 use super::flow::{Flow, Step};
 use super::source::Error;
 use super::variable::{Draw, Variable};
-use super::{Application, Expression, Operation};
+use super::{Application, Claim, Expression, Operation};
 use vivarium_schema::{OperationKind, did_you_mean};
 
 /// Something to tell before the first seed.
@@ -45,9 +45,23 @@ impl Application {
             let error = Error::new(&invariant.expression.position, message);
             warnings.push(Warning { error, voids: Some(name.clone()) });
         }
+        warnings.extend(self.claims.iter().filter_map(|claim| self.single_tenant(claim)));
         warnings.sort();
         warnings.dedup();
         warnings
+    }
+
+    /// A claim for which all callers with claims name the same value.
+    fn single_tenant(&self, claim: &Claim) -> Option<Warning> {
+        let steps = self.steps().map(|step| &step.operation);
+        let operations = steps.chain(self.invariants.iter().map(|invariant| &invariant.operation));
+        let mut named = operations.filter_map(|it| Some((&it.position, it.claims.as_ref()?.get(&claim.path))));
+        let (position, value) = named.next()?;
+        let message = format!(
+            "All callers have {} as their claim {}, so none meets the data of another tenant.",
+            value?, claim.path
+        );
+        named.all(|(_, other)| other == value).then(|| Warning { error: Error::new(position, message), voids: None })
     }
 
     /// A step that is alone in a flow whose name is nearly that of another.

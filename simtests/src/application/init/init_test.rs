@@ -117,3 +117,17 @@ fn a_workload_from_statistics_has_their_operations_and_weights_and_no_values() {
         written.omissions
     );
 }
+
+#[test]
+fn a_sent_create_is_a_users_only_if_it_needs_defaults_and_then_has_that_users_claims() {
+    let schema = r#"type Doc @collection @access(to: [READ, CREATE], where: { org: { eq: "$jwt.org" } }) {
+        id: ID! org: String! author: String! @default(value: "$jwt.sub") }"#;
+    let written = |data: &str| {
+        let document = format!("mutation {{ createDoc(data: {{ {data} }}) {{ doc {{ id }} }} }}");
+        let operations = vec![Sent { document, name: None, cut: false, calls: 1, failures: 0 }];
+        from_traffic(&[], &Traffic { schema: schema.to_owned(), operations }).unwrap().text
+    };
+    let (whole, partial) = (written(r#"org: "", author: """#), written(r#"org: """#));
+    assert!(whole.contains("@step(weight: 1)"), "{whole}");
+    assert!(partial.contains(r#"($org: String! @draw(expr: "jwt_org")) @step(as: "user""#), "{partial}");
+}

@@ -3,11 +3,11 @@
 use super::shape::{Shaper, free_name};
 use super::writer::Draft;
 use super::{SETUP_MAX, setups};
-use crate::application::file::{Api, Application, Caller, Definitions, Errors, OPERATIONS_MAX, Source};
+use crate::application::file::{Api, Application, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use vivarium_schema::catalog::Collection;
+use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::{Catalog, counted};
 
 /// The weight of the commonest operation. The rarest has 1, so that it still runs in a few seeds.
@@ -148,20 +148,37 @@ impl Shape {
         if self.failures >= self.calls {
             return Err("it has never succeeded".to_owned());
         }
-        let checked = |caller: &str| -> Result<String, String> {
-            let text = self.draft.text(&format!("{} @step({caller}weight: {weight})", self.directives));
+        let checked = |draft: &Draft, caller: &str| -> Result<String, String> {
+            let text = draft.text(&format!("{} @step({caller}weight: {weight})", self.directives));
             let source = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
             let parsed = Application::parse(&[source("schema", schema), source("step", &text)]);
             parsed.map(|_| text).map_err(|errors| errors.0[0].message.clone())
         };
+        let is_given = |field: &Field| self.draft.body.contains(&format!(" {}: ", field.name));
         let needs_user = |collection: &Collection| {
             let roots = [collection.create_field(), collection.create_many_field(), collection.upsert_field()];
-            collection.fields.iter().any(|field| field.required && field.defaults_to_caller())
+            collection.fields.iter().any(|field| field.required && field.defaults_to_caller() && !is_given(field))
                 && roots.iter().any(|root| self.draft.body.contains(&format!("{root}(")))
         };
         match catalog.collections.iter().any(needs_user) {
-            true => checked("as: \"user\", ").or_else(|_| checked("")),
-            false => checked(""),
+            true => checked(&self.with_claims(catalog), "as: \"user\", ").or_else(|_| checked(&self.draft, "")),
+            false => checked(&self.draft, ""),
         }
+    }
+
+    /// Its draft, in which a field that rules compare with a claim gets that claim. They would refuse a drawn value.
+    fn with_claims(&self, catalog: &Catalog) -> Draft {
+        let (claims, mut draft) = (Claim::all(catalog), self.draft.clone());
+        let words = Vec::from_iter(self.draft.body.split([' ', ',', ':', '(', ')']).filter(|word| !word.is_empty()));
+        for declaration in &mut draft.variables {
+            let variable = declaration.split(':').next().unwrap_or_default();
+            let is_filled = |(owner, field): &(String, String)| {
+                self.draft.body.contains(owner) && words.windows(2).any(|pair| pair == [field.as_str(), variable])
+            };
+            if let Some(claim) = claims.iter().find(|claim| claim.fields.iter().any(is_filled)) {
+                declaration.push_str(&format!(" @draw(expr: \"{}\")", Claim::variable(&claim.path)));
+            }
+        }
+        draft
     }
 }

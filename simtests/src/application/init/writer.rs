@@ -19,7 +19,7 @@ const UPDATED_MAX: usize = 2;
 const COLUMNS_MAX: usize = 100;
 
 /// An operation without its directives.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Draft {
     pub(super) kind: &'static str,
     pub(super) name: String,

@@ -7,7 +7,7 @@ use crate::application::module::Module;
 use crate::application::plan::ApplicationPlan;
 use crate::application::record::{
     APPLICATION_CHECKERS, Blame, Finding, InvariantRecord, MigrationRecord, OperationCounts, Outcome, Record,
-    StepRecord,
+    RouteRecord, StepRecord,
 };
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,18 +156,29 @@ impl Log {
             migration: self.migration.clone(),
             unfinished_jobs: self.unfinished_jobs.clone(),
             events: self.events.clone(),
-            routes: self.matched_routes(),
+            routes: (0..self.workload.routes.len()).map(|index| self.route_record(index)).collect(),
+            unmatched: self.unmatched_requests(),
             findings: self.ranked_findings(),
         }
     }
 
-    fn matched_routes(&self) -> BTreeMap<String, u64> {
-        let mut routes = BTreeMap::new();
-        for (index, route) in self.workload.routes.iter().enumerate() {
-            let matched = self.requests.iter().filter(|sent| sent.route == Some(index));
-            *routes.entry(route.location()).or_default() += matched.count() as u64;
+    fn route_record(&self, index: usize) -> RouteRecord {
+        let route = &self.workload.routes[index];
+        let matched = self.requests.iter().filter(|sent| sent.route == Some(index));
+        let values = Vec::from_iter(matched.filter_map(|sent| route.values(&sent.request)));
+        let unfilled = route.expected_fields().filter(|name| values.iter().all(|given| !given.contains_key(*name)));
+        RouteRecord {
+            location: route.location(),
+            destination: route.destination.clone(),
+            collection: route.collection.as_ref().map(|collection| collection.name.clone()),
+            is_matched: !values.is_empty(),
+            unfilled: unfilled.map(str::to_owned).collect(),
         }
-        routes
+    }
+
+    fn unmatched_requests(&self) -> BTreeMap<String, String> {
+        let unmatched = self.requests.iter().filter(|sent| sent.route.is_none());
+        unmatched.map(|sent| (sent.attempt.destination.clone(), sent.attempt.target.clone())).collect()
     }
 
     fn counts(&self, place: (usize, usize)) -> OperationCounts {

@@ -1,6 +1,7 @@
 //! What all seeds together exercised. A step that never succeeded, or an invariant that saw no data, proves nothing.
 
 use super::event_counts::EventCounts;
+use super::routes::RouteCoverage;
 use crate::application::AWAITED_TTL_S_MAX;
 use crate::application::file::{Application, Error, Source, Warning};
 use crate::application::record::{InvariantRecord, OperationCounts, Record};
@@ -26,6 +27,8 @@ pub struct Coverage {
     unfinished_jobs: BTreeMap<String, (u64, String)>,
     /// Requests, jobs, expiries and waits.
     pub events: EventCounts,
+    /// What the `@destination`s have recorded.
+    pub routes: RouteCoverage,
 }
 
 impl Coverage {
@@ -42,6 +45,7 @@ impl Coverage {
             migrated: 0,
             unfinished_jobs: BTreeMap::new(),
             events: EventCounts::default(),
+            routes: RouteCoverage::new(calm),
         }
     }
 
@@ -54,6 +58,7 @@ impl Coverage {
     pub fn add(&mut self, record: &Record) {
         self.changed_data |= record.changed_data;
         self.events.add(record);
+        self.routes.add(record);
         let migration = record.migration.as_ref();
         self.migrated += u64::from(migration.is_some_and(|it| it.ended_micros.is_some() && it.refusal.is_none()));
         for (sum, step) in self.steps.iter_mut().zip(&record.operations) {
@@ -87,7 +92,7 @@ impl Coverage {
         self.invariants.iter().map(|invariant| invariant.name.as_str()).collect()
     }
 
-    /// What was never exercised, except for the steps and invariants that are named.
+    /// What was never exercised, except for the steps, invariants and collections that are named.
     pub fn gaps(&self, excused: &[String]) -> Vec<String> {
         let steps = self.steps.iter().filter(|step| step.succeeded == 0 && !excused.contains(&step.name));
         let unreached = "no seed reached it; an earlier step ends its flow, or more seeds are needed";
@@ -98,6 +103,8 @@ impl Coverage {
         let voided = self.voided.iter().filter(|(name, _)| !excused.contains(name));
         let voided = voided.map(|(name, error)| gap(&error.to_string(), name));
         let mut gaps: Vec<String> = voided.chain(steps).chain(invariants).collect();
+        let unrecorded = self.routes.gaps().into_iter().filter(|(_, name)| !excused.iter().any(|it| it == name));
+        gaps.extend(unrecorded.map(|(words, name)| gap(&words, name)));
         if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
             gaps.push("no step succeeded, so nothing was tested".into());
         }
@@ -119,6 +126,7 @@ impl Coverage {
             |one: &InvariantRecord| format!("  {} was checked after {}", one.name, count(one.commits, "commit"));
         rows.extend(self.invariants.iter().map(checked));
         rows.extend(self.events.rows());
+        rows.extend(self.routes.rows());
         for step in &self.steps {
             rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which ended its flow", step.name)));
         }
@@ -172,7 +180,8 @@ pub fn lasting_records(workload: &Application, next: Option<&Source>, time_s: u6
 }
 
 fn gap(words: &str, name: &str) -> String {
-    printable(&format!("{}. If that is intended: --allow coverage:{name}", words.trim_end_matches('.')))
+    let stop = if words.ends_with(['.', '?']) { "" } else { "." };
+    printable(&format!("{words}{stop} If that is intended: --allow coverage:{name}"))
 }
 
 fn exhaustion(step: &OperationCounts) -> Option<String> {

@@ -10,9 +10,8 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub struct EventCounts {
     destinations: BTreeMap<String, Requests>,
-    /// The requests that each `@destination` has matched, by its place.
-    routes: BTreeMap<String, u64>,
-    jobs: BTreeMap<String, u64>,
+    /// How often each ran, and how often it failed.
+    jobs: BTreeMap<String, (u64, u64)>,
     expiries: BTreeMap<String, u64>,
     waits: u64,
     abandoned: u64,
@@ -32,13 +31,14 @@ struct Requests {
 impl EventCounts {
     /// Adds one seed.
     pub fn add(&mut self, record: &Record) {
-        for (location, requests) in &record.routes {
-            *self.routes.entry(location.clone()).or_default() += requests;
-        }
         for event in &record.events {
             match &event.kind {
                 EventKind::Commit(_) | EventKind::Call(_) => {}
-                EventKind::Job(job) => *self.jobs.entry(job.name.clone()).or_default() += 1,
+                EventKind::Job(job) => {
+                    let (runs, failures) = self.jobs.entry(job.name.clone()).or_default();
+                    *runs += 1;
+                    *failures += u64::from(job.error.is_some());
+                }
                 EventKind::Request(sent) => self.destinations.entry(sent.destination.clone()).or_default().add(sent),
                 EventKind::Expiry { collection, records } => {
                     *self.expiries.entry(collection.clone()).or_default() += records;
@@ -65,9 +65,10 @@ impl EventCounts {
                 ));
             }
         }
-        let unmatched = self.routes.iter().filter(|(_, requests)| **requests == 0);
-        rows.extend(unmatched.map(|(location, _)| format!("  no request matched the @destination at {location}")));
-        rows.extend(self.jobs.iter().map(|(name, runs)| format!("  the job {name} ran {}", count(*runs, "time"))));
+        for (name, &(runs, failures)) in &self.jobs {
+            let failed = if failures > 0 { format!(", and failed {}", count(failures, "time")) } else { String::new() };
+            rows.push(format!("  the job {name} ran {}{failed}", count(runs, "time")));
+        }
         rows.extend(self.expiries.iter().map(|(name, n)| format!("  {} of {name} expired", count(*n, "record"))));
         if self.waits + self.abandoned > 0 {
             rows.push(format!("  {} waited, and {} left early", count(self.waits, "flow"), self.abandoned));

@@ -9,6 +9,7 @@ mod migrated;
 mod options;
 mod output;
 mod replay;
+mod routes;
 mod search;
 
 pub use options::{ApplicationOptions, Init, output_path, remove_old_junit};

@@ -120,11 +120,13 @@ impl<'a> Search<'a> {
 
     /// The names of `--allow coverage:NAME`.
     fn excused(&self, coverage: &Coverage) -> Result<Vec<String>, Stop> {
-        let known = [coverage.steps(), coverage.invariants(), vec![READ_ONLY]].concat();
+        let known = [coverage.steps(), coverage.invariants(), coverage.routes.collections(), vec![READ_ONLY]].concat();
         let names = self.options.allow.iter().filter_map(|allowed| allowed.strip_prefix("coverage:"));
         let check = |name: &str| match known.contains(&name) {
             true => Ok(name.to_owned()),
-            false => Err(Stop::usage(format!("--allow coverage:{name}: no step or invariant has this name"))),
+            false => Err(Stop::usage(format!(
+                "--allow coverage:{name}: no step, invariant or collection of requests has this name"
+            ))),
         };
         names.map(check).collect()
     }
