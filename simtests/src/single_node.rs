@@ -10,7 +10,7 @@ use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
 use crate::operations::Operators;
 use crate::plan::{Plan, ScheduledNodeFault};
 use crate::rng::Rng;
-use crate::simfs::image::Policy;
+use crate::simfs::image::{Policy, draw_crashes};
 use crate::simfs::interpose;
 use crate::timeline;
 use crate::trace;
@@ -289,18 +289,15 @@ impl SingleNode {
     /// Opens and audits crash images at many positions of the recording: what a power failure there would have left.
     async fn audit_images(&mut self) -> Result<(), Violation> {
         let recordings = std::mem::take(&mut self.machine.recordings);
-        let total: u64 = recordings.iter().map(|recording| recording.ops.len() as u64).sum();
+        let ops = Vec::from_iter(recordings.iter().flat_map(|recording| &recording.ops));
         let mut rng = Rng::stream(self.plan.seed, "images");
-        let mut places: Vec<u64> = (0..self.plan.images.count).map(|_| rng.below(total.max(1))).collect();
-        places.sort_unstable();
-        let mut places = places.into_iter().peekable();
+        let mut crashes = draw_crashes(&ops, self.plan.images.count, &mut rng).into_iter().peekable();
         let mut before = 0;
         for (generation, recording) in recordings.iter().enumerate() {
             let mut disk = recording.before.clone();
             for (position, op) in recording.ops.iter().enumerate() {
                 disk.apply(op);
-                while places.next_if_eq(&(before + position as u64)).is_some() {
-                    let policy = *rng.pick(&Policy::ALL);
+                while let Some((_, policy)) = crashes.next_if(|(at, _)| *at == before + position) {
                     let image = disk.image(policy, &mut rng);
                     timeline::image(recording.stamps[position]);
                     let known = self.shared.with_history(|history| history.known(recording.stamps[position]));
@@ -315,7 +312,7 @@ impl SingleNode {
                     self.images += 1;
                 }
             }
-            before += recording.ops.len() as u64;
+            before += recording.ops.len();
         }
         Ok(())
     }

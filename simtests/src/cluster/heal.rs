@@ -18,6 +18,8 @@ use vivarium_storage::runtime;
 
 /// Writes and reads through every node that a healed cluster must answer.
 const PROBES: usize = 20;
+/// Each probes at most once in a run.
+const PROBE_PHASES: [&str; 3] = ["healed", "core", "recovery"];
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
 /// A client may have 25 online schema changes left, and each takes up to 40 round trips.
@@ -183,7 +185,8 @@ impl Cluster {
         }
         let workload = self.plan.knobs.workload;
         // What was added once cannot be added again.
-        let fresh = PROBES * self.slots.len() * usize::from(phase == "core");
+        let round = PROBE_PHASES.iter().position(|known| *known == phase).expect("the phase is listed");
+        let fresh = PROBES * self.slots.len() * round;
         if !workload.has(Workload::Mixed) {
             for index in these.iter().copied() {
                 for number in 0..PROBES {

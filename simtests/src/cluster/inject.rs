@@ -38,7 +38,7 @@ impl Cluster {
         let (mut lost, clients) = (self.cluster.lost_majority.clone(), self.plan.client_count());
         while now() - begun < time_max || lost.is_some() {
             self.poll()?;
-            if let Some(lost) = lost.take_if(|lost| now() - begun >= Duration::from_millis(lost.at_ms)) {
+            if let Some(lost) = lost.take_if(|lost| self.is_loss_due(lost, now() - begun)) {
                 self.lose_majority(&lost).await?;
             }
             while let Some((_, scheduled)) = schedule.next_if(|(at, _)| *at <= now()) {

@@ -35,6 +35,13 @@ impl StaleNodes {
 }
 
 impl Cluster {
+    /// Whether the majority is lost so long after the clients began. An application's calls are not in the history.
+    pub(super) fn is_loss_due(&self, lost: &LostMajority, elapsed: Duration) -> bool {
+        let may_wait = self.plan.application.is_none() && elapsed.as_secs() < self.plan.time_s;
+        let waits = may_wait && self.shared.with_history(|history| history.answered()) < lost.after_answers;
+        elapsed >= Duration::from_millis(lost.at_ms) && !waits
+    }
+
     /// Loses all members but one permanently, recovers that one, and lets others join it.
     pub(super) async fn lose_majority(&mut self, lost: &LostMajority) -> Result<(), Violation> {
         let topology = self.topology();

@@ -132,6 +132,8 @@ impl Cluster {
                 missing = missing - shards;
             }
         }
+        // The stores of an idle cluster are synced, and would all come back at the same entry.
+        self.probe("recovery", &[first].into()).await?;
         // Every log has all commits once its node has answered a strong read.
         for index in &survivors {
             self.until_ready(*index).await?;

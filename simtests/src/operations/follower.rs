@@ -9,13 +9,13 @@ use crate::check::Violation;
 use crate::check::backups::RecoveryPoint;
 use crate::node::NodeHandle;
 use crate::rng::Rng;
-use crate::simfs::{Disk, Drive, Policy, interpose};
+use crate::simfs::{Disk, Drive, Image, Policy, interpose};
 use madsim::task::{JoinHandle, spawn_local};
 use madsim::time::sleep;
 use std::cell::RefCell;
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 use vivarium_backup::archive::{self, Generation};
@@ -166,13 +166,11 @@ impl ContinuousBackup {
         self.nodes.insist(async |handle: NodeHandle| handle.recovery_point(back_micros).await).await
     }
 
-    /// Boots the machine until the follower has stopped cleanly. Returns its folder.
+    /// Boots the machine until the follower has stopped cleanly. Returns its folder after a last power failure.
     async fn supervise(&self, snapshot_interval: Option<Duration>) -> Result<Location, Violation> {
         let (mut disk, mut rng) = (Disk::default(), Rng::stream(self.seed, "disk/follower"));
         loop {
-            let (dir, image) = (self.backups.new_path()?, disk.image(Policy::KEEP, &mut rng));
-            let put = interpose::unrecorded(|| image.put(&dir));
-            put.map_err(|error| Violation::new("harness", "image", error.to_string()))?;
+            let dir = self.folder_of(&disk.image(Policy::KEEP, &mut rng))?;
             let drive = Drive::start("disk of the follower", &dir, disk);
             self.state.borrow_mut().drive = Some(drive);
             let options = self.options(&dir, snapshot_interval);
@@ -182,7 +180,7 @@ impl ContinuousBackup {
                 return Err(Violation::new("harness", "escape", call.clone()));
             }
             if has_stopped {
-                return Ok(Location::from(&dir));
+                return Ok(Location::from(&self.folder_of(&recording.after.image(Policy::DROP, &mut rng))?));
             }
             let (power, down) = if recording.cut { self.state.borrow().crash } else { (None, RETRY_DELAY) };
             note(&format!("the follower goes down: {power:?}"));
@@ -192,6 +190,12 @@ impl ContinuousBackup {
             };
             sleep(down).await;
         }
+    }
+
+    fn folder_of(&self, image: &Image) -> Result<PathBuf, Violation> {
+        let dir = self.backups.new_path()?;
+        let put = interpose::unrecorded(|| image.put(&dir));
+        put.map(|()| dir).map_err(|error| Violation::new("harness", "image", error.to_string()))
     }
 
     /// Runs followers on one store until one has stopped cleanly. Returns their folder, without failures.

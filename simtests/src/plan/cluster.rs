@@ -124,6 +124,9 @@ pub struct LostMajority {
     pub stale_ms: u64,
     /// The survivor loses power at the recovery's n-th disk change, and the recovery is restarted; 0 for never.
     pub after_changes: u64,
+    /// The loss also waits until so many calls are answered, while the run lasts. It then meets recent commits.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub after_answers: u64,
 }
 
 /// A cluster fault with its start and duration.
@@ -398,6 +401,7 @@ fn draw_lost(nodes: u64, bursts: &Bursts, rng: &mut Rng) -> LostMajority {
         stale_nodes: (0..stale_nodes).map(|_| rng.between(1, nodes)).collect(),
         stale_ms: rng.spread(1000, LASTS_MS_MAX),
         after_changes: if rng.chance(1, 2) { rng.spread(1, 100) } else { 0 },
+        after_answers: if rng.chance(3, 4) { rng.between(3, 30) } else { 0 },
     }
 }
 

@@ -67,6 +67,25 @@ impl Policy {
 
     /// Everything that was written, fsynced or not: what a process that is killed leaves.
     pub const KEEP: Policy = Policy { data: DataRule::Keep, entries: EntryRule::Journaled };
+    /// Only what was fsynced.
+    pub const DROP: Policy = Policy { data: DataRule::Drop, entries: EntryRule::Strict };
+    /// Writes with lost sectors in them.
+    const HOLES: Policy = Policy { data: DataRule::Sectors, entries: EntryRule::Journaled };
+}
+
+/// Draws crash images among these changes: the position of each one's last change, ascending, and its policy.
+///
+/// Every third leaves holes in a long write. Only there can a record keep its header and trailer and lose its middle.
+pub fn draw_crashes(ops: &[&Op], count: u64, rng: &mut Rng) -> Vec<(usize, Policy)> {
+    let is_long = |at: &usize| matches!(ops[*at], Op::Write { data, .. } if data.len() as u64 > 2 * SECTOR);
+    let long_writes = Vec::from_iter((0..ops.len()).filter(is_long));
+    let draw = |number: u64| match number.is_multiple_of(3) && !long_writes.is_empty() {
+        true => (*rng.pick(&long_writes), Policy::HOLES),
+        false => (rng.below(ops.len() as u64) as usize, *rng.pick(&Policy::ALL)),
+    };
+    let mut crashes = Vec::from_iter((1..=count).map(draw));
+    crashes.sort_by_key(|(at, _)| *at);
+    crashes
 }
 
 /// A file or a folder of an image.

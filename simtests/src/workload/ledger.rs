@@ -160,7 +160,12 @@ fn draw_visit(stamp: u64, rng: &mut Rng) -> Visit {
     let approach = approaches[rng.below(approaches.len() as u64) as usize];
     let slot = rng.below(SLOTS);
     let other = (slot + 1 + rng.below(SLOTS - 1)) % SLOTS;
-    // A long pause spans a renewal, or an election.
-    let pause_ms = if approach == Watch && rng.chance(1, 12) { 2500 } else { rng.spread(1, 32) };
+    let pause_ms = match approach {
+        // It spans a renewal, or an election.
+        Watch if rng.chance(1, 12) => 2500,
+        // It spans the visits of others.
+        Watch => rng.between(32, 256),
+        _ => rng.spread(1, 32),
+    };
     Visit { stamp, slot, other, approach, pause_ms }
 }
