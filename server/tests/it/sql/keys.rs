@@ -127,3 +127,14 @@ fn a_long_value_beside_a_list_of_keys_is_not_copied_for_each() {
     let peak_bytes = server.metric("vivarium_process_resident_memory_peak_bytes");
     assert!(peak_bytes < 1e9, "{peak_bytes}");
 }
+
+#[test]
+fn a_sorted_page_with_few_matches_is_answered_wherever_a_plain_scan_is_within_the_limit() {
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 10000");
+    let mut session =
+        server.session("CREATE TABLE t (id int PRIMARY KEY, k int NOT NULL, x int); CREATE INDEX ON t (k)");
+    for first in (0..7000).step_by(1000) {
+        session.run(&format!("INSERT INTO t SELECT i, i, i FROM generate_series({first}, {first} + 999) i"));
+    }
+    assert_eq!(session.rows("SELECT id FROM t WHERE x % 7000 = 6999 ORDER BY k LIMIT 5"), "6999");
+}
