@@ -13,6 +13,8 @@ const RARE_WORDS: [&str; 3] = ["wvae", "shoc", "stuyd"];
 const PREFIXES: [&str; 5] = ["wav", "st", "sho", "th", "w"];
 /// Some titles have all trigrams of one, but not the pattern. The last is too short for the index.
 const PATTERNS: [&str; 7] = ["wave", "Wave", "ock", "caf", "ve stu", "ing", "es"];
+/// The components of vectors are its multiples, so the squares of their distances are exact.
+const VECTOR_STEP: f32 = 1.0 / 64.0;
 
 pub(super) fn post(rng: &mut Rng, no: u64) -> Value {
     let (title, body, secret) = (text(rng, 4), rng.chance(4, 5).then(|| text(rng, 12)), text(rng, 3));
@@ -66,9 +68,18 @@ pub(super) fn question_after(rng: &mut Rng, caller: Caller, write: &Write) -> Qu
     }
 }
 
+/// Two questions about a drawn vector. One has a radius that ends just beyond `known`, so any rounding must be allowed for.
+pub(super) fn close_questions(rng: &mut Rng, known: &[f32]) -> [Question; 2] {
+    let origin = vector(rng);
+    let square: f32 = origin.iter().zip(known).map(|(one, other)| (one - other) * (one - other)).sum();
+    let radius = f64::from(square + VECTOR_STEP * VECTOR_STEP / 2.0).sqrt();
+    let conditions = [Condition::NearestVectors(origin.clone()), Condition::NearVector(origin, radius)];
+    conditions.map(|condition| Question { caller: Caller::Admin, team: None, condition })
+}
+
 /// They share one large component, and differ so little that the cache's rounding changes their order.
 pub(super) fn vector(rng: &mut Rng) -> Vec<f32> {
-    [100.0].into_iter().chain((0..3).map(|_| rng.below(128) as f32 / 64.0)).collect()
+    [100.0].into_iter().chain((0..3).map(|_| rng.below(128) as f32 * VECTOR_STEP)).collect()
 }
 
 /// Within 30 km of a point on the antimeridian.

@@ -9,7 +9,7 @@ mod watcher;
 use super::request::{code, execute, is_fault, on_database};
 use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
-use crate::check::search::{Answer, Caller, Condition, LIST, Question, Write, Writes, number, violation};
+use crate::check::search::{Answer, Caller, Condition, LIST, Question, Write, Writes, number, vector_of, violation};
 use crate::node::NodeHandle;
 use crate::plan::{Operation, Plan, SearchStep};
 use crate::rng::Rng;
@@ -126,6 +126,7 @@ impl Blog {
             return Ok(());
         }
         self.read(None).await?;
+        self.read_close_vectors().await?;
         self.check(&self.state.answers.take())?;
         self.settle(&watchers).await?;
         // Each of these writes only entries in ranges that the live searches have found empty.
@@ -235,6 +236,18 @@ impl Blog {
             }
             let (version, present_min) = (past.unwrap_or(version), past.map(|_| acknowledged));
             self.state.answers.borrow_mut().push(Answer { question, version, present_min, list: data["posts"].take() });
+        }
+        Ok(())
+    }
+
+    async fn read_close_vectors(&self) -> Result<(), Violation> {
+        let posts = self.state.writes.borrow().posts_at(u64::MAX);
+        for known in posts.iter().filter_map(vector_of) {
+            for question in self.draw(|rng| draw::close_questions(rng, &known)) {
+                let query = format!("query ({VARIABLES}) {{ {LIST} }}");
+                let (mut data, version) = self.ask(question.caller, query, &question.variables()).await?;
+                self.check(&[Answer { question, version, present_min: None, list: data["posts"].take() }])?;
+            }
         }
         Ok(())
     }
