@@ -68,6 +68,16 @@ impl Group {
         })
     }
 
+    /// Acknowledges the committed entries to the leader of a notice. If it has missed the response to an earlier
+    /// snapshot, it would require further ones, although its log may reach back to this node.
+    pub fn acknowledge_committed(&mut self, required: SnapshotRequired) {
+        if required.term == self.term() {
+            let (msg_type, index) = (MessageType::MsgAppendResponse, self.raw.raft.raft_log.committed);
+            let (from, to, term) = (self.options.node, required.from, required.term);
+            self.raw.raft.msgs.push(Message { msg_type, from, to, term, index, ..Default::default() });
+        }
+    }
+
     /// Records a snapshot notice and returns true, because the data must be fetched first. If this node already has the
     /// entry, returns false, so that raft-rs responds and replication continues.
     pub(super) fn intercept_snapshot(&mut self, message: &Message) -> bool {

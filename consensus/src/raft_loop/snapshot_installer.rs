@@ -91,6 +91,8 @@ impl SnapshotInstaller {
             }
             Err(reason) => {
                 tracing::warn!(%reason, from = required.from, "a checkpoint could not be fetched");
+                // The only replica of a shard gets no snapshot, and can catch up only from the log.
+                group.acknowledge_committed(required);
                 // The same leader will repeat its notice if necessary; a new leader's notice is already pending.
                 if let Some(newest) = self.required.filter(|newest| newest.from != required.from) {
                     self.fetch(newest);
