@@ -178,6 +178,7 @@ impl Applier {
                 shards.obtain_parts(*index, decision).await?;
             }
             let _work = self.config.store.activity().begin();
+            shards.cancel_copies_without_parts(decisions)?;
             let _assignment = shards.lock_assignment();
             if decisions.iter().all(|(_, decision)| shards.missing_parts(decision).is_empty()) {
                 // Parts fill the log too.

@@ -48,6 +48,19 @@ impl LocalShards {
         }
     }
 
+    /// Cancels the copies that have begun while the parts of these decisions were obtained. They need those parts too,
+    /// and would begin again during each further attempt.
+    ///
+    /// # Errors
+    /// Only fatal errors.
+    pub fn cancel_copies_without_parts(&self, decisions: &[(u64, Decision)]) -> Result<()> {
+        let missing = decisions.iter().fold(ShardSet::EMPTY, |all, (_, decision)| all | self.missing_parts(decision));
+        if missing.is_empty() {
+            return Ok(());
+        }
+        self.assign(|holdings| holdings.held | (holdings.copying - missing))
+    }
+
     /// Fetches a transaction's part for `shards` from peers. Also returns whether every queried peer responded.
     pub async fn fetch_part(&self, prepared: PreparedTransaction, shards: ShardSet) -> (PreparedWrites, bool) {
         let (client, mut found, mut have_all_responded) = (&self.client, PreparedWrites::empty(prepared), true);
