@@ -50,7 +50,9 @@ impl SortKey {
 
     /// Compares two positions in one order. Ids break ties in the direction of the first key.
     pub fn compare(&self, other: &SortKey, order: &[OrderKey]) -> Ordering {
-        let keys = order.iter().zip(self.values.iter().zip(&other.values));
+        // Ids are unique. A key after the id could only move a changed record past its own cursor.
+        let deciding = order.iter().position(|key| key.path == ["id"]).map_or(order.len(), |at| at + 1);
+        let keys = order[..deciding].iter().zip(self.values.iter().zip(&other.values));
         let by_values = first_difference(keys.map(|(key, (one, other))| key.direction.compare(one, other)));
         let descending = order.first().is_some_and(|key| key.direction.is_descending());
         by_values.then_with(|| if descending { other.id.cmp(&self.id) } else { self.id.cmp(&other.id) })
