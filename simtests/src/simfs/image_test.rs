@@ -156,6 +156,5 @@ fn an_image_makes_a_disk_that_gives_the_same_image() {
     ];
     let mut rng = Rng::stream(3, "again");
     let image = disk(&ops).image(Policy::KEEP, &mut rng);
-    let drop = Policy { data: DataRule::Drop, entries: EntryRule::Strict };
-    assert_eq!(Disk::from_image(&image).image(drop, &mut rng), image);
+    assert_eq!(Disk::from_image(&image).image(Policy::DROP, &mut rng), image);
 }
