@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node};
-use vivarium_storage::runtime::{self, Instant, mutant};
+use vivarium_storage::runtime::{self, Instant, Task, mutant};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, Version};
 
 /// The pause after a failure or a lack of memory, which the next attempt would likely meet again.
@@ -39,6 +39,7 @@ pub(super) struct CachedField {
     path: Vec<FieldId>,
     memory: MemoryBudget,
     state: Mutex<State>,
+    _idle_timer: Task,
 }
 
 struct State {
@@ -71,16 +72,15 @@ impl VectorCache {
     pub(super) fn field(&self, collection: CollectionId, path: &[FieldId]) -> Arc<CachedField> {
         let create = || {
             let state = State { generations: Vec::new(), is_refreshing: false, is_used: true, fell_short_at: None };
-            let field = Arc::new(CachedField {
+            Arc::new_cyclic(|field| CachedField {
                 catalog: self.catalog.clone(),
                 catalog_version: self.catalog_version,
                 collection,
                 path: path.to_vec(),
                 memory: self.memory.clone(),
                 state: Mutex::new(state),
-            });
-            runtime::spawn("idle vector cache", drop_when_idle(Arc::downgrade(&field))).detach();
-            field
+                _idle_timer: runtime::spawn("idle vector cache", drop_when_idle(field.clone())),
+            })
         };
         let mut fields = self.fields.lock().unwrap_or_else(PoisonError::into_inner);
         fields.entry((collection, path.to_vec())).or_insert_with(create).clone()
