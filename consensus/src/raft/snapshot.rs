@@ -72,7 +72,7 @@ impl Group {
     /// snapshot, it would require further ones, although its log may reach back to this node.
     pub fn acknowledge_committed(&mut self, required: SnapshotRequired) {
         if required.term == self.term() {
-            let (msg_type, index) = (MessageType::MsgAppendResponse, self.raw.raft.raft_log.committed);
+            let (msg_type, index) = (MessageType::MsgAppendResponse, self.committed_index());
             let (from, to, term) = (self.options.node, required.from, required.term);
             self.raw.raft.msgs.push(Message { msg_type, from, to, term, index, ..Default::default() });
         }
