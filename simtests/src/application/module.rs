@@ -13,9 +13,6 @@ use vivarium_schema::javascript::{Place, SourceMap};
 /// The root fields of buckets.
 const BUCKET_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
 
-/// The file that the engine names for the text of a `JSON.parse`.
-const PARSED_TEXT: &str = "<input>";
-
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 /// A module with its schema.
@@ -153,8 +150,7 @@ pub fn own_frame(module: &Source, stack: &[String]) -> Option<Place> {
         let (column, line) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
         Some(Place { file: parts.next()?.to_owned(), line, column })
     };
-    let is_own = |place: &Place| place.is_own() && place.file != PARSED_TEXT;
-    stack.iter().filter_map(place).find(is_own).map(|place| beside(module, place))
+    stack.iter().filter_map(place).find(Place::is_own).map(|place| beside(module, place))
 }
 
 /// The files of stacks and source maps are relative to the module's folder.

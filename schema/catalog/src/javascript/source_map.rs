@@ -12,6 +12,8 @@ const COMMENT: &str = "//# sourceMappingURL=";
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 /// The file of code that a bundler has added.
 const BUNDLE: &str = "<bundle>";
+/// The file that the engine names for the text of a `JSON.parse`.
+const PARSED_TEXT: &str = "<input>";
 const PACKAGES: &str = "node_modules/";
 /// The name of a source, with the root, is repeated in each frame of a stack.
 const NAME_BYTES_MAX: usize = 1 << 10;
@@ -184,9 +186,9 @@ impl PartialEq for LazySourceMap {
 impl Eq for LazySourceMap {}
 
 impl Place {
-    /// Whether it is neither in a package nor in what a bundler has added.
+    /// Whether it is not in a package, in what a bundler has added, or in a parsed text.
     pub fn is_own(&self) -> bool {
-        self.file != BUNDLE && !self.file.starts_with(PACKAGES)
+        self.file != BUNDLE && self.file != PARSED_TEXT && !self.file.starts_with(PACKAGES)
     }
 }
 
