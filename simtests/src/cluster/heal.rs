@@ -18,12 +18,28 @@ use vivarium_storage::runtime;
 
 /// Writes and reads through every node that a healed cluster must answer.
 const PROBES: usize = 20;
-/// Each probes at most once in a run.
-const PROBE_PHASES: [&str; 3] = ["healed", "core", "recovery"];
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
 /// A client may have 25 online schema changes left, and each takes up to 40 round trips.
 const WORKLOAD_ROUND_TRIPS: u32 = 1_000;
+
+/// When nodes are probed. Each phase probes at most once in a run.
+#[derive(Clone, Copy)]
+pub(super) enum ProbePhase {
+    Healed,
+    Core,
+    Recovery,
+}
+
+impl ProbePhase {
+    fn name(self) -> &'static str {
+        match self {
+            ProbePhase::Healed => "healed",
+            ProbePhase::Core => "core",
+            ProbePhase::Recovery => "recovery",
+        }
+    }
+}
 
 impl Cluster {
     /// Ends all faults. Clocks that jumped or drift stay wrong: nothing may depend on them.
@@ -82,7 +98,7 @@ impl Cluster {
         }
         self.recover_these(&others).await?;
         self.finish_workload().await?;
-        self.probe("core", &others).await?;
+        self.probe(ProbePhase::Core, &others).await?;
         for index in broken {
             self.read_while_cut_off(index).await?;
         }
@@ -179,14 +195,14 @@ impl Cluster {
     }
 
     /// Each of these nodes answers reads and writes.
-    pub(super) async fn probe(&mut self, phase: &str, these: &BTreeSet<usize>) -> Result<(), Violation> {
+    pub(super) async fn probe(&mut self, phase: ProbePhase, these: &BTreeSet<usize>) -> Result<(), Violation> {
         if self.plan.application.is_some() {
             return self.probe_nodes(these).await;
         }
         let workload = self.plan.knobs.workload;
         // What was added once cannot be added again.
-        let round = PROBE_PHASES.iter().position(|known| *known == phase).expect("the phase is listed");
-        let fresh = PROBES * self.slots.len() * round;
+        let fresh = PROBES * self.slots.len() * phase as usize;
+        let phase = phase.name();
         if !workload.has(Workload::Mixed) {
             for index in these.iter().copied() {
                 for number in 0..PROBES {

@@ -39,6 +39,7 @@ use crate::timeline;
 use crate::trace;
 use crate::verdict::RunStats;
 use clock_steps::ClockSteps;
+use heal::ProbePhase;
 use lost_majority::StaleNodes;
 use madsim::runtime::Handle;
 use membership::Membership;
@@ -182,7 +183,7 @@ impl Cluster {
         }
         self.finish_workload().await?;
         self.poll_during(self.operators.clone().finish()).await?;
-        self.probe("healed", &self.members.clone()).await?;
+        self.probe(ProbePhase::Healed, &self.members.clone()).await?;
         self.check_regions().await?;
         self.check_feeds().await?;
         self.inject_isolated_faults().await?;

@@ -2,6 +2,7 @@
 //!
 //! No client works meanwhile, so nothing may be lost: the audit that follows expects every acknowledged write.
 
+use super::heal::ProbePhase;
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::{Violation, muted_checkers};
 use crate::node::{AdminResult, NodeHandle, Start};
@@ -133,7 +134,7 @@ impl Cluster {
             }
         }
         // The stores of an idle cluster are synced, and would all come back at the same entry.
-        self.probe("recovery", &[first].into()).await?;
+        self.probe(ProbePhase::Recovery, &[first].into()).await?;
         // Every log has all commits once its node has answered a strong read.
         for index in &survivors {
             self.until_ready(*index).await?;
