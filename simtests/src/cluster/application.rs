@@ -9,7 +9,7 @@ use crate::timeline;
 use std::collections::BTreeSet;
 use std::path::Path;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node};
-use vivarium_storage::runtime::now;
+use vivarium_storage::runtime::{Instant, now};
 
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
@@ -66,7 +66,9 @@ impl Cluster {
             let mut outcome = None;
             for _ in 0..PROBE_ATTEMPTS_MAX {
                 let handle = self.member_handle(*index)?;
-                let probe = handle.run(|databases| async move { commit_nothing(databases.main().node()).await });
+                let probe = handle.run(|databases| async move {
+                    commit_nothing(databases.main().node(), now() + RECOVERY_TIME_MAX).await
+                });
                 outcome = self.poll_during(async { Ok(probe.await) }).await?;
                 if matches!(outcome, Some(Ok(()))) {
                     break;
@@ -87,8 +89,7 @@ impl Cluster {
 }
 
 /// A key makes an empty transaction go through the log.
-async fn commit_nothing(node: &Node) -> Result<(), Error> {
-    let deadline = now() + RECOVERY_TIME_MAX;
+pub(super) async fn commit_nothing(node: &Node, deadline: Instant) -> Result<(), Error> {
     let idempotency = Some(IdempotencyKey(node.runtime().random().to_be_bytes().to_vec()));
     let transaction = node.begin(Consistency::Strong, deadline).await?;
     transaction.commit(CommitOptions { idempotency, answer: Vec::new() }, deadline).await.map(drop)

@@ -1,12 +1,13 @@
 //! What the feeds of a healed cluster owe: they keep up, and a learner that is cut off from its source still serves.
 //! One that is cut off from all nodes gives up its leader.
 
+use super::application::commit_nothing;
 use super::liveness::violation;
 use super::{Cluster, RECOVERY_TIME_MAX};
 use crate::check::Violation;
 use crate::timeline;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, FeedStatus, IdempotencyKey, Node};
+use vivarium_consensus::{Consistency, Error, FeedStatus, Node};
 use vivarium_storage::runtime::{self, sometimes};
 
 /// A feed that fell back before the healing has begun again by then.
@@ -91,8 +92,6 @@ impl Cluster {
 
 async fn write_and_read(node: &Node) -> Result<(), Error> {
     let deadline = runtime::now() + RECOVERY_TIME_MAX;
-    let idempotency = Some(IdempotencyKey(node.runtime().random().to_be_bytes().to_vec()));
-    let transaction = node.begin(Consistency::Strong, deadline).await?;
-    transaction.commit(CommitOptions { idempotency, answer: Vec::new() }, deadline).await?;
+    commit_nothing(node, deadline).await?;
     node.begin(Consistency::Strong, deadline).await.map(drop)
 }
