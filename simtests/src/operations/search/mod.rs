@@ -220,11 +220,9 @@ impl Blog {
 
     /// Asks drawn questions of the present, or of a past version.
     async fn read(&self, past: Option<u64>) -> Result<(), Violation> {
-        let as_of = past.map(|version| format!(r#"@asOf(version: "{version:016}")"#)).unwrap_or_default();
         for caller in CALLERS.repeat(QUESTIONS) {
             let (question, acknowledged) = (self.draw(|rng| draw::question(rng, caller)), self.newest());
-            let query = format!("query ({VARIABLES}) {as_of} {{ {LIST} }}");
-            let (mut data, version) = self.ask(caller, query, &question.variables()).await?;
+            let (list, version) = self.list(&question, past).await?;
             if past.is_none() && version < acknowledged {
                 return Err(violation(
                     "stale",
@@ -235,7 +233,7 @@ impl Blog {
                 sometimes("a user searches a past in which a hidden post was open");
             }
             let (version, present_min) = (past.unwrap_or(version), past.map(|_| acknowledged));
-            self.state.answers.borrow_mut().push(Answer { question, version, present_min, list: data["posts"].take() });
+            self.state.answers.borrow_mut().push(Answer { question, version, present_min, list });
         }
         Ok(())
     }
@@ -244,12 +242,19 @@ impl Blog {
         let posts = self.state.writes.borrow().posts_at(u64::MAX);
         for known in posts.iter().filter_map(vector_of) {
             for question in self.draw(|rng| draw::close_questions(rng, &known)) {
-                let query = format!("query ({VARIABLES}) {{ {LIST} }}");
-                let (mut data, version) = self.ask(question.caller, query, &question.variables()).await?;
-                self.check(&[Answer { question, version, present_min: None, list: data["posts"].take() }])?;
+                let (list, version) = self.list(&question, None).await?;
+                self.check(&[Answer { question, version, present_min: None, list }])?;
             }
         }
         Ok(())
+    }
+
+    /// The posts that a question finds now or at a past version, and the version of the response.
+    async fn list(&self, question: &Question, past: Option<u64>) -> Result<(Value, u64), Violation> {
+        let as_of = past.map(|version| format!(r#"@asOf(version: "{version:016}")"#)).unwrap_or_default();
+        let query = format!("query ({VARIABLES}) {as_of} {{ {LIST} }}");
+        let (mut data, version) = self.ask(question.caller, query, &question.variables()).await?;
+        Ok((data["posts"].take(), version))
     }
 
     /// Whether a post that was open at a version is not open now.
