@@ -100,9 +100,8 @@ impl Module {
 
     /// What runs of this workload leave untested.
     pub(super) fn notes(&self, workload: &file::Application) -> Vec<String> {
-        let steps = workload.steps().map(|step| &step.operation);
-        let operations = steps.chain(workload.invariants.iter().map(|invariant| &invariant.operation));
-        let called = BTreeSet::from_iter(operations.flat_map(|it| &it.selected).map(|root| root.field.clone()));
+        let called =
+            BTreeSet::from_iter(workload.operations().flat_map(|it| &it.selected).map(|root| root.field.clone()));
         let mut notes = Vec::from_iter(self.roots.difference(&called).map(|name| format!("no step calls {name}")));
         let logic = &workload.catalog.logic;
         notes.extend(logic.hooks.iter().map(|hook| format!("the hook {} is not called", hook.name)));

@@ -291,10 +291,8 @@ fn check_allowed(
             |name| format!("--allow {allowed}: the module has no function {name}.{}", did_you_mean(name, words()));
         return unknown.map(refusal).map_or(Ok(()), Err);
     }
-    let steps = workload.steps().map(|step| &step.operation);
-    let operations = steps.chain(workload.invariants.iter().map(|invariant| &invariant.operation));
     let names: Vec<&str> =
-        operations.map(|operation| &operation.name).chain(destinations).map(String::as_str).collect();
+        workload.operations().map(|operation| &operation.name).chain(destinations).map(String::as_str).collect();
     match subject.filter(|subject| !names.contains(subject)) {
         Some(name) => {
             Err(format!("--allow {allowed}: the files have no operation {name}.{}", did_you_mean(name, names)))

@@ -146,6 +146,12 @@ impl Application {
         self.flows.iter().flat_map(|flow| &flow.steps)
     }
 
+    /// The operations of all steps and invariants.
+    pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
+        let steps = self.steps().map(|step| &step.operation);
+        steps.chain(self.invariants.iter().map(|invariant| &invariant.operation))
+    }
+
     /// Those of the next schema, which keeps the collections of destinations.
     fn next_definitions<'a>(&self, next: &'a Source) -> Result<Definitions<'a>, Errors> {
         let mut definitions = Definitions::parse(std::slice::from_ref(next))?;

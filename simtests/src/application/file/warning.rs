@@ -53,9 +53,7 @@ impl Application {
 
     /// A claim for which all callers with claims name the same value.
     fn single_tenant(&self, claim: &Claim) -> Option<Warning> {
-        let steps = self.steps().map(|step| &step.operation);
-        let operations = steps.chain(self.invariants.iter().map(|invariant| &invariant.operation));
-        let mut named = operations.filter_map(|it| Some((&it.position, it.claims.as_ref()?.get(&claim.path))));
+        let mut named = self.operations().filter_map(|it| Some((&it.position, it.claims.as_ref()?.get(&claim.path))));
         let (position, value) = named.next()?;
         let message = format!(
             "All callers have {} as their claim {}, so none meets the data of another tenant.",

@@ -75,9 +75,8 @@ impl Run {
 
     /// Gives claims to each of these users, and to some callers of each other role that has a JWT.
     fn draw_claims(&self, mut records: BTreeMap<Caller, Vec<Value>>) {
-        let steps = self.workload.steps().map(|step| &step.operation);
-        let operations = steps.chain(self.workload.invariants.iter().map(|invariant| &invariant.operation));
-        let callers = BTreeSet::from_iter(operations.filter(|it| it.claims.is_some()).map(|it| &it.caller));
+        let callers =
+            BTreeSet::from_iter(self.workload.operations().filter(|it| it.claims.is_some()).map(|it| &it.caller));
         let mut earlier = 0;
         for caller in callers {
             let records = records.remove(caller).unwrap_or_else(|| vec![Value::Null; CALLERS_WITHOUT_RECORD]);
