@@ -164,10 +164,7 @@ impl Reader<'_> {
         aggregates: &mut [Aggregator<'_>],
         budget: &mut AggregateBudget,
     ) -> Result<(), TransactionError> {
-        let elements = match &access_path.access {
-            Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
-            _ => Vec::new(),
-        };
+        let elements = self.resolved_elements(access_path).await?;
         sometimes("an index tells what records add up to");
         let Some(parents) = parents else {
             for range in self.aggregate_ranges(access_path, &elements, None) {
@@ -293,10 +290,7 @@ impl Reader<'_> {
             aggregates.try_for_each(|aggregate| aggregate.record(record, budget))
         }
         if let Some(parents) = parents {
-            let elements = match &access_path.access {
-                Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
-                _ => Vec::new(),
-            };
+            let elements = self.resolved_elements(access_path).await?;
             let pairs = self.related_pairs(access_path, &elements, parents).await?;
             for pairs in pairs.chunks(BATCH) {
                 self.check_deadline()?;

@@ -97,10 +97,7 @@ impl Reader<'_> {
             None => vec![Source::Records(self.all_matching_ids(access_path).await?)],
             Some(parents) if is_indexed => parents.iter().map(|parent| Source::Indexes(Some(*parent))).collect(),
             Some(parents) => {
-                let elements = match &access_path.access {
-                    Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
-                    _ => Vec::new(),
-                };
+                let elements = self.resolved_elements(access_path).await?;
                 let mut related = vec![Vec::new(); parents.len()];
                 for (id, parent) in self.related_pairs(access_path, &elements, parents).await? {
                     related[parent].push(id);

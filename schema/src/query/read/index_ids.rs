@@ -29,6 +29,14 @@ pub(super) struct CandidateIds {
 }
 
 impl Reader<'_> {
+    /// The elements of a path through an index, with their subqueries resolved. Other paths have none.
+    pub(super) async fn resolved_elements(&mut self, path: &AccessPath) -> Result<Vec<Element>, TransactionError> {
+        match &path.access {
+            Access::Index { elements, .. } => self.resolve_subqueries(elements).await,
+            _ => Ok(Vec::new()),
+        }
+    }
+
     /// Runs the subqueries among the bounds and replaces them with their ids.
     pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, TransactionError> {
         Ok(self.resolve_within(elements, usize::MAX).await?.expect("nothing is more than the most"))
