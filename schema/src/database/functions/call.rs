@@ -123,14 +123,7 @@ impl Execution<'_> {
             };
             step = call.resume(answer).await?;
         }
-        match step {
-            Step::Done(result) if result.len() <= JSON_BYTES_MAX => Ok(result),
-            Step::Threw(thrown) => {
-                let operation = thrown.operation.and_then(|number| failures.remove(&number));
-                Err(Ending::Threw(thrown, operation))
-            }
-            _ => Err(exceeded(&format!("returns more than {JSON_BYTES_MAX} bytes"), JSON_BYTES_MAX).into()),
-        }
+        result_of(step, failures)
     }
 
     /// The sender of a hook learns nothing before it has proved who it is. The function's author may need to know why.
@@ -144,5 +137,17 @@ impl Execution<'_> {
             _ => {}
         }
         unverified.into()
+    }
+}
+
+/// The result of a call's last step, as JSON. `failures` has its failed operations by their numbers.
+pub(super) fn result_of(step: Step, mut failures: BTreeMap<usize, FailedOperation>) -> Result<String, Ending> {
+    match step {
+        Step::Done(result) if result.len() <= JSON_BYTES_MAX => Ok(result),
+        Step::Threw(thrown) => {
+            let operation = thrown.operation.and_then(|number| failures.remove(&number));
+            Err(Ending::Threw(thrown, operation))
+        }
+        _ => Err(exceeded(&format!("returns more than {JSON_BYTES_MAX} bytes"), JSON_BYTES_MAX).into()),
     }
 }

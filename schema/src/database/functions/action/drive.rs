@@ -2,12 +2,11 @@
 
 use super::Action;
 use super::pending::{Answer, Pending};
-use crate::database::functions::call::Ending;
+use crate::database::functions::Party;
+use crate::database::functions::call::{Ending, result_of};
 use crate::database::functions::engine::Claim;
-use crate::database::functions::meter::exceeded;
 use crate::database::functions::steps::Call;
 use crate::database::functions::tx::{Purpose, Tx};
-use crate::database::functions::{JSON_BYTES_MAX, Party};
 use crate::database::request::execution::Execution;
 use crate::database::request::response;
 use crate::{ApiError, Code};
@@ -65,18 +64,10 @@ impl Action {
         }
         let started = call.engine.with_tx(|tx| tx.effects.take());
         drop(call);
-        match step {
-            Step::Done(result) if result.len() <= JSON_BYTES_MAX => {
-                pending.start(started).await?;
-                pending.finish().await?;
-                Ok(result)
-            }
-            Step::Threw(thrown) => {
-                let operation = thrown.operation.and_then(|number| failures.remove(&number));
-                Err(Ending::Threw(thrown, operation))
-            }
-            _ => Err(exceeded(&format!("returns more than {JSON_BYTES_MAX} bytes"), JSON_BYTES_MAX).into()),
-        }
+        let result = result_of(step, failures)?;
+        pending.start(started).await?;
+        pending.finish().await?;
+        Ok(result)
     }
 
     fn out_of_time(&self, pending: &Pending<'_>) -> ApiError {
