@@ -44,12 +44,8 @@ pub(super) async fn choose_analyzer(node: &Node, previous: &Catalog, target: &mu
 /// # Errors
 /// `Refused` while there are outdated members, and node errors.
 pub(super) async fn check_rebuilding_rollback(node: &Node) -> Result<(), Error> {
-    let outdated = node.outdated_members().await?;
-    if outdated.is_empty() {
-        return Ok(());
-    }
     let reason = "A failed schema change that an older release began has not been rolled back yet.";
-    Err(Error::Refused(format!("{reason} {}", upgrade_advice(&outdated))))
+    refuse_if_outdated(node, reason).await
 }
 
 /// Guards a change of several stages, because all but the first rely on dual writes.
@@ -57,12 +53,17 @@ pub(super) async fn check_rebuilding_rollback(node: &Node) -> Result<(), Error> 
 /// # Errors
 /// `Refused` while there are outdated members, and node errors.
 pub(super) async fn check_stages(node: &Node) -> Result<(), Error> {
+    let reason =
+        "Nothing was applied. Older releases cannot make these statements one change; they may work one by one.";
+    refuse_if_outdated(node, reason).await
+}
+
+async fn refuse_if_outdated(node: &Node, reason: &str) -> Result<(), Error> {
     let outdated = node.outdated_members().await?;
     if outdated.is_empty() {
         return Ok(());
     }
-    let reason = "Older releases cannot make these statements one change; they may work one by one.";
-    Err(Error::Refused(format!("Nothing was applied. {reason} {}", upgrade_advice(&outdated))))
+    Err(Error::Refused(format!("{reason} {}", upgrade_advice(&outdated))))
 }
 
 /// Whether every write that is valid under `target` also maintains `previous`, so that a rollback has nothing to repair.
