@@ -7,7 +7,7 @@ use super::{Limits, order_by};
 use crate::catalog::limits::GROUP_NODES_DEFAULT;
 use crate::catalog::{Catalog, Collection, Field, KeyForm, Statistic};
 use crate::error::bad_input;
-use crate::filter::Having;
+use crate::filter::{Having, parse_direction};
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::{
     FieldAggregate, GroupKey, GroupNodes, GroupOrder, GroupSortKey, Grouping, add_field_aggregate,
@@ -16,7 +16,6 @@ use crate::query::order::ReorderedEnum;
 use crate::scalar::{Bucket, Zone};
 use crate::{ApiError, Code, Input, PathItem};
 use std::borrow::Cow;
-use vivarium_storage::key::Direction;
 
 /// Maximum keys of one `groups`: more would yield single-record groups.
 const KEYS_MAX: usize = 8;
@@ -185,12 +184,8 @@ impl GroupBinder<'_> {
             let (Input::Enum(word) | Input::String(word)) = value else {
                 return Err(bad_input("Give a direction: ASC or DESC.", &path));
             };
-            let (direction, nulls_first) = match word.as_str() {
-                "ASC" | "ASC_NULLS_FIRST" => (Direction::Ascending, true),
-                "ASC_NULLS_LAST" => (Direction::Ascending, false),
-                "DESC" | "DESC_NULLS_LAST" => (Direction::Descending, false),
-                "DESC_NULLS_FIRST" => (Direction::Descending, true),
-                _ => return Err(bad_input(&format!("There is no direction {word}."), &path)),
+            let Some((direction, nulls_first)) = parse_direction(word) else {
+                return Err(bad_input(&format!("There is no direction {word}."), &path));
             };
             order.push(GroupOrder { by, direction, nulls_first });
         }

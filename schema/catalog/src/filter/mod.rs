@@ -39,7 +39,7 @@ pub(crate) use reads::Extent;
 pub use reads::Read;
 pub use route::{Hop, Leg, Reach, Route, Way};
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
-pub use sort_key::SortKey;
+pub use sort_key::{SortKey, parse_direction};
 
 /// A compiled predicate over the records of one collection.
 #[derive(Clone, Debug)]

@@ -95,14 +95,21 @@ impl SortKey {
 
     fn directed(fold: Fold, input: &Input) -> Result<SortKey, ApiError> {
         let name = if let Input::Enum(name) = input { name.as_str() } else { "" };
-        let (direction, nulls_first) = match name {
-            "ASC" | "ASC_NULLS_FIRST" => (Direction::Ascending, true),
-            "ASC_NULLS_LAST" => (Direction::Ascending, false),
-            "DESC" | "DESC_NULLS_LAST" => (Direction::Descending, false),
-            "DESC_NULLS_FIRST" => (Direction::Descending, true),
-            _ => return Err(failure("Give a direction: ASC or DESC.".to_owned())),
+        let Some((direction, nulls_first)) = parse_direction(name) else {
+            return Err(failure("Give a direction: ASC or DESC.".to_owned()));
         };
         Ok(SortKey { fold, counted: None, direction, nulls_first, ranks: Vec::new() })
+    }
+}
+
+/// The direction that a name such as `ASC_NULLS_LAST` stands for, and whether nulls come first.
+pub fn parse_direction(name: &str) -> Option<(Direction, bool)> {
+    match name {
+        "ASC" | "ASC_NULLS_FIRST" => Some((Direction::Ascending, true)),
+        "ASC_NULLS_LAST" => Some((Direction::Ascending, false)),
+        "DESC" | "DESC_NULLS_LAST" => Some((Direction::Descending, false)),
+        "DESC_NULLS_FIRST" => Some((Direction::Descending, true)),
+        _ => None,
     }
 }
 
