@@ -65,7 +65,7 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases cannot read a schema that has a GeoPoint or a Vector.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).filter_map(|field| field.vector).any(|space| space.approximate),
+        is_used: |catalog| catalog.all_fields().filter_map(|field| field.vector).any(|space| space.approximate),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand an approximate @vector.",
     },
@@ -81,19 +81,21 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         is_used: |catalog| {
-            fields(catalog).filter_map(|field| field.search).any(|it| it.names_analyzer || !it.analyzer.is_first())
+            catalog.all_fields().filter_map(|field| field.search).any(|it| it.names_analyzer || !it.analyzer.is_first())
                 || catalog.collections.iter().any(|each| !each.synonyms.is_empty())
         },
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases have one analyzer for @search, and no @synonyms.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).filter_map(Field::sequence).any(|sequence| sequence.cycles),
+        is_used: |catalog| catalog.all_fields().filter_map(Field::sequence).any(|sequence| sequence.cycles),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases would stop at the end of a sequence that cycles.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).flat_map(|field| &field.computed).any(|it| it.expression.converts_floats()),
+        is_used: |catalog| {
+            catalog.all_fields().flat_map(|field| &field.computed).any(|it| it.expression.converts_floats())
+        },
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases cannot read a computed field that converts floats.",
     },
@@ -103,12 +105,14 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand the methods of a hook.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).any(|field| matches!(field.column_type(), Some((ColumnType::Inet, _)))),
+        is_used: |catalog| catalog.all_fields().any(|field| matches!(field.column_type(), Some((ColumnType::Inet, _)))),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases cannot read a schema that has the SQL type inet.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).any(|field| matches!(field.column_type(), Some((ColumnType::HalfVec, _)))),
+        is_used: |catalog| {
+            catalog.all_fields().any(|field| matches!(field.column_type(), Some((ColumnType::HalfVec, _))))
+        },
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases cannot read a schema that has the SQL type halfvec.",
     },
@@ -125,7 +129,7 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
-        is_used: |catalog| fields(catalog).any(Field::is_by_value),
+        is_used: |catalog| catalog.all_fields().any(Field::is_by_value),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases would not check a foreign key by value.",
     },
@@ -141,7 +145,7 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         is_used: |catalog| {
-            fields(catalog).any(|it| it.search.is_some() && it.kind != FieldKind::Scalar(Scalar::String))
+            catalog.all_fields().any(|it| it.search.is_some() && it.kind != FieldKind::Scalar(Scalar::String))
         },
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases search only a String.",
@@ -221,11 +225,6 @@ impl Catalog {
     }
 }
 
-fn fields(catalog: &Catalog) -> impl Iterator<Item = &Field> {
-    let embedded = catalog.embedded.iter().flat_map(|each| &each.fields);
-    catalog.collections.iter().flat_map(|each| &each.fields).chain(embedded)
-}
-
 fn has_live_data(catalog: &Catalog) -> bool {
     !catalog.buckets.is_empty() || catalog.collections.iter().any(|each| each.history.is_some() || each.ttl.is_some())
 }
@@ -277,14 +276,14 @@ fn has_wider_vectors(catalog: &Catalog) -> bool {
         field.kind == FieldKind::Scalar(Scalar::Vector)
             && matches!(field.default, Some(Default::Value(Input::String(_))))
     };
-    checks_have(catalog, has_near) || rules_have(catalog, has_near) || fields(catalog).any(is_base64)
+    checks_have(catalog, has_near) || rules_have(catalog, has_near) || catalog.all_fields().any(is_base64)
 }
 
 fn measures_bytes(catalog: &Catalog) -> bool {
     let has_length: FieldTest = |field, operators| field.is_bytes() && operators.field("length").is_some();
     checks_have(catalog, has_length)
         || rules_have(catalog, has_length)
-        || fields(catalog).flat_map(|field| &field.computed).any(|computed| computed.expression.measures_bytes())
+        || catalog.all_fields().flat_map(|field| &field.computed).any(|computed| computed.expression.measures_bytes())
 }
 
 fn has_wider_places(catalog: &Catalog) -> bool {
@@ -298,7 +297,7 @@ fn has_wider_places(catalog: &Catalog) -> bool {
         field.kind == FieldKind::Scalar(Scalar::GeoPoint)
             && matches!(&field.default, Some(Default::Value(point)) if scalar::has_height(point))
     };
-    checks_have(catalog, is_wider) || rules_have(catalog, is_wider) || fields(catalog).any(has_height)
+    checks_have(catalog, is_wider) || rules_have(catalog, is_wider) || catalog.all_fields().any(has_height)
 }
 
 fn has_wider_operands(catalog: &Catalog) -> bool {
