@@ -178,7 +178,7 @@ impl Catalog {
 }
 
 /// The type whose fields come after a field in a path.
-pub(crate) fn owner_below(field: &Field) -> Option<Owner> {
+pub fn owner_below(field: &Field) -> Option<Owner> {
     match field.kind {
         FieldKind::Embedded(id) => Some(Owner::Embedded(id)),
         _ => field.relation().map(|(target, _)| Owner::Collection(target)),

@@ -40,8 +40,8 @@ pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, R
 pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
 pub(crate) use cron::Cron;
 pub use delta::{CatalogDelta, DeltaLink};
-pub use derived::{Branch, ComputedRelation, Path, Related};
-pub(crate) use derived::{owner_below, visit_names};
+pub(crate) use derived::visit_names;
+pub use derived::{Branch, ComputedRelation, Path, Related, owner_below};
 pub use encoder::{CatalogEncoder, EncodedCatalog};
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};

@@ -4,7 +4,7 @@
 //! never too few.
 
 use crate::access::{Arguments, PUBLIC, Parameter, Principal, USER, all_roles, parameters, substitute};
-use crate::catalog::{AccessOperation, Catalog, Field, FieldKind, Owner, Rule};
+use crate::catalog::{AccessOperation, Catalog, Field, FieldKind, Owner, Rule, owner_below};
 use crate::{Request, api};
 use std::collections::BTreeSet;
 use vivarium_storage::{CollectionId, Document};
@@ -144,10 +144,7 @@ fn named_fields(catalog: &Catalog, root: CollectionId, is_named: impl Fn(&str) -
                 found.extend(catalog.fields_read_by(collection, field));
             }
         }
-        ahead.extend(found[first..].iter().filter_map(|(_, field): &(Owner, &Field)| match field.kind {
-            FieldKind::Embedded(id) => Some(Owner::Embedded(id)),
-            _ => field.relation().map(|(target, _)| Owner::Collection(target)),
-        }));
+        ahead.extend(found[first..].iter().filter_map(|(_, field): &(Owner, &Field)| owner_below(field)));
     }
     found
 }
