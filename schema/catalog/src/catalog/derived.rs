@@ -115,9 +115,7 @@ impl Collection {
     fn has_value(&self, expression: &Expression) -> bool {
         match expression {
             Expression::Related(related) => match (&related.aggregate, &related.path) {
-                (Some(aggregate), _) => {
-                    matches!(aggregate, ListAggregate::Sum | ListAggregate::Count | ListAggregate::Join(_))
-                }
+                (Some(aggregate), _) => aggregate.has_value_when_empty(),
                 (None, Path::Chain(none)) if none.is_empty() => {
                     let own = self.derived_field(related.value[0]);
                     own.is_some_and(|own| own.required && self.survives_hidden_records(own))
@@ -129,9 +127,7 @@ impl Collection {
             Expression::Apply(Function::Divide | Function::JsonText | Function::JsonNumber, _) => false,
             Expression::Apply(_, operands) => operands.iter().all(|operand| self.has_value(operand)),
             Expression::Field(path) => path.len() == 1 && self.field(path[0]).is_some_and(|own| own.required),
-            Expression::ListAggregate(aggregate, _) => {
-                matches!(aggregate, ListAggregate::Sum | ListAggregate::Count | ListAggregate::Join(_))
-            }
+            Expression::ListAggregate(aggregate, _) => aggregate.has_value_when_empty(),
             Expression::Null | Expression::Inlined(..) | Expression::Relation(_) => false,
             Expression::Boolean(_) | Expression::Whole(_) | Expression::Decimal { .. } | Expression::Text(_) => true,
         }

@@ -106,6 +106,13 @@ pub enum ListAggregate {
     Join(String),
 }
 
+impl ListAggregate {
+    /// Whether it is not null for an empty list.
+    pub(super) fn has_value_when_empty(&self) -> bool {
+        matches!(self, ListAggregate::Sum | ListAggregate::Count | ListAggregate::Join(_))
+    }
+}
+
 /// Operators and functions. All propagate null except `And`, `Or`, `If` and `Coalesce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "named after what they are written as")]
