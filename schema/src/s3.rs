@@ -3,7 +3,7 @@
 //! It does no I/O and reads no clock. What it returns is sent as it is: the target is in the form that was signed.
 
 use crate::hex::hex;
-use crate::percent_encode::percent_encode;
+use crate::percent_encode::{percent_decode, percent_encode};
 use hmac::{Hmac, Mac};
 use sha2::{Digest, Sha256};
 
@@ -155,18 +155,4 @@ fn mac(key: &[u8], text: &str) -> Vec<u8> {
 fn timestamp(seconds: u64) -> String {
     let time = jiff::Timestamp::from_second(seconds.cast_signed()).unwrap_or(jiff::Timestamp::MAX);
     time.strftime("%Y%m%dT%H%M%SZ").to_string()
-}
-
-/// A `%` without two hexadecimal digits stands for itself.
-fn percent_decode(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let digits = part.get(..2).filter(|digits| !digits.starts_with('+'));
-        match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
-            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
-        }
-    }
-    bytes
 }
