@@ -120,7 +120,7 @@ impl Schema {
 
     /// The fields of those columns that have one of their own.
     pub(super) fn members(&self, table: &str, columns: &[String]) -> Vec<&Item> {
-        let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
+        let item = self.table_definition(table);
         let fields = columns.iter().filter_map(|column| self.own_field(table, column).ok());
         fields.filter_map(|field| item.members.iter().find(|member| member.name == field)).collect()
     }

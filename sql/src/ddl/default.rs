@@ -270,7 +270,7 @@ impl Schema {
     }
 
     fn input(&self, table: &str, field: &str, ty: Type, value: &Value) -> Result<Input> {
-        let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
+        let item = self.table_definition(table);
         let declared = item.members.iter().find(|it| it.name == field).and_then(|it| self.definition(named_type(it)));
         match (value, declared.filter(|declared| declared.keyword == "enum")) {
             (Value::Array(array), _) if !ty.is_spatial() => {

@@ -139,7 +139,7 @@ impl Schema {
 
     /// Fails unless the SDL still takes the formulas among the fields of an index.
     fn probe_formulas(&self, table: &str, fields: &[String]) -> Result<(), String> {
-        let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
+        let item = self.table_definition(table);
         for member in item.members.iter().filter(|it| fields.contains(&it.name) && it.directive("hidden").is_some()) {
             let Some(formula) = texts(member.argument("computed", "expr")).pop() else { continue };
             let read = Vec::from_iter(read_names(&formula).map(str::to_owned));

@@ -268,10 +268,15 @@ impl Schema {
         all.filter(move |(_, key)| key.target == table)
     }
 
+    /// The type that declares a table.
+    pub(super) fn table_definition(&self, table: &str) -> &Item {
+        self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL")
+    }
+
     /// Declares a type with only these fields of a table, without directives, plus what `edit` adds. Declaring the
     /// whole SDL for each statement would be too slow.
     pub(super) fn probe(&self, table: &str, fields: &[String], edit: impl FnOnce(&mut Item)) -> Result<(), String> {
-        let original = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
+        let original = self.table_definition(table);
         let (mut outline, mut item) = (Outline::default(), collection("Probe"));
         for member in original.members.iter().filter(|member| fields.contains(&member.name)) {
             item.push(Item::member(&member.name, &member.field_type));
