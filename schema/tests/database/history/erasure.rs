@@ -1,6 +1,6 @@
 //! `eraseXs`: what it reaches, and what it leaves.
 
-use super::as_of;
+use super::{as_of, is_exported};
 use crate::auth::fixture::{ANN, USERS};
 use crate::live::fixture::*;
 use vivarium_consensus::{Consistency, Remnant};
@@ -41,12 +41,6 @@ async fn id(db: &Database, root: &str, name: &str) -> GlobalId {
 
 async fn erase(db: &Database, plural: &str, id: GlobalId) -> Version {
     write(db, &format!(r#"erase{plural}(ids: ["{id}"])"#)).await
-}
-
-/// Whether a snapshot for another node, which has more than a backup, contains the text.
-fn is_exported(db: &Database, text: &str) -> bool {
-    let mut chunks = db.node().store().unwrap().snapshot().export();
-    chunks.any(|chunk| String::from_utf8_lossy(&chunk.unwrap()).contains(text))
 }
 
 #[tokio::test]

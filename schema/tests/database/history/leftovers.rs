@@ -1,5 +1,6 @@
 //! What schema changes leave behind: removed fields until their purge, and clear history until it ends.
 
+use super::is_exported;
 use crate::live::fixture::*;
 use vivarium_schema::reinstate::{Choice, Restores};
 
@@ -7,12 +8,6 @@ const PEOPLE: &str = r#"
 type Person @collection(plural: "persons") { id: ID! name: String! @unique faith: String @index homes: [Home!] }
 type Home { city: String street: String }
 type Pet @collection @history(retain: "P1D") { id: ID! name: String! @unique person: Person @relation }"#;
-
-/// Whether a snapshot for another node, which has more than a backup, contains the text.
-fn is_exported(db: &Database, text: &str) -> bool {
-    let mut chunks = db.node().store().unwrap().snapshot().export();
-    chunks.any(|chunk| String::from_utf8_lossy(&chunk.unwrap()).contains(text))
-}
 
 async fn purge(db: &Database) -> Vec<(String, u64)> {
     let purged = db.purge_removed_fields(&Session::admin()).await.unwrap();
