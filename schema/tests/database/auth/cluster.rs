@@ -8,7 +8,6 @@ use vivarium_schema::auth::{MailKind, Scope};
 use vivarium_schema::control::{Accounts, Keys};
 use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::{Code, Databases, Session};
-use vivarium_storage::Space;
 
 #[test]
 fn changes_hold_on_every_node_and_keys_work_without_a_leader() {
@@ -35,15 +34,7 @@ fn changes_hold_on_every_node_and_keys_work_without_a_leader() {
 fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
     run(async {
         let mut cluster = Cluster::of(3).await;
-        let leader = cluster.leader().await;
-        let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
-        cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
-        until("the stopped member counts as level 1", || async {
-            let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
-            transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, 1]);
-            commits(transaction).await && node.members_below(FeatureLevel::ACCESS_CONTROL).await.unwrap() == [older]
-        })
-        .await;
+        let (node, older) = stop_member_below(&mut cluster, FeatureLevel::ACCESS_CONTROL).await;
         assert!(node.outdated_members().await.unwrap().is_empty(), "the features of level 1 stay available");
         let (databases, admin) = (Databases::new(node, Default::default()), Session::admin());
         let refused = Keys::of(databases.main()).create(&admin, Scope::Cluster, new_key("root", "admin")).await;
@@ -56,15 +47,7 @@ fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
 fn a_forwarding_key_methods_and_a_new_address_wait_for_a_member_that_would_misread_them() {
     run(async {
         let mut cluster = Cluster::of(3).await;
-        let leader = cluster.leader().await;
-        let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
-        cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
-        until("the stopped member counts as level 8", || async {
-            let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
-            transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, 8]);
-            commits(transaction).await && node.members_below(FeatureLevel::EXACT_RESULTS).await.unwrap() == [older]
-        })
-        .await;
+        let (node, _) = stop_member_below(&mut cluster, FeatureLevel::EXACT_RESULTS).await;
         let databases = Databases::new(node, Default::default());
         let root = key(databases.main(), Scope::Cluster, "root", "admin").await;
         let refused = Keys::of(databases.main()).create(&root, Scope::Database, new_key("web", "@forward")).await;

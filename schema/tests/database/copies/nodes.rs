@@ -3,10 +3,10 @@
 use super::*;
 use crate::schema_change::cluster::Cluster;
 use vivarium_consensus::shards::Replicas;
-use vivarium_consensus::{Consistency, FeatureLevel, Node, NodeOptions};
+use vivarium_consensus::{FeatureLevel, Node, NodeOptions};
 use vivarium_schema::Code;
 use vivarium_storage::runtime::Runtime;
-use vivarium_storage::{DataFolder, Space, StoreOptions, WalOptions};
+use vivarium_storage::{DataFolder, StoreOptions, WalOptions};
 
 #[tokio::test]
 async fn a_copy_resumes_an_hour_later_because_it_holds_its_history() {
@@ -52,15 +52,7 @@ async fn two_nodes_that_each_lack_shards_can_both_work_on_a_copy() {
 #[tokio::test]
 async fn a_copy_waits_for_a_member_that_would_serve_it_too_early() {
     let mut cluster = Cluster::of(3).await;
-    let leader = cluster.leader().await;
-    let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
-    cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
-    until("the stopped member counts as level 8", async || {
-        let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
-        transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, 8]);
-        commits(transaction).await && node.members_below(FeatureLevel::EXACT_RESULTS).await.unwrap() == [older]
-    })
-    .await;
+    let (node, _) = stop_member_below(&mut cluster, FeatureLevel::EXACT_RESULTS).await;
     assert_eq!(
         code(start(&Databases::new(node, Default::default()), "twin", of("main")).await),
         Code::PreconditionFailed
