@@ -162,7 +162,6 @@ impl Schema {
     fn stored_in<'s>(&'s self, (table, column): (&'s str, &'s str)) -> Result<(&'s str, &'s str)> {
         self.own_field(table, column)?;
         let Some(key) = self.tables[table].foreign_key(column) else { return Ok((table, column)) };
-        let at = key.columns.iter().position(|each| each == column).expect("the key has the column");
-        self.stored_in((&key.target, &key.target_columns[at]))
+        self.stored_in((&key.target, key.target_column(column)))
     }
 }

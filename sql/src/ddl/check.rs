@@ -417,8 +417,7 @@ impl Translator<'_> {
 
     /// The field of the target that a column of a foreign key shows, if that stores the very value.
     fn shown_field(&self, key: &ReferenceEntry, slot: &Slot) -> Result<String> {
-        let at = key.columns.iter().position(|each| *each == slot.sql.name).expect("the key has the column");
-        let (target, column) = (&key.target, &key.target_columns[at]);
+        let (target, column) = (&key.target, key.target_column(&slot.sql.name));
         let is_padded = |slot: &Slot| slot.sql.ty == Type::Bpchar;
         let members = self.schema.members(target, &key.target_columns);
         let is_stored = members.iter().all(|it| it.directive("computed").or(it.directive("encrypted")).is_none())

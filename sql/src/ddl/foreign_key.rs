@@ -100,8 +100,7 @@ impl Schema {
     /// `ALTER COLUMN ... TYPE` of a foreign key's column. No value is stored in it, so none can be converted.
     pub(super) fn retype_reference(&mut self, table: &str, column: &str, data_type: &DataType) -> Result<()> {
         let key = self.tables[table].foreign_key(column).expect("the key was looked up").clone();
-        let at = key.columns.iter().position(|each| each == column).expect("the key has the column");
-        let [old, there] = [(table, column), (key.target.as_str(), key.target_columns[at].as_str())]
+        let [old, there] = [(table, column), (key.target.as_str(), key.target_column(column))]
             .map(|(table, column)| self.column(table, column).map(|slot| (slot.sql.ty, slot.sql.modifier)));
         let (old, there) = (old?, there?);
         let new =

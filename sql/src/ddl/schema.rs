@@ -299,6 +299,14 @@ impl Schema {
     }
 }
 
+impl ReferenceEntry {
+    /// The column of the target that one of its own columns refers to.
+    pub(super) fn target_column(&self, column: &str) -> &str {
+        let at = self.columns.iter().position(|each| each == column).expect("the key has the column");
+        &self.target_columns[at]
+    }
+}
+
 impl Entry {
     pub(super) fn of(catalog: &Catalog, table: &Table) -> Entry {
         let collection = catalog.collection(table.collection).expect("a table is made of a collection");
