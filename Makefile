@@ -67,6 +67,14 @@ deny: ## Licences, bans and sources of all dependencies
 	cargo fetch --quiet --locked
 	cargo deny --offline check bans licenses sources
 
+# Without the list of targets, which hides the crates that only `--cfg madsim` links.
+advisories: ## Known vulnerabilities of all crates. It fetches RustSec's database; OFFLINE=1 uses the copy that is there
+	@./.ci/install deny 0.19.0
+	cargo fetch --quiet --locked
+	mkdir -p target
+	sed '/^targets = /d' deny.toml > target/advisories.toml
+	cargo deny $(if $(OFFLINE),--offline) check --config target/advisories.toml advisories
+
 # Tests
 
 NEXTEST = cargo nextest run --locked
