@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the licence notices of others' code in the server and the simulator into a folder: of the crates that are linked
 on this machine, of the playground's packages, of the locale data, and of Rust's standard library.
-Writes nothing if a package has no licence text."""
+Also lists them, in CycloneDX's format. Writes nothing if a package has no licence text."""
 
 import json
 import os
@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 ROOT = Path(__file__).resolve().parent.parent
 STANDARD_TEXTS = ROOT / "deploy/licenses"
@@ -30,6 +31,14 @@ of licences, all of its texts are shown. The notices of Rust's standard library 
 class Package:
     title: str
     texts: list[str]
+    component: dict[str, Any]
+
+
+def component(registry: str, name: str, version: str, expression: str | None) -> dict[str, Any]:
+    purl = f"pkg:{registry}/{quote(name)}@{quote(version)}"
+    # Older crates write a choice with a slash, which SPDX does not have.
+    licenses = [{"expression": re.sub(" */ *", " OR ", expression)}] if expression else []
+    return {"type": "library", "name": name, "version": version, "purl": purl, "licenses": licenses}
 
 
 def output(*command: str, **variables: str) -> str:
@@ -58,6 +67,7 @@ def linked_crates(package: str, **variables: str) -> dict[tuple[str, str], dict[
 
 def crate(manifest: dict[str, Any]) -> Package:
     title = f"{manifest['name']} {manifest['version']} (crate, {manifest['license'] or 'see its text'})"
+    listed = component("cargo", manifest["name"], manifest["version"], manifest["license"])
     folder = Path(manifest["manifest_path"]).parent
     # Subfolders have the licences of code that the crate took from others, such as a C library.
     files = {path for path in folder.rglob("*") if LICENSE_FILE.fullmatch(path.name) and path.is_file()}
@@ -67,7 +77,7 @@ def crate(manifest: dict[str, Any]) -> Package:
     texts = {path: path.read_text(encoding="utf-8", errors="replace") for path in sorted(files | own)}
     notices = [text for text in texts.values() if not re.fullmatch(r"\s*(\.\./\S+)?\s*", text)]
     if any(len(texts[path]) >= LICENSE_CHARACTERS_MIN for path in own):
-        return Package(title, notices)
+        return Package(title, notices, listed)
     standard = standard_texts(manifest["license"] or "")
     if not standard:
         sys.exit(f"notices.py: {title} has no licence text, and {STANDARD_TEXTS} has none for its SPDX expression")
@@ -75,7 +85,7 @@ def crate(manifest: dict[str, Any]) -> Package:
     title += f"\n    by {', '.join(manifest['authors']) or 'its authors'}"
     if manifest["repository"]:
         title += f"\n    {manifest['repository']}"
-    return Package(title, notices + standard)
+    return Package(title, notices + standard, listed)
 
 
 def standard_texts(expression: str) -> list[str]:
@@ -99,7 +109,7 @@ def playground_packages() -> Iterator[Package]:
         title = f"{name} {version} (npm, {expression or 'see its text'})"
         if len(text) < LICENSE_CHARACTERS_MIN:
             sys.exit(f"notices.py: {title} has no licence text in {path}")
-        yield Package(title, [text])
+        yield Package(title, [text], component("npm", name, version, expression))
 
 
 def render(packages: list[Package]) -> str:
@@ -114,13 +124,28 @@ def render(packages: list[Package]) -> str:
     return "\n".join([INTRODUCTION, *sections])
 
 
+def render_components(packages: list[Package]) -> str:
+    """Without a time or a serial number, so that the same checkout gives the same bytes."""
+    library = {"type": "library", "name": "Rust standard library", "version": output("rustc", "--version").split()[1]}
+    document = {
+        "bomFormat": "CycloneDX",
+        "specVersion": "1.6",
+        "metadata": {"component": {"type": "application", "name": "vivarium"}},
+        "components": [*(package.component for package in packages), library],
+    }
+    return json.dumps(document, indent=2) + "\n"
+
+
 def main(folder: Path) -> None:
-    locale_data = Package("CLDR (the locale data of functions, Unicode-3.0)", standard_texts("Unicode-3.0"))
-    notices = render([*crates(), *playground_packages(), locale_data])
+    cldr = {"type": "data", "name": "CLDR", "licenses": [{"expression": "Unicode-3.0"}]}
+    locale_data = Package("CLDR (the locale data of functions, Unicode-3.0)", standard_texts("Unicode-3.0"), cldr)
+    packages = [*crates(), *playground_packages(), locale_data]
+    notices, components = render(packages), render_components(packages)
     library = (Path(output("rustc", "--print=sysroot").strip()) / "share/doc/rust/COPYRIGHT-library.html").read_bytes()
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "third-party-notices.txt").write_text(notices, encoding="utf-8")
     (folder / "rust-library-notices.html").write_bytes(library)
+    (folder / "components.cdx.json").write_text(components, encoding="utf-8")
 
 
 if __name__ == "__main__":

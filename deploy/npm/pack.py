@@ -71,15 +71,25 @@ def update_manifest(package: Path, **members: Any) -> None:
     (package / "package.json").write_text(text + "\n", encoding="utf-8")
 
 
+def declare_c_library(package: Path) -> None:
+    version = output("dpkg-query", "--show", "--showformat=${Version}", "libc6-dev")
+    notice = C_LIBRARY_NOTICE.format(version=version)
+    texts = [notice, *(path.read_text(encoding="utf-8") for path in C_LIBRARY_LICENSES)]
+    (package / "c-library-notices.txt").write_text("\n".join(texts), encoding="utf-8")
+    listing = package / "components.cdx.json"
+    document = json.loads(listing.read_text(encoding="utf-8"))
+    licenses = [{"expression": "LGPL-2.1-or-later"}]
+    document["components"].append({"type": "library", "name": "glibc", "version": version, "licenses": licenses})
+    listing.write_text(json.dumps(document, indent=2) + "\n", encoding="utf-8")
+
+
 def stage_binary(package: Path, binary: Path, notices: Path, version: str) -> None:
     processor = processor_of(binary)
     shutil.copytree(notices, package)
     (package / "bin").mkdir()
     output("strip", "-o", package / "bin/vivarium", binary)
     (package / "bin/vivarium").chmod(0o755)
-    notice = C_LIBRARY_NOTICE.format(version=output("dpkg-query", "--show", "--showformat=${Version}", "libc6-dev"))
-    texts = [notice, *(path.read_text(encoding="utf-8") for path in C_LIBRARY_LICENSES)]
-    (package / "c-library-notices.txt").write_text("\n".join(texts), encoding="utf-8")
+    declare_c_library(package)
     update_manifest(
         package,
         name=f"{CLI}-linux-{processor}",

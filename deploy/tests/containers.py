@@ -76,6 +76,9 @@ def check_notices(prefix: Path) -> None:
     assert not names & {"proptest", "vivarium-storage", "vitest"}, names
     assert "Tokio Contributors" in notices and "SIL OPEN FONT LICENSE" in notices
     assert "Rust Standard Library" in (prefix / "share/doc/vivarium/rust-library-notices.html").read_text()
+    components = json.loads((prefix / "share/doc/vivarium/components.cdx.json").read_text())["components"]
+    listed = {each["name"] for each in components}
+    assert listed == names | {"CLDR", "Rust standard library"}, listed ^ names
 
 
 @dataclass

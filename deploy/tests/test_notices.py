@@ -1,5 +1,6 @@
 """What notices.py makes of the dependencies of a small workspace."""
 
+import json
 import shutil
 import subprocess
 import unittest
@@ -64,6 +65,16 @@ class NoticesTest(unittest.TestCase):
         self.assertIn("Made by Ada.", notices)
         self.assertIn("Of a C library.", notices)
         self.assertNotIn("code", notices)
+
+    def test_it_lists_the_components_with_their_package_urls_and_licences(self) -> None:
+        linked = self.add_crate("linked", 'license = "MIT/Apache-2.0"')
+        self.notices(linked + "[dev-dependencies]\n" + self.add_crate("tester"))
+        components = json.loads((self.out / "components.cdx.json").read_text())["components"]
+        expected = {
+            "pkg:cargo/linked@1.0.0": [{"expression": "MIT OR Apache-2.0"}],
+            "pkg:npm/%40page/part@2.0.0": [{"expression": "MIT"}],
+        }
+        self.assertEqual({each["purl"]: each["licenses"] for each in components if "purl" in each}, expected)
 
     def test_a_crate_without_a_text_gets_the_standard_one_and_its_authors(self) -> None:
         manifest = 'license = "Unheard-1.0 OR MIT"\nauthors = ["Ada"]'

@@ -23,6 +23,7 @@ before(async () => {
   // The real notices need cargo, and have their own test.
   mkdirSync(notices);
   writeFileSync(join(notices, 'third-party-notices.txt'), 'notices');
+  writeFileSync(join(notices, 'components.cdx.json'), JSON.stringify({ components: [{ name: 'tokio' }] }));
   const packed = execFileSync(PACK, ['--for-test', BINARY, notices, join(machine.home, 'tarballs')], {
     encoding: 'utf8',
   });
@@ -106,6 +107,7 @@ test('the app has the template without its tests, and the manual', () => {
   assert.match(read('node_modules/@vivarium-db/cli/docs/guide/schema.md'), /@collection/);
   assert.equal(read('node_modules/@vivarium-db/cli-linux-x64/third-party-notices.txt'), 'notices');
   assert.match(read('node_modules/@vivarium-db/cli-linux-x64/c-library-notices.txt'), /LESSER GENERAL PUBLIC/);
+  assert.match(read('node_modules/@vivarium-db/cli-linux-x64/components.cdx.json'), /"tokio"[\s\S]*"glibc"/);
 });
 
 test('the creator takes any name, and only an empty folder', async () => {
