@@ -47,7 +47,7 @@ class NoticesTest(unittest.TestCase):
         self.assertRegex(done.stderr, f"^notices.py: {package} .* has no licence text")
 
     def test_it_names_what_is_linked_and_has_each_text_once(self) -> None:
-        files = {"LICENSE": TERMS, "NOTICE": "Made by Ada.", "c/COPYING": "Of a C library.", "src/license.rs": "code"}
+        files = {"LICENSE": TERMS, "NOTICE": "Made by Ada.", "c/COPYING": "Of a C library.", "src/license.rs": "fn x"}
         self.add_crate("engine", 'license-file = "terms"', {"terms": TERMS.replace("\n", " ")})
         # Those without a licence would be refused if they counted.
         dependencies = [
@@ -64,7 +64,7 @@ class NoticesTest(unittest.TestCase):
         self.assertEqual(notices.count("These are the terms."), 30)
         self.assertIn("Made by Ada.", notices)
         self.assertIn("Of a C library.", notices)
-        self.assertNotIn("code", notices)
+        self.assertNotIn("fn x", notices)
 
     def test_it_lists_the_components_with_their_package_urls_and_licences(self) -> None:
         linked = self.add_crate("linked", 'license = "MIT/Apache-2.0"')
