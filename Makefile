@@ -37,6 +37,9 @@ check-outside: ## As root: the manual, earlier releases, the Python client, Post
 planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected
 	@./.ci/long planted
 
+prerequisites: ## As root on Debian 12: install what make explore needs, besides Rust and Node
+	@./.ci/prerequisites
+
 MINUTES ?= 30
 explore: ## For MINUTES=30, search with fresh seeds; prints the command that repeats a failure. SEARCH=laws selects
 	@./.ci/explore '$(MINUTES)' '$(SEARCH)' '$(SEED)'

@@ -1,0 +1,42 @@
+# This workflow has never run; only actionlint has checked it. The Makefile decides what is tested.
+name: check
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target: >-
+          ${{ fromJSON(github.event_name == 'schedule' && '["explore"]'
+          || '["check-rust", "check-sim", "check-web", "check-outside"]') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      # Debian 12 has PostgreSQL 15. The privileged tests mount disks and create network namespaces.
+      image: rust:1.95.0-bookworm
+      options: --init --privileged
+    env:
+      # The tests run git as root, in a checkout that another user may own.
+      GIT_CONFIG_COUNT: 1
+      GIT_CONFIG_KEY_0: safe.directory
+      GIT_CONFIG_VALUE_0: "*"
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 20
+      - run: make prerequisites
+      - run: make ${{ matrix.target }}
