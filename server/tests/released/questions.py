@@ -12,6 +12,8 @@ from product import Client, Json
 
 SAMPLE = Path(__file__).resolve().parent / "sample"
 APP, APP_ADMIN = "/db/app/graphql", "/db/app/admin/graphql"
+STUDIO, STUDIO_ADMIN = "/db/studio/graphql", "/db/studio/admin/graphql"
+CHUNK_BYTES = 256 * 1024
 NOTE = "id slug title stars published author { id name } labels(orderBy: [{name: ASC}]) { nodes { name } }"
 READING = "id number text loud real price at day span uuid bytes json country words place { city floor }"
 NOTES = f"{{ notes(orderBy: [{{slug: ASC}}]) {{ totalCount nodes {{ {NOTE} }} }} }}"
@@ -432,3 +434,52 @@ def after_erasures(past: AppPast) -> Iterator[Json]:
     )
     yield app('{ articles(where: {slug: {contains: "erased"}}) { totalCount } }')
     yield app(f'query @asOf(version: "{past.versions[-1]}") {PATIENTS}')
+
+
+# The databases studio, branch and fleet
+
+
+def studio_reads(client: Client) -> Iterator[Json]:
+    file = "{ url name type size sha256 }"
+    works = f"{{ works {{ nodes {{ id title scan {file} contract {file} origins {{ totalCount }} }} }} }}"
+    for prefix in ("/db/studio", "/db/branch"):
+        path = f"{prefix}/graphql"
+        yield gql(works, path=path)
+        yield gql("{ artists { nodes { email worth } } hasClock }", path=path)
+        yield gql("{ works(orderBy: {distance: {look: [1, 0]}}, first: 2) { nodes { title look } } }", path=path)
+        for text in ("couch", "wifi"):
+            yield gql(f'{{ works(search: {{text: "{text}"}}) {{ edges {{ score node {{ title }} }} }} }}', path=path)
+        yield gql("{ schema { sdl } verify { problems } }", path=f"{prefix}/admin/graphql")
+        for work in client.graphql(works, path=path)["works"]["nodes"]:
+            yield from (download(prefix, each) for each in (work["scan"], work["contract"]) if each)
+    history = f'{{ workHistory(by: {{title: "Red sofa"}}) {{ work {{ scan {file} }} }} }}'
+    for version in client.graphql(history, path=STUDIO)["workHistory"]:
+        yield download("/db/studio", version["work"]["scan"])
+    yield gql("{ jobs { id kind name key detail } copies { name } keys { name roles } }", path=STUDIO_ADMIN)
+    yield gql("{ schemaHistory { version sdl } verify { problems } }", path="/db/fleet/admin/graphql")
+    for statement in (
+        "SELECT * FROM hosts ORDER BY profile <-> '[2,1]' LIMIT 2",
+        "SELECT * FROM owners ORDER BY id",
+        "SELECT indexdef FROM pg_indexes WHERE indexname = 'by_profile'",
+        "SELECT pg_get_constraintdef(oid), obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'in_rack'",
+    ):
+        yield sql(statement, database="fleet")
+
+
+def download(prefix: str, file: Json) -> Json:
+    """Of a large file, only the bytes around the end of its first chunk."""
+    part = {"range": f"bytes={CHUNK_BYTES - 20}-{CHUNK_BYTES + 20}"} if file["size"] > CHUNK_BYTES else {}
+    return http(f"GET {prefix}{file['url']}", headers=part)
+
+
+def studio_use() -> Iterator[Json]:
+    for key in ("early", "late"):
+        yield gql(f'mutation {{ cancel(key: "{key}") }}', path=STUDIO)
+        yield gql("{ jobs { name key } }", path=STUDIO_ADMIN)
+    for statement in (
+        "INSERT INTO hosts (name, slot, owner_id, rack) VALUES ('refused', 1, 2, 1)",
+        "DELETE FROM racks",
+        "INSERT INTO hosts (name, owner_id) SELECT 'n' || n, 1 FROM generate_series(1, 4) n",
+        "ALTER TABLE spares ENABLE TRIGGER ALL",
+    ):
+        yield sql(statement, database="fleet")

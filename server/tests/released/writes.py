@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 import time
 
 from product import Broken, Client, Json, prefix_of
-from questions import APP, APP_ADMIN, SAMPLE, AppPast, command, sql
+from questions import APP, APP_ADMIN, SAMPLE, STUDIO, AppPast, command, sql
 
 LATE = "only-in-the-log"
 PUT = "mutation ($b: String!, $k: String!, $v: JSON!, $t: Duration) { putKv(bucket: $b, key: $k, value: $v, ttl: $t) { existed } }"
@@ -278,3 +279,42 @@ def late_app(client: Client, past: AppPast, notes: str = "") -> None:
         'updateArticle(by: {slug: "nowhere"}, data: {body: "Only in the log, a wave",'
         " place: {latitude: 50.7, longitude: 7.1}, meaning: [3, 1, 0]})",
     )
+
+
+# The databases studio, branch and fleet
+
+
+def upload(text: str) -> Json:
+    return {"name": "é.txt", "type": "text/plain", "base64": base64.b64encode(text.encode()).decode()}
+
+
+def create_work(client: Client, title: str, **more: Json) -> None:
+    data = {"title": title, "price": "2.50", "artist": {"connect": {"email": "ida@example.com"}}} | more
+    client.graphql("mutation ($data: WorkCreate!) { createWork(data: $data) { __typename } }", path=STUDIO, data=data)
+
+
+def early_studio(client: Client) -> None:
+    """The queue stays paused, because the next run of a cron line would depend on the day."""
+    database = ("--database", "studio")
+    client.command("database", "create", "studio")
+    client.command("jobs", "pause", *database)
+    client.command("schema", "apply", SAMPLE / "studio.graphql", "--functions", SAMPLE / "studio.js", *database)
+    create_key(client, "forward", "@forward", *database)
+    client.command("import", SAMPLE / "artists.jsonl", *database)
+    create_work(client, "Red sofa", scan=upload("replaced"), contract=upload("sealed"), look=[1, 0])
+    create_work(client, "Wi-Fi", original={"connect": {"title": "Red sofa"}}, look=[0, 1])
+    client.graphql('mutation { queue(key: "early") }', path=STUDIO)
+    client.command("database", "create", "branch", "--from", "studio")
+    client.graphql(
+        'mutation ($scan: Upload!) { updateWork(by: {title: "Red sofa"}, data: {scan: $scan}) { __typename } }',
+        path=STUDIO,
+        scan=upload("two chunks " * 24_000),
+    )
+    client.command("database", "create", "fleet")
+    execute_file(client, "fleet")
+
+
+def late_studio(client: Client) -> None:
+    create_work(client, LATE, original={"connect": {"title": "Wi-Fi"}}, scan=upload(LATE), look=[1, 1])
+    client.graphql('mutation { queue(key: "late") }', path=STUDIO)
+    execute(client, "ALTER TABLE owners ADD COLUMN late TEXT", "fleet")
