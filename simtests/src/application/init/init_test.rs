@@ -131,3 +131,19 @@ fn a_sent_create_is_a_users_only_if_it_needs_defaults_and_then_has_that_users_cl
     assert!(whole.contains("@step(weight: 1)"), "{whole}");
     assert!(partial.contains(r#"($org: String! @draw(expr: "jwt_org")) @step(as: "user""#), "{partial}");
 }
+
+#[test]
+fn only_the_created_record_of_a_sent_upsert_gives_a_field() {
+    let schema = r#"type Doc @collection @access(to: [READ, CREATE, UPDATE], where: { org: { eq: "$jwt.org" } }) {
+        id: ID! org: String! author: String! @unique @default(value: "$jwt.sub") }"#;
+    let written = |data: &str| {
+        let document = format!(r#"mutation {{ upsertDoc(by: {{ author: "" }}, create: {data}) {{ doc {{ id }} }} }}"#);
+        let operations = vec![Sent { document, name: None, cut: false, calls: 1, failures: 0 }];
+        from_traffic(&[], &Traffic { schema: schema.to_owned(), operations }).unwrap().text
+    };
+    let (whole, partial) = (written(r#"{ org: "", author: "" }"#), written(r#"{ org: "" }"#));
+    assert!(whole.contains("@step(weight: 1)"), "{whole}");
+    assert!(partial.contains(r#"@step(as: "user""#), "{partial}");
+    assert!(partial.contains(r#"$author: String! @draw(expr: "jwt_sub")"#), "{partial}");
+    assert!(partial.contains(r#"$org: String! @draw(expr: "jwt_org")"#), "{partial}");
+}

@@ -8,7 +8,7 @@ use apollo_compiler::ast::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::capitalize;
+use vivarium_schema::catalog::{Collection, Field, capitalize};
 
 /// The most selections of an operation with its fragments written out. It also ends fragments that contain themselves.
 const SELECTIONS_MAX: usize = 2_000;
@@ -29,6 +29,16 @@ pub(super) struct Shaper<'a> {
     names: BTreeSet<String>,
     declarations: Vec<String>,
     selections: usize,
+    inputs: Inputs,
+}
+
+/// What the values of an operation mean for the choice of its caller.
+#[derive(Default)]
+pub(super) struct Inputs {
+    /// Whether it may create a record without a required field whose default is the caller's.
+    pub(super) needs_user: bool,
+    /// The types and fields that each variable is the value of, by its name with the `$`.
+    pub(super) fields: BTreeMap<String, Vec<(String, String)>>,
 }
 
 /// Where a value stands.
@@ -50,7 +60,7 @@ impl<'a> Shaper<'a> {
         (catalog, api): (&'a Catalog, &'a Api),
         definitions: &'a Definitions<'a>,
         operation: &'a OperationDefinition,
-    ) -> Result<(Draft, String), String> {
+    ) -> Result<(Draft, String, Inputs), String> {
         let names = BTreeSet::from([ME.to_owned()]);
         let mut shaper = Shaper {
             catalog,
@@ -61,6 +71,7 @@ impl<'a> Shaper<'a> {
             names,
             declarations: Vec::new(),
             selections: 0,
+            inputs: Inputs::default(),
         };
         let kind = operation.operation_type.name();
         let root = api.0.root_operation(operation.operation_type).ok_or(format!("the schema has no {kind}"))?;
@@ -71,7 +82,7 @@ impl<'a> Shaper<'a> {
             _ => None,
         });
         let name = operation.name.as_ref().map(ToString::to_string).or(first).unwrap_or_else(|| capitalize(kind));
-        Ok((Draft { kind, name, variables: shaper.declarations, body, preparation: None }, directives))
+        Ok((Draft { kind, name, variables: shaper.declarations, body, preparation: None }, directives, shaper.inputs))
     }
 
     fn selections(&mut self, owner: &'a str, set: &'a [Selection], depth: usize) -> Result<Vec<String>, String> {
@@ -140,6 +151,7 @@ impl<'a> Shaper<'a> {
         let (api, catalog) = (self.api, self.catalog);
         let of = slot.of.inner_named_type().as_str();
         let is_data = catalog.enums.iter().any(|each| each.name == of);
+        self.inputs.needs_user |= catalog.collections.iter().any(|each| needs_user(each, of, value));
         Ok(match (value, api.0.get_input_object(of)) {
             (Value::Variable(name), _) => self.keep(name)?,
             (Value::Null, _) => "null".to_owned(),
@@ -156,7 +168,13 @@ impl<'a> Shaper<'a> {
                     let name = name.as_str();
                     let of = &input.fields.get(name).ok_or(format!("{} has no field {name}", input.name))?.ty;
                     let subject = if is_field(catalog, name) { name } else { slot.subject };
-                    texts.push(format!("{name}: {}", self.value(member, Slot { name, subject, of })?));
+                    let text = self.value(member, Slot { name, subject, of })?;
+                    texts.push(format!("{name}: {text}"));
+                    if text.starts_with('$')
+                        && let Some(owner) = owner_of(catalog, input.name.as_str())
+                    {
+                        self.inputs.fields.entry(text).or_default().push((owner.to_owned(), name.to_owned()));
+                    }
                 }
                 if texts.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", texts.join(", ")) }
             }
@@ -195,6 +213,30 @@ impl<'a> Shaper<'a> {
 pub(super) fn free_name(wanted: &str, taken: &mut BTreeSet<String>) -> String {
     let mut candidates = std::iter::once(wanted.to_owned()).chain((2..).map(|number: u32| format!("{wanted}{number}")));
     candidates.find(|name| taken.insert(name.clone())).expect("there are more numbers than names")
+}
+
+/// Whether a value of the input type `of` creates a record of this collection, and may leave a required field to the
+/// caller's default. What a variable holds is unknown.
+fn needs_user(collection: &Collection, of: &str, value: &Value) -> bool {
+    let is_left_out = |field: &Field| match value {
+        Value::Object(members) => members.iter().all(|(name, _)| name.as_str() != field.name),
+        other => matches!(other, Value::Variable(_)),
+    };
+    let takes = |field: &Field| {
+        let mut others = collection.fields.iter().filter(|other| other.id != field.id);
+        collection.create_type() == of || others.any(|parent| collection.create_without_type(parent) == of)
+    };
+    collection
+        .fields
+        .iter()
+        .any(|field| field.required && field.defaults_to_caller() && is_left_out(field) && takes(field))
+}
+
+/// The collection or embedded type after which an input type is named.
+fn owner_of<'c>(catalog: &'c Catalog, input: &str) -> Option<&'c str> {
+    let embedded = catalog.embedded.iter().map(|it| it.name.as_str());
+    let names = catalog.collections.iter().map(|it| it.name.as_str()).chain(embedded);
+    names.filter(|name| input.starts_with(*name)).max_by_key(|name| name.len())
 }
 
 fn is_field(catalog: &Catalog, name: &str) -> bool {

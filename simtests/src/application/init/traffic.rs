@@ -1,13 +1,12 @@
 //! The workload that a server's query statistics imply: the operations that clients have sent, without their values.
 
-use super::shape::{Shaper, free_name};
+use super::shape::{Inputs, Shaper, free_name};
 use super::writer::Draft;
 use super::{SETUP_MAX, setups};
 use crate::application::file::{Api, Application, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::{Catalog, counted};
 
 /// The weight of the commonest operation. The rarest has 1, so that it still runs in a few seeds.
@@ -57,6 +56,7 @@ struct Shape {
     draft: Draft,
     /// Those of the server, such as `@idempotent`.
     directives: String,
+    inputs: Inputs,
     calls: u64,
     failures: u64,
 }
@@ -132,11 +132,11 @@ impl Shape {
         let operation =
             operations.find(|each| name.is_none_or(|name| each.name.as_ref().is_some_and(|own| *own == name)));
         let operation = operation.ok_or("its document lacks it")?;
-        let (draft, directives) = Shaper::draft((catalog, api), &definitions, operation)?;
+        let (draft, directives, inputs) = Shaper::draft((catalog, api), &definitions, operation)?;
         if draft.body.starts_with("__") && draft.body.lines().all(|line| line.trim_start().starts_with("__")) {
             return Err("it reads only the schema".to_owned());
         }
-        Ok(Shape { draft, directives, calls: sent.calls, failures: sent.failures })
+        Ok(Shape { draft, directives, inputs, calls: sent.calls, failures: sent.failures })
     }
 
     fn text(&self) -> String {
@@ -154,13 +154,7 @@ impl Shape {
             let parsed = Application::parse(&[source("schema", schema), source("step", &text)]);
             parsed.map(|_| text).map_err(|errors| errors.0[0].message.clone())
         };
-        let is_given = |field: &Field| self.draft.body.contains(&format!(" {}: ", field.name));
-        let needs_user = |collection: &Collection| {
-            let roots = [collection.create_field(), collection.create_many_field(), collection.upsert_field()];
-            collection.fields.iter().any(|field| field.required && field.defaults_to_caller() && !is_given(field))
-                && roots.iter().any(|root| self.draft.body.contains(&format!("{root}(")))
-        };
-        match catalog.collections.iter().any(needs_user) {
+        match self.inputs.needs_user {
             true => checked(&self.with_claims(catalog), "as: \"user\", ").or_else(|_| checked(&self.draft, "")),
             false => checked(&self.draft, ""),
         }
@@ -169,13 +163,10 @@ impl Shape {
     /// Its draft, in which a field that rules compare with a claim gets that claim. They would refuse a drawn value.
     fn with_claims(&self, catalog: &Catalog) -> Draft {
         let (claims, mut draft) = (Claim::all(catalog), self.draft.clone());
-        let words = Vec::from_iter(self.draft.body.split([' ', ',', ':', '(', ')']).filter(|word| !word.is_empty()));
         for declaration in &mut draft.variables {
             let variable = declaration.split(':').next().unwrap_or_default();
-            let is_filled = |(owner, field): &(String, String)| {
-                self.draft.body.contains(owner) && words.windows(2).any(|pair| pair == [field.as_str(), variable])
-            };
-            if let Some(claim) = claims.iter().find(|claim| claim.fields.iter().any(is_filled)) {
+            let Some(filled) = self.inputs.fields.get(variable) else { continue };
+            if let Some(claim) = claims.iter().find(|claim| claim.fields.iter().any(|field| filled.contains(field))) {
                 declaration.push_str(&format!(" @draw(expr: \"{}\")", Claim::variable(&claim.path)));
             }
         }
