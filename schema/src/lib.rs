@@ -44,7 +44,7 @@ pub use database::{
 };
 pub use databases::{CopyOptions, CopyProgress, DatabasePage, DatabaseSelection, DatabaseStatus, Databases};
 pub use hex::hex;
-pub use percent_encode::percent_encode;
+pub use percent_encode::{percent_decode, percent_encode};
 pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};

@@ -13,7 +13,7 @@ pub fn percent_encode(bytes: &[u8]) -> String {
 }
 
 /// A `%` without two hexadecimal digits stands for itself.
-pub(crate) fn percent_decode(text: &str) -> Vec<u8> {
+pub fn percent_decode(text: &str) -> Vec<u8> {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {
