@@ -10,7 +10,7 @@ use crate::simfs::Drive;
 use crate::trace;
 use madsim::time::{Instant, sleep};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use vivarium_schema::Database;
 use vivarium_schema::database::{Delivery, Endpoints, Reply};
@@ -26,6 +26,7 @@ const SLOW_MS: (u64, u64) = (6_000, 30_000);
 pub const RETRY_AFTER: Duration = Duration::from_secs(3_000);
 /// For one request. The outbox would take many more for the answer.
 const CONFLICTS_MAX: usize = 2;
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A process has one run.
 static WORLD: Mutex<Option<World>> = Mutex::new(None);
@@ -40,6 +41,8 @@ struct World {
     /// The attempts before healing, by destination and id.
     attempts: BTreeMap<(String, String), usize>,
     application: Option<Run>,
+    /// Each request holds a clone until it ends, or its node does.
+    in_flight: Arc<()>,
 }
 
 /// A request that a destination has acted on.
@@ -83,6 +86,7 @@ pub fn begin(seed: u64, database: &str, endpoints: Endpoints) {
         running: BTreeMap::new(),
         attempts: BTreeMap::new(),
         application: None,
+        in_flight: Arc::default(),
     };
     *WORLD.lock().unwrap_or_else(PoisonError::into_inner) = Some(world);
 }
@@ -95,6 +99,13 @@ pub fn leave_to(run: Run) {
 /// From now on, each request is answered at once, though a slow one may still get 409.
 pub fn heal() {
     with(|world| world.is_healed = true);
+}
+
+/// Waits for the requests that are on their way. A lost one takes [`LOST_TIME`], also after healing.
+pub async fn await_requests() {
+    while with(|world| Arc::strong_count(&world.in_flight) > 1) == Some(true) {
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// The configuration of a node.
@@ -141,6 +152,7 @@ pub fn connect(database: &Database, drive: Option<Drive>) {
 }
 
 async fn carry(delivery: Delivery) {
+    let _in_flight = with(|world| world.in_flight.clone());
     let (fate, [there, back]) = with(|world| world.draw(&delivery)).expect("nodes are connected only to a world");
     let (destination, body) = (delivery.request.destination.clone(), delivery.request.body.clone().unwrap_or_default());
     trace::event(&destination, &format!("request {}: {fate:?}", delivery.id), body.as_bytes());
@@ -166,7 +178,7 @@ async fn carry(delivery: Delivery) {
 async fn sleep_unless_healed(time: Duration) {
     let began = Instant::now();
     while began.elapsed() < time && with(|world| world.is_healed) == Some(false) {
-        sleep(Duration::from_secs(1)).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -42,6 +42,7 @@ impl Run {
                 sometimes("an application's jobs are awaited");
                 self.log().unfinished_jobs = left.into_iter().collect();
                 self.await_requests().await;
+                destinations::await_requests().await;
                 return Ok(());
             }
             connection.move_on();
