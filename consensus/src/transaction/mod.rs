@@ -131,6 +131,12 @@ impl Transaction {
         self.budget.rows()
     }
 
+    /// Moves the reads since [`Transaction::rows_read`] was `since` to [`ReadLimit::speculative_rows_max`], as far as
+    /// that has room. They stay in the read set.
+    pub fn count_as_speculative(&mut self, since: u64) {
+        self.budget.count_as_speculative(since);
+    }
+
     /// How long its reads have waited for the shards of other nodes. That time cost this node no work.
     pub fn remote_wait(&self) -> std::time::Duration {
         self.budget.remote_wait()

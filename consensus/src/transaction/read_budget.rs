@@ -4,7 +4,7 @@
 
 use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use vivarium_storage::meter::Meter;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, buggify};
@@ -28,6 +28,8 @@ const TIME_SLICE: Duration = Duration::from_micros(500);
 pub struct ReadLimit {
     /// Rows of the store: records, entries of indexes and links.
     pub rows_max: u64,
+    /// Further rows: see [`crate::Transaction::count_as_speculative`].
+    pub speculative_rows_max: u64,
     /// The deadline for all reads.
     pub deadline: Instant,
 }
@@ -39,11 +41,18 @@ pub(crate) enum StartedRead<'a, T> {
     Waiting(BoxFuture<'a, Result<T>>),
 }
 
+/// What counts against each of the two limits on rows.
+#[derive(Clone, Copy, Default)]
+struct RowCounts {
+    read: u64,
+    speculative: u64,
+}
+
 /// A transaction's read usage so far.
 pub(crate) struct ReadBudget {
-    rows: u64,
+    rows: RowCounts,
     /// Replaces `rows` once the transaction has been forked.
-    shared_rows: OnceLock<Arc<AtomicU64>>,
+    shared_rows: OnceLock<Arc<Mutex<RowCounts>>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
     /// For the work on what is read.
@@ -55,13 +64,13 @@ pub(crate) struct ReadBudget {
 impl ReadBudget {
     pub fn new() -> ReadBudget {
         let (slice_start, remote_wait_micros) = (runtime::now(), OnceLock::new());
-        let meter = Meter::default();
-        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, meter, remote_wait_micros }
+        let (rows, meter) = (RowCounts::default(), Meter::default());
+        ReadBudget { rows, shared_rows: OnceLock::new(), limit: None, slice_start, meter, remote_wait_micros }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
     pub fn share(&self) -> ReadBudget {
-        self.shared_rows.get_or_init(|| Arc::new(AtomicU64::new(self.rows)));
+        self.shared_rows.get_or_init(|| Arc::new(Mutex::new(self.rows)));
         self.remote_wait_micros.get_or_init(Arc::default);
         ReadBudget {
             shared_rows: self.shared_rows.clone(),
@@ -94,7 +103,24 @@ impl ReadBudget {
     }
 
     pub fn rows(&self) -> u64 {
-        self.rows
+        self.shared_rows.get().map_or(self.rows, |shared| *shared.lock().unwrap_or_else(PoisonError::into_inner)).read
+    }
+
+    pub fn count_as_speculative(&mut self, since: u64) {
+        let Some(limit) = self.limit else { return };
+        self.update_rows(|rows| {
+            let moved =
+                rows.read.saturating_sub(since).min(limit.speculative_rows_max.saturating_sub(rows.speculative));
+            rows.read -= moved;
+            rows.speculative += moved;
+        });
+    }
+
+    fn update_rows<T>(&mut self, update: impl FnOnce(&mut RowCounts) -> T) -> T {
+        match self.shared_rows.get() {
+            Some(shared) => update(&mut shared.lock().unwrap_or_else(PoisonError::into_inner)),
+            None => update(&mut self.rows),
+        }
     }
 
     /// Charges rows against the limit, and yields if the time slice is used up.
@@ -121,11 +147,13 @@ impl ReadBudget {
 
     /// Counts rows against the limit. Returns whether the time slice is used up.
     fn count(&mut self, rows: usize) -> Result<bool> {
-        let rows = rows as u64;
-        self.rows = rows + self.shared_rows.get().map_or(self.rows, |shared| shared.fetch_add(rows, Ordering::Relaxed));
+        let read = self.update_rows(|counts| {
+            counts.read += rows as u64;
+            counts.read
+        });
         let now = runtime::now();
         if let Some(limit) = &self.limit {
-            if self.rows > limit.rows_max {
+            if read > limit.rows_max {
                 return Err(Error::ReadsTooMuch { limit: limit.rows_max });
             }
             if now > limit.deadline {

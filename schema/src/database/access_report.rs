@@ -10,7 +10,6 @@ use crate::view::{BoundRule, View};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError, did_you_mean};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use vivarium_consensus::ReadLimit;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DocumentId};
 
@@ -63,7 +62,7 @@ impl Database {
             let (parsed, deadline) = (parse_ids(ids)?, self.default_deadline());
             let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
             transaction.read_only();
-            transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
+            transaction.limit_reads(self.limits().read_limit(deadline));
             let catalog = &caller.schema.catalog;
             let Some(declared) = catalog.collection_named(collection) else {
                 let known = Vec::from_iter(catalog.collections.iter().map(|each| each.name.as_str()));

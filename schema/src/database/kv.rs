@@ -131,7 +131,7 @@ impl Call<'_> {
     }
 
     fn read_limit(&self) -> ReadLimit {
-        ReadLimit { rows_max: self.database.inner.limits.rows_read_max, deadline: self.deadline }
+        self.database.inner.limits.read_limit(self.deadline)
     }
 
     fn idempotency_key(&self, caller: &Authorization) -> Result<Option<IdempotencyKey>, ApiError> {

@@ -49,7 +49,7 @@ use crate::database::transact::WriteChecks;
 use crate::view::View;
 use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
-use vivarium_consensus::{Error, ReadLimit, ReadSet, Savepoint};
+use vivarium_consensus::{Error, ReadSet, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, FieldId, Key, Space, Version};
 
@@ -131,7 +131,7 @@ impl Interactive {
             if mode == Mode::ReadOnly {
                 transaction.read_only();
             }
-            transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            transaction.limit_reads(database.limits().read_limit(deadline));
             Ok(Interactive {
                 database: database.clone(),
                 session: session.clone(),
@@ -217,7 +217,7 @@ impl Interactive {
                 return Err(Error::Conflict.into());
             }
             self.deadline = deadline;
-            self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+            self.transaction.limit_reads(self.database.limits().read_limit(deadline));
             Ok(())
         })
     }
@@ -278,7 +278,7 @@ impl Interactive {
                 return self.commit_copies().await;
             }
             let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
-            transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            transaction.limit_reads(database.limits().read_limit(deadline));
             if let Some(change) = &change {
                 change.check()?;
                 change.store(&database, &mut transaction, &caller.principal.name).await?;

@@ -1,7 +1,6 @@
 //! What a transaction needs while its caller waits for a client: its size, and more time.
 
 use super::Interactive;
-use vivarium_consensus::ReadLimit;
 use vivarium_storage::runtime::Instant;
 
 impl Interactive {
@@ -21,7 +20,7 @@ impl Interactive {
     pub fn postpone(&mut self, deadline: Instant) {
         if deadline > self.deadline {
             self.deadline = deadline;
-            self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+            self.transaction.limit_reads(self.database.limits().read_limit(deadline));
         }
     }
 }

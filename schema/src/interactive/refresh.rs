@@ -6,7 +6,7 @@ use super::unaffected::is_unaffected;
 use super::{Interactive, Mode, triggers};
 use crate::TransactionError;
 use crate::database::transact::WriteChecks;
-use vivarium_consensus::{Consistency, Error, ReadLimit};
+use vivarium_consensus::{Consistency, Error};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
@@ -71,7 +71,7 @@ impl Interactive {
         loop {
             let (database, caller, deadline) = (&self.database, &self.caller, self.deadline);
             let mut copy = self.transaction.duplicate();
-            copy.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            copy.limit_reads(database.limits().read_limit(deadline));
             let checks = WriteChecks {
                 catalog: &caller.schema.catalog,
                 triggers: triggers(database, caller, None, self.now_micros, deadline),

@@ -169,6 +169,11 @@ impl Interactive {
         self.transaction.rows_read()
     }
 
+    /// Counts the reads since [`Interactive::rows_read`] was `since` against `limits.speculative_rows_max` instead.
+    pub fn count_as_speculative(&mut self, since: u64) {
+        self.transaction.count_as_speculative(since);
+    }
+
     /// Whether a search for the nearest is spared most records by the vector cache. For planning.
     pub fn caches_vectors(&mut self, collection: CollectionId, path: &[FieldId], origin: &Origin) -> bool {
         matches!(origin, Origin::Vector(target) if self.view().caches_all_vectors((collection, path), target))

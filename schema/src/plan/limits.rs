@@ -1,6 +1,8 @@
 //! The limits of one request, and their defaults. Documented in docs/reference/limits.md.
 
 use serde::Deserialize;
+use vivarium_consensus::ReadLimit;
+use vivarium_storage::runtime::Instant;
 
 /// The tokens of a field with three variables and their definitions, white space included.
 const WRITE_TOKENS: usize = 100;
@@ -44,6 +46,8 @@ pub struct Limits {
     pub upload_bytes_per_second: u64,
     /// Records and index entries that an operation reads.
     pub rows_read_max: u64,
+    /// Further ones that it reads to try an access path whose cost is not known in advance.
+    pub speculative_rows_max: u64,
     /// Bytes of read data that an operation holds in memory.
     pub memory_bytes_max: usize,
     /// Index entries that an unordered access collects before it falls back to an ordered one, if there is one.
@@ -89,6 +93,10 @@ impl Limits {
     /// The default number of groups, capped by `page_max`.
     pub const GROUPS_DEFAULT: usize = crate::catalog::limits::GROUPS_DEFAULT;
 
+    pub(crate) fn read_limit(&self, deadline: Instant) -> ReadLimit {
+        ReadLimit { rows_max: self.rows_read_max, speculative_rows_max: self.speculative_rows_max, deadline }
+    }
+
     /// The limits of an admin's mutation, which may change many records atomically, each with its own `ifVersion`.
     pub(crate) fn for_admin_mutation(&self) -> Limits {
         Limits {
@@ -133,6 +141,7 @@ impl Default for Limits {
             upload_bytes_per_second: 1 << 20,
             // Ten million records, plus the index entries that lead to them.
             rows_read_max: 30_000_000,
+            speculative_rows_max: 30_000_000,
             // A million records of half a kilobyte.
             memory_bytes_max: 512 << 20,
             // About two milliseconds of work: cheap enough to waste on a wrong estimate.

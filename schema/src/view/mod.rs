@@ -143,6 +143,16 @@ impl<'a> View<'a> {
         self.transaction.batches()
     }
 
+    /// See [`Transaction::rows_read`].
+    pub(crate) fn rows_read(&self) -> u64 {
+        self.transaction.rows_read()
+    }
+
+    /// See [`Transaction::count_as_speculative`].
+    pub(crate) fn count_as_speculative(&mut self, since: u64) {
+        self.transaction.count_as_speculative(since);
+    }
+
     /// How long the reads so far have waited for other nodes.
     pub(crate) fn remote_wait(&self) -> std::time::Duration {
         self.transaction.remote_wait()

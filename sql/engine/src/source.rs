@@ -97,6 +97,11 @@ pub trait DataSource: Session + Send + Sync {
         0
     }
 
+    /// Reports that the reads since [`DataSource::rows_read`] was `since` only served to choose a plan.
+    fn count_as_speculative(&self, _since: u64) -> Result<()> {
+        Ok(())
+    }
+
     /// Whether the statement may read a table, drop that work, and read it again.
     fn may_read_twice(&self, _table: &Table) -> bool {
         true

@@ -307,6 +307,13 @@ impl DataSource for TableSource {
         self.size(self.schema.table(&[&table.schema, &table.name]).ok()?.collection)
     }
 
+    fn count_as_speculative(&self, since: u64) -> Result<()> {
+        self.with(|transaction| {
+            transaction.count_as_speculative(since);
+            Ok(())
+        })
+    }
+
     fn may_read_twice(&self, table: &Table) -> bool {
         self.estimate(table).is_some_and(|rows| rows < self.reads_left() / 2)
     }

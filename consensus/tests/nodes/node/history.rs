@@ -93,11 +93,28 @@ async fn swept_tombstones_and_dropped_indexes_keep_their_past() {
 }
 
 #[tokio::test]
+async fn forks_share_the_limit_on_speculative_reads() {
+    let (_dir, node) = new_node().await;
+    let version = write(&node, "a", "1").await;
+    let mut parent = begin(&node).await;
+    parent.limit_reads(ReadLimit { rows_max: 1, speculative_rows_max: 3, deadline: soon() });
+    get(&mut parent, "a").await;
+    parent.count_as_speculative(0);
+    for counted in [0, 0, 1] {
+        let mut fork = parent.at(version).unwrap();
+        get(&mut fork, "a").await;
+        fork.count_as_speculative(0);
+        assert_eq!(parent.rows_read(), counted);
+    }
+    assert!(matches!(parent.get_many(ROWS, &[key("a")]).await, Err(Error::ReadsTooMuch { .. })));
+}
+
+#[tokio::test]
 async fn forks_share_the_read_limit_and_stay_within_the_snapshot() {
     let (_dir, node) = new_node().await;
     let version = write(&node, "a", "1").await;
     let (mut parent, later) = (begin(&node).await, Version(version.0 + 1));
-    parent.limit_reads(ReadLimit { rows_max: 3, deadline: soon() });
+    parent.limit_reads(ReadLimit { rows_max: 3, speculative_rows_max: 0, deadline: soon() });
     get(&mut parent, "a").await;
     for _ in 0..2 {
         get(&mut parent.at(version).unwrap(), "a").await;

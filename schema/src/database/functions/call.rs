@@ -13,7 +13,7 @@ use crate::{ApiError, Code, TransactionError};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
-use vivarium_consensus::{ReadLimit, Transaction};
+use vivarium_consensus::Transaction;
 use vivarium_script::{Step, Thrown};
 use vivarium_storage::runtime::{BoxFuture, sometimes};
 
@@ -81,7 +81,7 @@ impl Execution<'_> {
                     .failed(export, format!("The module exports no function \"{export}\"."), Vec::new())
                     .into());
             };
-            transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline: self.deadline });
+            transaction.limit_reads(database.limits().read_limit(self.deadline));
             let party = self.party.clone().unwrap_or_else(|| Party::of(database.id(), &self.caller.principal));
             let claim = Claim::new(database, party, export);
             let mut call = Call::admit(database, module, claim, self.meter(), self.deadline).await?;

@@ -17,7 +17,7 @@ use crate::query::Reader;
 use crate::view::ErasedRecords;
 use crate::{ApiError, Code, ResumeToken, TransactionError};
 use std::time::Duration;
-use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
+use vivarium_consensus::{ChangePage, Error, ReadSet, Transaction};
 use vivarium_storage::runtime::{self, mutant, sometimes};
 use vivarium_storage::{CollectionId, Version};
 
@@ -143,7 +143,7 @@ async fn render(
     erased: ErasedRecords,
 ) -> Result<Rendered, TransactionError> {
     let (limits, began, deadline) = (&database.inner.limits, runtime::now(), deadline(database.limits(), request));
-    transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
+    transaction.limit_reads(limits.read_limit(deadline));
     let root = &ready.plan.roots[0];
     let mut out = new_json_writer(&ready.bound, transaction.version(), &[], limits);
     out.answer.data.extend_from_slice(format!("{{\"{}\":[", root.key).as_bytes());

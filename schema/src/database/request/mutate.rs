@@ -16,7 +16,7 @@ use crate::execute::{Placeholder, ResponseData};
 use crate::{ApiError, Code, Input, Session, TransactionError};
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
-use vivarium_consensus::{CommitOutcome, IdempotencyKey, ReadLimit, Transaction};
+use vivarium_consensus::{CommitOutcome, IdempotencyKey, Transaction};
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -221,8 +221,7 @@ impl<'a> Mutation<'a> {
         if let Some(analysis) = &self.ready.bound.analysis {
             analysis.clear();
         }
-        transaction
-            .limit_reads(ReadLimit { rows_max: self.database.inner.limits.rows_read_max, deadline: self.deadline });
+        transaction.limit_reads(self.database.inner.limits.read_limit(self.deadline));
         let quoted = if self.key.is_some() { Quoted::NOTHING } else { Quoted::Any };
         self.bound.run(execution, transaction, quoted).await
     }

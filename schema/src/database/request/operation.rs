@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tracing::Instrument;
-use vivarium_consensus::{Error, ReadLimit, Transaction};
+use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::meter::{self, Holding};
@@ -148,7 +148,7 @@ pub(in crate::database) async fn query(
     transaction: &mut Transaction,
     deadline: Instant,
 ) -> Result<ResponseData, TransactionError> {
-    transaction.limit_reads(ReadLimit { rows_max: database.inner.limits.rows_read_max, deadline });
+    transaction.limit_reads(database.inner.limits.read_limit(deadline));
     let (mut returned, mut logs) = (Vec::new(), Vec::new());
     if ready.plan.calls_function() {
         let mut execution = Box::new(Execution::new(database, ready.caller.clone(), deadline).of_request(request));

@@ -30,6 +30,8 @@ pub(crate) struct AccessPath {
     pub(crate) scans: bool,
     /// It is a subquery of a rule, which sees all records.
     pub(crate) is_of_rule: bool,
+    /// It is tried without an estimate in its favour, so the search for its ids counts as speculative reads.
+    pub(crate) is_speculative: bool,
     pub(crate) rows: f64,
     pub(crate) cost: f64,
     /// The path that is used instead if this one collects more than that many entries, selected records or ties. With

@@ -261,6 +261,7 @@ impl<'a> PathEnumerator<'a> {
             is_of_rule: false,
             rows,
             cost,
+            is_speculative: false,
             fallback: None,
         }
     }

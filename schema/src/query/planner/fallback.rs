@@ -48,6 +48,7 @@ impl PathEnumerator<'_> {
 
     /// Puts the path of [`PathEnumerator::subquery_path`] behind the chosen one, before it, or in its place.
     pub(super) fn with_subquery_path(&self, chosen: AccessPath, other: AccessPath) -> AccessPath {
+        let other = AccessPath { is_speculative: true, ..other };
         let (gather_max, is_page) = (self.planner.gather_max, self.requirements.limit.is_some());
         let stops_early = is_page && chosen.streams() && !self.requirements.counted;
         let is_refused = chosen.scans && self.planner.refuses_scans;

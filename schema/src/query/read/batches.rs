@@ -6,6 +6,7 @@ use super::index_ids::CandidateIds;
 use super::pieces::Pieces;
 use super::{BATCH, Reader};
 use crate::TransactionError;
+use crate::query::planner::access_path::Access;
 use crate::query::{Cursor, Outputs, SelectPlan};
 use crate::view::Record;
 use vivarium_storage::Version;
@@ -54,6 +55,7 @@ impl Batches {
     /// Makes it go on page by page after its window. See `AccessPath::has_cheap_pages`.
     pub(crate) fn read_past_window(&mut self) {
         self.state = State::Streaming;
+        self.plan.access_path.is_speculative = matches!(self.plan.access_path.access, Access::Index { .. });
     }
 
     /// Makes it return the first candidates of an unordered access path before it has collected all.
@@ -90,7 +92,12 @@ impl Batches {
             }
             State::Streaming => {
                 plan.window.count = size;
+                let read_before = reader.view.rows_read();
                 let records = reader.root_page(plan, outputs).await?.records;
+                if plan.access_path.is_speculative {
+                    // Half of the reads are index entries, which a plain scan does not need.
+                    reader.view.count_as_speculative(read_before.midpoint(reader.view.rows_read()));
+                }
                 if records.len() < size {
                     self.state = State::Ended;
                 } else {

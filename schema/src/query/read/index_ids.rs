@@ -121,7 +121,12 @@ impl Reader<'_> {
         &mut self,
         access_path: &AccessPath,
     ) -> Result<CandidateIds, TransactionError> {
-        Ok(self.candidate_ids(access_path, usize::MAX).await?.expect("nothing is more than the most"))
+        let read_before = self.view.rows_read();
+        let candidates = self.candidate_ids(access_path, usize::MAX).await?.expect("nothing is more than the most");
+        if access_path.is_speculative {
+            self.view.count_as_speculative(read_before);
+        }
+        Ok(candidates)
     }
 
     /// The sorted, distinct ids that an access yields before filtering. `None` if there are more than `most` ids or

@@ -17,6 +17,7 @@ use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::select::Outputs;
 use crate::query::window::Window;
 use crate::view::{RangeScan, Record, ScanSource};
+use vivarium_consensus::Error;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
@@ -69,17 +70,22 @@ impl Reader<'_> {
         }
         let request = PageRequest { order: &list.order, window: &list.window, outputs };
         let (mut access_path, began) = (&list.access_path, self.start_step());
+        let read_before = self.view.rows_read();
         let (mut records, mut page) = loop {
             let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
             let streams = access_path.streams_for(outputs);
-            let mut found = if streams { self.streamed_page(request, access_path, most).await? } else { None };
-            if found.is_none() && !(streams && access_path.fallback.is_some()) {
-                found = self.sorted_page(list, access_path, outputs, most).await?;
+            let mut found = if streams { self.streamed_page(request, access_path, most).await } else { Ok(None) };
+            if matches!(found, Ok(None)) && !(streams && access_path.fallback.is_some()) {
+                found = self.sorted_page(list, access_path, outputs, most).await;
             }
             match (found, &access_path.fallback) {
-                (Some(found), _) => break found,
-                (None, Some((_, fallback))) => access_path = fallback,
-                (None, None) => unreachable!("nothing is more than the most"),
+                (Ok(Some(found)), _) => break found,
+                (Ok(None) | Err(TransactionError::Consensus(Error::ReadsTooMuch { .. })), Some((_, fallback))) => {
+                    self.view.count_as_speculative(read_before);
+                    access_path = fallback;
+                }
+                (Err(error), _) => return Err(error),
+                (Ok(None), None) => unreachable!("nothing is more than the most"),
             }
         };
         self.record_step(&list.access_path, 0, began);
@@ -321,7 +327,11 @@ impl Reader<'_> {
             return Box::pin(self.page_of_collection(list, access_path, outputs)).await.map(Some);
         }
         let request = PageRequest { order: &list.order, window: &list.window, outputs };
+        let read_before = self.view.rows_read();
         let Some(candidates) = self.candidate_ids(access_path, most).await? else { return Ok(None) };
+        if access_path.is_speculative {
+            self.view.count_as_speculative(read_before);
+        }
         let filter = access_path.remaining_filter(candidates.complete);
         if list.order.nearest().is_some()
             && !outputs.total

@@ -58,7 +58,7 @@ fn a_page_of_visible_records_reads_no_further_although_no_index_proves_the_rule(
       type List @collection @access(to: [READ], role: "public") { id: ID! n: Int! @unique items: [Item!]! @relation(inverse: "list") }
       type Item @collection @access(to: [READ], role: "public", where: { open: { eq: true } })
         { id: ID! open: Boolean! list: List! @relation(inverse: "items") }"#;
-    let app = App::with(schema, Limits { rows_read_max: 30, ..Limits::default() });
+    let app = App::with(schema, Limits { rows_read_max: 30, speculative_rows_max: 0, ..Limits::default() });
     app.admin().write("createList(data: { n: 1 })");
     for _ in 0..5 {
         app.admin()

@@ -145,6 +145,11 @@ impl Order {
     }
 }
 
+/// All reads count, also those of abandoned access paths.
+fn bounded(rows_read_max: u64) -> Limits {
+    Limits { rows_read_max, speculative_rows_max: 0, ..Limits::default() }
+}
+
 struct World {
     app: App,
     posts: Vec<Post>,
@@ -152,7 +157,7 @@ struct World {
 
 impl World {
     fn new(count: usize, rng: &mut Rng) -> World {
-        let app = App::with(SCHEMA, Limits { rows_read_max: ROWS_READ_MAX, ..Limits::default() });
+        let app = App::with(SCHEMA, bounded(ROWS_READ_MAX));
         let mut posts = Vec::from_iter((0..count).map(|number| Post::new(number, count, rng)));
         let admin = app.admin();
         let teams = String::from_iter((0..10).map(|n| format!("{{ n: {n} plan: {} }}", n / 5)));
@@ -310,7 +315,7 @@ type Issue @collection
 
 #[test]
 fn a_rule_over_several_relations_reads_few_records_of_others() {
-    let app = App::with(ORGANISATIONS, Limits { rows_read_max: 2 * ROWS_READ_MAX, ..Limits::default() });
+    let app = App::with(ORGANISATIONS, bounded(2 * ROWS_READ_MAX));
     let world = World { app, posts: Vec::new() };
     let admin = world.app.admin();
     admin.write(r#"createUsers(data: [{ name: "ann" } { name: "bob" }])"#);

@@ -31,7 +31,8 @@ fn numbers(list: &Value) -> Vec<usize> {
 fn offsets_and_counts_read_only_index_entries() {
     run(async {
         // Reading every record with its document would exceed this limit.
-        let server = open(Limits { rows_read_max: 2 * ROWS as u64 + 50, ..Limits::default() }).await;
+        let server =
+            open(Limits { rows_read_max: 2 * ROWS as u64 + 50, speculative_rows_max: 0, ..Limits::default() }).await;
         let query = "query($offset: Int!) { rows(first: 10, offset: $offset, orderBy: { number: DESC }) \
             { totalCount nodes { number } } }";
         let plan = server.explain(query, json!({ "offset": 900_000 })).await;
@@ -47,7 +48,8 @@ fn a_page_of_some_records_in_another_order_reads_no_other_documents() {
     run(async {
         let of_kind = ROWS / KINDS;
         // The entries of the kind, those of the order that lead to a page, and the page.
-        let server = open(Limits { rows_read_max: of_kind as u64 + 500, ..Limits::default() }).await;
+        let server =
+            open(Limits { rows_read_max: of_kind as u64 + 500, speculative_rows_max: 0, ..Limits::default() }).await;
         let expected: Vec<usize> = (0..ROWS).filter(|number| number % KINDS == 1).collect();
         let query = "query($first: Int, $last: Int, $offset: Int, $after: String, $before: String) {
             rows(where: { kind: { eq: 1 } }, orderBy: { number: ASC }, first: $first, last: $last, offset: $offset,
@@ -84,6 +86,40 @@ fn an_operation_that_reads_too_much_is_refused_with_the_limit_named() {
         assert_eq!(server.error(delete, json!({})).await["extensions"]["code"], "QUERY_TOO_COMPLEX");
         server.data("{ row(by: { number: 7 }) { id } }", json!({})).await;
     });
+}
+
+/// Most posts have the same `kind`, and all but the newest belong to the first organisation.
+async fn open_posts(limits: Limits) -> Server {
+    let schema = "type Org @collection { id: ID! n: Int! @unique }
+        type Team @collection { id: ID! n: Int! @unique org: Org! }
+        type Post @collection { id: ID! at: Int! @index rank: Int! kind: Int! @index team: Team! }";
+    let server = Server::with(schema, Limits { gather_max: 1_500, ..limits }).await;
+    let teams =
+        "mutation { createTeams(data: [{ n: 0 org: { create: { n: 0 } } } { n: 1 org: { create: { n: 1 } } }]) {
+        affectedCount } }";
+    server.data(teams, json!({})).await;
+    let post = |at| json!({ "at": at, "rank": at, "kind": at / 1_800, "team": { "connect": { "n": at / 1_700 } } });
+    let create = "mutation($posts: [PostCreate!]!) { createPosts(data: $posts) { affectedCount } }";
+    for posts in Vec::from_iter((0..ROWS).map(post)).chunks(100) {
+        server.data(create, json!({ "posts": posts })).await;
+    }
+    server
+}
+
+#[test]
+fn an_abandoned_access_path_counts_against_its_own_limit() {
+    let of_first = "where: { team: { org: { n: { eq: 0 } } } } orderBy: { at: DESC }";
+    for (rows_read_max, arguments, at) in
+        [(2_500, "orderBy: [{ kind: ASC } { rank: DESC }]", 1_799), (2_500, of_first, 1_699), (1_200, of_first, 1_699)]
+    {
+        let query = format!("{{ posts({arguments} first: 1) {{ nodes {{ at }} }} }}");
+        run(async {
+            let server = open_posts(Limits { rows_read_max, ..Limits::default() }).await;
+            assert_eq!(server.data(&query, json!({})).await["posts"]["nodes"], json!([{ "at": at }]));
+            let server = open_posts(Limits { rows_read_max, speculative_rows_max: 100, ..Limits::default() }).await;
+            assert_eq!(server.error(&query, json!({})).await["extensions"]["code"], "QUERY_TOO_COMPLEX");
+        });
+    }
 }
 
 #[test]

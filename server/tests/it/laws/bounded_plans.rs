@@ -80,7 +80,7 @@ fn check_writes(session: &mut Client) {
 }
 
 fn check(seed: u64, rows: u64, rounds: usize) {
-    let server = SqlServer::with("", &format!("[limits]\nrows_read_max = {ROWS_READ_MAX}"));
+    let server = SqlServer::with("", &format!("[limits]\nrows_read_max = {ROWS_READ_MAX}\nspeculative_rows_max = 0"));
     let (mut session, mut rng) = (server.session(TABLES), Rng::stream(seed, "bounded plans"));
     for first in (0..rows).step_by(INSERTED as usize) {
         session.run(&format!("INSERT INTO lines {}", lines(first, first + INSERTED - 1)));

@@ -25,7 +25,7 @@ fn keys(count: usize) -> String {
 
 #[test]
 fn joins_lists_and_subqueries_read_only_the_rows_of_their_keys() {
-    let server = SqlServer::with("", "[limits]\nrows_read_max = 450");
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 450\nspeculative_rows_max = 0");
     let mut session = server.session(SHOPS);
     for statement in (0..1200).step_by(60).flat_map(|first| rows(first, first + 59)) {
         session.run(&statement);
@@ -61,7 +61,7 @@ fn joins_lists_and_subqueries_read_only_the_rows_of_their_keys() {
 
 #[test]
 fn a_subquery_for_the_first_rows_of_each_parent_reads_few_others() {
-    let server = SqlServer::with("", "[limits]\nrows_read_max = 700");
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 700\nspeculative_rows_max = 0");
     let mut session = server.session(
         "CREATE TABLE devices (id int PRIMARY KEY); INSERT INTO devices SELECT generate_series(0, 3);
         CREATE TABLE readings (device int REFERENCES devices, at int, PRIMARY KEY (device, at))",
@@ -137,4 +137,25 @@ fn a_sorted_page_with_few_matches_is_answered_wherever_a_plain_scan_is_within_th
         session.run(&format!("INSERT INTO t SELECT i, i, i FROM generate_series({first}, {first} + 999) i"));
     }
     assert_eq!(session.rows("SELECT id FROM t WHERE x % 7000 = 6999 ORDER BY k LIMIT 5"), "6999");
+}
+
+#[test]
+fn trying_an_index_leaves_the_limit_to_the_reads_of_a_plain_scan() {
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 3100");
+    let mut session = server.session(
+        "CREATE TABLE t (id int PRIMARY KEY, k int NOT NULL, g int, x int); CREATE INDEX ON t (k); CREATE INDEX ON t (g)",
+    );
+    for first in [0, 500] {
+        session.run(&format!("INSERT INTO t SELECT i, i, 0, i FROM generate_series({first}, {first} + 499) i"));
+    }
+    for (query, expected) in [
+        ("SELECT id FROM t WHERE x % 1000 = 999 ORDER BY k LIMIT 5", "999"),
+        ("SELECT total FROM (SELECT g, sum(x) AS total FROM t GROUP BY g) sums WHERE g = 0", "499500"),
+    ] {
+        session.run("BEGIN");
+        for _ in 0..3 {
+            assert_eq!(session.rows(query), expected, "{query}");
+        }
+        session.run("COMMIT");
+    }
 }

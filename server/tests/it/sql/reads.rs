@@ -99,7 +99,7 @@ fn pushed_filters_orders_and_limits_change_no_result() {
 
 #[test]
 fn joins_read_by_index_and_know_the_size_of_each_table() {
-    let server = SqlServer::with("", "[limits]\nrows_read_max = 900");
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 900\nspeculative_rows_max = 0");
     let mut session = server.session(
         "CREATE TABLE small (id int PRIMARY KEY);
         CREATE TABLE large (id int PRIMARY KEY, x int, half int NOT NULL);

@@ -8,7 +8,10 @@ const COLUMN_BYTES: &str = "vivarium_node_column_cache_bytes";
 #[test]
 fn a_report_reads_its_columns_once() {
     // Segments of 16 rows, of which the limit must allow 100. It ends a report that goes back to the rows.
-    let server = SqlServer::with("", "[storage]\ncache_bytes = 262144\n[limits]\nrows_read_max = 1600");
+    let server = SqlServer::with(
+        "",
+        "[storage]\ncache_bytes = 262144\n[limits]\nrows_read_max = 1600\nspeculative_rows_max = 0",
+    );
     let mut session = server.session(
         "CREATE TABLE sales (amount int, price numeric(6,2), at timestamptz, status text);
          INSERT INTO sales SELECT n % 3, 1.25, '2024-03-30 22:00Z'::timestamptz + n * interval '1 minute', n % 2

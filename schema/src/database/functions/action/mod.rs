@@ -34,7 +34,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use vivarium_consensus::{IdempotencyKey, ReadLimit, Transaction};
+use vivarium_consensus::{IdempotencyKey, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// Why a response is not that of its action.
@@ -152,7 +152,7 @@ impl Asked {
         execution.request_id = &request.request_id;
         let returned = result.map_err(Box::new).and_then(|result| execution.returned(&call.name, &result));
         transaction.read_only();
-        transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline: until });
+        transaction.limit_reads(database.limits().read_limit(until));
         let read = operation::read(database, (&ready, vec![returned]), &mut transaction, until).await;
         let read = read.map_err(response::failure)?;
         let answer = ResponseData { failures: read.failures.into_iter().map(partial).collect(), logs, ..read };
