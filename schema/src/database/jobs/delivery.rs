@@ -124,12 +124,16 @@ impl Database {
             (Ok(Reply { status: 200..300, .. }), None) => return self.remove_job(&place).await,
             (Ok(reply), None) => (Code::Rejected, reply.describe()),
             (Ok(reply), Some(then)) => match reply.members(&limits) {
-                Ok(members) => {
+                // Another attempt would be paid for, and get as much.
+                Err(too_large) if retries.on_give_up.is_some() => (Code::Rejected, too_large),
+                members => {
+                    let members = members.unwrap_or_else(|too_large| {
+                        tracing::warn!(database = %self.inner.name, "{then} gets no body. {too_large}");
+                        reply.members_with_body(None)
+                    });
                     let argument = format!(r#"{{{members},"context":{context}}}"#);
                     return self.continue_with(&place, then.clone(), argument).await;
                 }
-                // Another attempt would be paid for, and get as much.
-                Err(too_large) => (Code::Rejected, too_large),
             },
         };
         self.record_failure(&place, Some(&job.work), ApiError::new(code, message).into()).await

@@ -42,7 +42,7 @@ impl Reply {
     /// # Errors
     /// A sentence, if the body is too large.
     pub(in crate::database) fn members(&self, limits: &DestinationLimits) -> Result<String, String> {
-        let Reply { status, headers, body, .. } = self;
+        let Reply { status, body, .. } = self;
         if body.len() > limits.answer_bytes_max {
             return Err(format!(
                 "The answer was HTTP {status}, with more than {} bytes. Ask for less, or raise answer_bytes_max of the \
@@ -50,9 +50,13 @@ impl Reply {
                 limits.answer_bytes_max
             ));
         }
-        let headers = json!(header_object(headers));
-        let body = serde_json::to_string(&str::from_utf8(body).ok()).expect("a text is JSON");
-        Ok(format!(r#""status":{status},"headers":{headers},"body":{body}"#))
+        Ok(self.members_with_body(str::from_utf8(body).ok()))
+    }
+
+    pub(super) fn members_with_body(&self, body: Option<&str>) -> String {
+        let (status, headers) = (self.status, json!(header_object(&self.headers)));
+        let body = serde_json::to_string(&body).expect("a text is JSON");
+        format!(r#""status":{status},"headers":{headers},"body":{body}"#)
     }
 
     /// As [`Reply::members`], with `base64` for a body that is no text.

@@ -85,6 +85,17 @@ fn a_request_that_is_given_up_is_reported_once() {
 }
 
 #[test]
+fn without_on_give_up_then_gets_the_status_of_an_answer_that_is_too_large() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { then: 'record' })").await;
+        answer(db, Ok(Reply::new(200, vec![b'x'; DestinationLimits::default().answer_bytes_max + 1]))).await;
+        assert_eq!(logged_json(db).await, [json!({ "status": 200, "headers": {}, "body": null, "context": null })]);
+    });
+}
+
+#[test]
 fn a_refusal_a_flood_and_a_drop_are_reported_too() {
     run(async {
         let host = open().await;
