@@ -163,7 +163,9 @@ impl Interactive {
             Error::Lock(LockFailure::TooMany) if waits && self.ends_with_statement => {}
             // Nobody has a lock that it could skip.
             Error::Lock(LockFailure::OlderLeader) if self.ends_with_statement => {}
-            Error::Lock(LockFailure::OlderLeader) if waits => self.transaction.validate_without_writes(),
+            Error::Lock(LockFailure::TooMany | LockFailure::OlderLeader) if waits => {
+                self.transaction.validate_without_writes();
+            }
             error => return Err(error),
         }
         Ok(())

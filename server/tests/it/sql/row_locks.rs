@@ -362,7 +362,18 @@ fn a_lone_query_returns_more_rows_than_can_be_locked() {
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
     let counted = "INSERT INTO jobs SELECT count(*) FROM (SELECT id FROM jobs FOR UPDATE) all_jobs RETURNING id";
     assert_eq!(session.rows(counted), "66000");
-    session.fails("BEGIN; SELECT id FROM jobs FOR UPDATE", "54000");
+    session.fails("BEGIN; SELECT id FROM jobs FOR UPDATE NOWAIT", "54000");
+}
+
+#[test]
+fn a_block_validates_the_rows_that_it_cannot_lock() {
+    let server = SqlServer::start();
+    let mut session = with_more_jobs_than_can_be_locked(&server);
+    session.run("BEGIN");
+    assert_eq!(session.run("SELECT id FROM jobs ORDER BY id FOR UPDATE"), "SELECT 66000");
+    let mut other = server.session("DELETE FROM jobs WHERE id = 65999");
+    other.fails("SELECT 1 FROM jobs WHERE id = 1 FOR UPDATE NOWAIT", "55P03");
+    session.fails("COMMIT", "40001");
 }
 
 #[test]
