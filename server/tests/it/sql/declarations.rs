@@ -88,7 +88,7 @@ fn a_generated_column_is_refused_if_a_row_could_get_another_value_than_in_postgr
     for (ty, expression) in [
         ("int", "a || a"),
         ("text", "f || 'x'"),
-        ("text", "n::float8 * a || 'x'"),
+        ("text", "f * a || 'x'"),
         ("text", "r || 'x'"),
         ("boolean", "r * 2 > 1"),
         ("boolean", "c = 'a '"),

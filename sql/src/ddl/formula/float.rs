@@ -71,16 +71,38 @@ impl Translator<'_> {
         if !self.may_be_negative_zero(expr, depth) {
             return Ok(format!("text({})", self.double(expr, depth)?));
         }
-        match arguments_of("round", expr).as_deref() {
-            Some([number]) if !self.may_be_negative_zero(number, depth) => {
-                let value = self.double(number, depth)?;
-                bounded(format!("if({value} < 0 and rint({value}) == 0, '-0', text(rint({value})))"))
-            }
-            _ => Err(unsupported().with_detail("It prints a float that could be -0.")),
-        }
+        let (has_minus, value) = (self.has_minus(expr, depth)?, self.double(expr, depth)?);
+        bounded(format!("if({has_minus} and {value} == 0, '-0', text({value}))"))
     }
 
-    fn may_be_negative_zero(&self, expr: &Expr, depth: usize) -> bool {
+    /// The condition that a number is negative or `-0`.
+    fn has_minus(&mut self, expr: &Expr, depth: usize) -> Result<String> {
+        let is_negative = format!("({} < 0)", self.double(expr, depth)?);
+        if !self.may_be_negative_zero(expr, depth) {
+            return Ok(is_negative);
+        }
+        let mut of = |operand: &Expr| self.has_minus(operand, depth - 1);
+        bounded(match unnested(expr) {
+            Expr::Cast { expr, .. } => of(expr)?,
+            Expr::UnaryOp { op: UnaryOperator::Minus, expr } => format!("(not {})", of(expr)?),
+            Expr::BinaryOp { left, op: Operator::Multiply, right } => format!("({} != {})", of(left)?, of(right)?),
+            Expr::BinaryOp { left, op: Operator::Plus, right } => {
+                format!("({is_negative} or ({} and {}))", of(left)?, of(right)?)
+            }
+            Expr::BinaryOp { left, op: Operator::Minus, right } => {
+                format!("({is_negative} or ({} and (not {})))", of(left)?, of(right)?)
+            }
+            _ => match (arguments_of("round", expr).as_deref(), arguments_of("coalesce", expr)) {
+                (Some([number]), _) => of(number)?,
+                (_, Some(all)) => {
+                    format!("coalesce({})", all.into_iter().map(of).collect::<Result<Vec<_>>>()?.join(", "))
+                }
+                _ => return Err(unsupported().with_detail("It prints a float that could be -0.")),
+            },
+        })
+    }
+
+    pub(super) fn may_be_negative_zero(&self, expr: &Expr, depth: usize) -> bool {
         let Some(depth) = depth.checked_sub(1) else { return true };
         let may_be = |operand: &Expr| self.may_be_negative_zero(operand, depth);
         match unnested(expr) {
@@ -91,7 +113,9 @@ impl Translator<'_> {
             Expr::BinaryOp { left, op: Operator::Plus, right } => may_be(left) && may_be(right),
             Expr::BinaryOp { left, op: Operator::Multiply, right } if is_positive(right) => may_be(left),
             Expr::BinaryOp { left, op: Operator::Multiply, right } if is_positive(left) => may_be(right),
-            _ => arguments_of("coalesce", expr).is_none_or(|arguments| arguments.into_iter().any(may_be)),
+            _ => arguments_of("coalesce", expr)
+                .or_else(|| arguments_of("round", expr).filter(|_| self.is_whole(expr)))
+                .is_none_or(|arguments| arguments.into_iter().any(may_be)),
         }
     }
 

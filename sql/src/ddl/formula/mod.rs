@@ -187,7 +187,7 @@ impl Translator<'_> {
         };
         let from = self.type_of(operand).ok_or_else(unsupported)?;
         let is_dropped = match to {
-            Type::Text | Type::Varchar if self.is_exact(operand) => {
+            Type::Text | Type::Varchar if self.is_exact(operand) && !self.may_be_negative_zero(operand, depth) => {
                 return Ok(format!("('' + {})", self.term(operand, depth)?));
             }
             Type::Text | Type::Varchar if from == Type::Float8 => return self.printed(operand, depth),
@@ -286,7 +286,11 @@ impl Translator<'_> {
     }
 
     fn concatenated(&mut self, operand: &Expr, depth: usize) -> Result<String> {
-        if self.is_inexact(operand) { self.printed(operand, depth) } else { self.term(operand, depth) }
+        if self.is_inexact(operand) || self.may_be_negative_zero(operand, depth) {
+            self.printed(operand, depth)
+        } else {
+            self.term(operand, depth)
+        }
     }
 
     fn field(&mut self, column: &ast::Ident) -> Result<String> {
