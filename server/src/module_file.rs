@@ -1,7 +1,7 @@
 //! The JavaScript module of a schema, as files.
 
 use crate::terminal::diagnostic::{self, Diagnostic, Source};
-use crate::terminal::{CliError, Exit};
+use crate::terminal::{CliError, Exit, output};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -23,10 +23,31 @@ impl ModuleFile {
     /// # Errors
     /// When it is unreadable, or cannot be bundled.
     pub fn read(path: &Path) -> Result<ModuleFile, CliError> {
-        let bundle = vivarium_module::read(path).map_err(|error| match error {
+        ModuleFile::of(path, vivarium_module::read(path))
+    }
+
+    /// As [`ModuleFile::read`], for a module that is only searched for its operations: without esbuild, it is the file alone.
+    ///
+    /// # Errors
+    /// As [`ModuleFile::read`].
+    pub fn read_for_operations(path: &Path) -> Result<ModuleFile, CliError> {
+        let bundle = match vivarium_module::read(path) {
+            Err(Error::NoBundler(message)) => {
+                output::print_info(&format!(
+                    "warning: {message} Operations in the files that it imports get no types."
+                ));
+                vivarium_module::read_text(path).map(|text| Bundle { text, inputs: Vec::new() })
+            }
+            bundle => bundle,
+        };
+        ModuleFile::of(path, bundle)
+    }
+
+    fn of(path: &Path, bundle: Result<Bundle, Error>) -> Result<ModuleFile, CliError> {
+        let bundle = bundle.map_err(|error| match error {
             Error::Unreadable(path, error) => CliError::file("read", &path, &error),
             Error::Encoding(message) => CliError::new(Exit::File, message),
-            Error::Bundler(message) => CliError::new(Exit::Refused, message),
+            Error::NoBundler(message) | Error::Bundler(message) => CliError::new(Exit::Refused, message),
         })?;
         Ok(ModuleFile { path: path.to_owned(), bundle })
     }

@@ -1,6 +1,6 @@
 //! Runs the project's esbuild.
 
-use crate::{Bundle, Error, decode, folder_of, map_file, read_bytes};
+use crate::{Bundle, Error, folder_of, map_file, read_bytes, read_text};
 use serde_json::Value;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -32,18 +32,18 @@ pub(crate) fn bundle(path: &Path) -> Result<Bundle, Error> {
     command.current_dir(&folder).arg(Path::new(".").join(path.file_name().unwrap_or_default())).args(OPTIONS);
     command.arg(format!("--outfile={}", code.display())).arg(format!("--metafile={}", metadata.display()));
     let ended = command.output().map_err(|error| match error.kind() {
-        ErrorKind::NotFound => failure(
-            "TypeScript and imports need esbuild, which is neither in a node_modules above that file nor on PATH. \
-             Install it with `npm install --save-dev esbuild`."
-                .to_owned(),
-        ),
+        ErrorKind::NotFound => Error::NoBundler(format!(
+            "Cannot bundle {}: TypeScript and imports need esbuild, which is neither in a node_modules above that file \
+             nor on PATH. Install it with `npm install --save-dev esbuild`.",
+            path.display()
+        )),
         _ => failure(format!("{} does not start: {error}.", program.display())),
     })?;
     if !ended.status.success() {
         let errors = String::from_utf8_lossy(&ended.stderr);
         return Err(failure(format!("esbuild has failed ({}).\n\n{}", ended.status, errors.trim_end())));
     }
-    let bundle = map_file::embed(&decode(&code, &read_bytes(&code)?)?, &code, &folder);
+    let bundle = map_file::embed(&read_text(&code)?, &code, &folder);
     let bundle = bundle.ok_or_else(|| failure(format!("{} has written no source map.", program.display())))?;
     Ok(Bundle { inputs: inputs(&read_bytes(&metadata)?, &folder), ..bundle })
 }

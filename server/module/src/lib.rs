@@ -30,7 +30,10 @@ pub enum Error {
     /// The file is in another encoding.
     #[error("{0}")]
     Encoding(String),
-    /// esbuild is missing, or has found errors.
+    /// esbuild is missing.
+    #[error("{0}")]
+    NoBundler(String),
+    /// esbuild has failed.
     #[error("{0}")]
     Bundler(String),
 }
@@ -40,12 +43,20 @@ pub enum Error {
 /// # Errors
 /// [`Error`].
 pub fn read(path: &Path) -> Result<Bundle, Error> {
-    let text = decode(path, &read_bytes(path)?)?;
+    let text = read_text(path)?;
     let is_typescript = path.extension().is_some_and(|it| ["ts", "mts", "cts", "tsx"].iter().any(|each| it == *each));
     if !text.trim().is_empty() && (is_typescript || has_imports(split_map_url(&text).0)) {
         return esbuild::bundle(path);
     }
     Ok(map_file::embed(&text, path, folder_of(path)).unwrap_or(Bundle { text, inputs: Vec::new() }))
+}
+
+/// The text of a file, without its imports.
+///
+/// # Errors
+/// [`Error`].
+pub fn read_text(path: &Path) -> Result<String, Error> {
+    decode(path, &read_bytes(path)?)
 }
 
 /// The folder of a file, which the names in a module's source map are relative to.

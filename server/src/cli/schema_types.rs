@@ -23,7 +23,7 @@ impl Types {
     /// When a file is unreadable, or the schema or an operation of the module is invalid.
     pub fn run(self) -> Result<(), CliError> {
         let text = super::schema::read(&self.file)?;
-        let module = self.functions.as_deref().map(ModuleFile::read).transpose()?;
+        let module = self.functions.as_deref().map(ModuleFile::read_for_operations).transpose()?;
         let code = module.as_ref().map(|module| module.module().text);
         let typed = sdl::declare(&text, None).and_then(|catalog| api::typescript(&catalog, code.as_deref()));
         let declarations = typed.map_err(|errors| {

@@ -9,17 +9,34 @@ const SCHEMA: &str = r#"type Query { answer: Int @function(role: "public") }"#;
 
 #[test]
 fn only_typescript_and_imports_need_esbuild() {
-    let dir = TestDir::new();
+    let instance = Instance::open();
+    let dir = &instance.dir;
     dir.write("app.graphql", SCHEMA);
     dir.write("plain.js", "// import 'a';\nexport const answer = () => import('b');");
     dir.write("imports.js", "export { answer } from './plain.js';");
     dir.write("app.ts", "export const answer = (): number => 42;");
-    let types =
-        |file: &str| cli(&dir, &format!("schema types app.graphql --functions {file}")).env("PATH", &dir.text(""));
-    types("plain.js").succeed();
+    let apply =
+        |file: &str| instance.cli(&format!("schema apply app.graphql --functions {file}")).env("PATH", &dir.text(""));
+    apply("plain.js").succeed();
     for file in ["imports.js", "app.ts"] {
-        types(file).fail(4, "Install it with `npm install --save-dev esbuild`.");
+        apply(file).fail(4, "Install it with `npm install --save-dev esbuild`.");
     }
+}
+
+#[test]
+fn without_esbuild_the_operations_of_the_file_itself_get_types() {
+    let dir = TestDir::new();
+    dir.write("app.graphql", &format!("{SCHEMA} type Note @collection {{ id: ID! text: String }}"));
+    let operation = "{ notes { totalCount } }";
+    dir.write(
+        "app.ts",
+        &format!(
+            "import type {{ Tx }} from './app';\nexport const answer = (_: {{}}, tx: Tx) => tx.run('{operation}');"
+        ),
+    );
+    let (types, warning) = cli(&dir, "schema types app.graphql --functions app.ts").env("PATH", &dir.text("")).exit(0);
+    assert!(types.contains(operation), "{types}");
+    assert!(warning.contains("Operations in the files that it imports get no types."), "{warning}");
 }
 
 #[test]
