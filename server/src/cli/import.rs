@@ -138,7 +138,7 @@ impl Import {
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
         let mut link_files = Vec::new();
         for file in &self.files {
-            let name = self.collection_name(file)?;
+            let name = self.collection_name(file, &catalog)?;
             match (read::collection(&catalog, &name), LinkTable::named(&catalog, &name)) {
                 (Some(collection), _) => files.push((file, collection)),
                 (None, Some(table)) => {
@@ -204,13 +204,15 @@ impl Import {
         }
     }
 
-    fn collection_name(&self, file: &Path) -> Result<String, CliError> {
+    fn collection_name(&self, file: &Path, catalog: &Catalog) -> Result<String, CliError> {
         match &self.collection {
             Some(name) => Ok(name.clone()),
             None if file == Path::new("-") => {
                 Err(CliError::new(Exit::Usage, "Specify the collection for standard input with --collection."))
             }
-            None => Ok(read::stem(file)),
+            None => Ok(read::declared_stem(file, |name| {
+                read::collection(catalog, name).is_some() || LinkTable::named(catalog, name).is_some()
+            })),
         }
     }
 

@@ -317,3 +317,12 @@ fn the_planted_bugs_of_foreign_exports_are_killed() {
         "foreign_exports::inference_finds_the_records_in_each_wrapper_or_asks",
     );
 }
+
+#[test]
+fn a_collection_that_is_named_like_a_part_of_an_export_gets_its_own_file() {
+    let sdl = "type Sale @collection { id: ID! n: Int } type Sale_24_000123 @collection { id: ID! n: Int }";
+    let moved = Move::with(TestDir::new(), sdl);
+    for (file, collection) in [("Sale_24_000123.jsonl", "Sale_24_000123"), ("Sale_24_000124.jsonl", "Sale")] {
+        assert_eq!(moved.import(&[&moved.lines(file, &[json!({ "n": 1 })])])[0]["collection"], collection);
+    }
+}

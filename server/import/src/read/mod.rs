@@ -39,7 +39,7 @@ pub use columns::collection;
 pub use datetime::zone;
 pub use header::Column;
 pub use links::LinkTable;
-pub use open::{format, is_dump, peek, stem, text};
+pub use open::{declared_stem, format, is_dump, peek, stem, text};
 pub use options::{DateOrder, FileFormat, InputError, Place, ReadOptions};
 pub use table::NULL;
 

@@ -90,10 +90,15 @@ pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
 /// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`. So does
 /// `Artist_00_000001.jsonl` of Fauna's export.
 pub fn stem(path: &Path) -> String {
+    declared_stem(path, |_| false)
+}
+
+/// As [`stem`], but a name that is declared with its digits keeps them.
+pub fn declared_stem(path: &Path, is_declared: impl Fn(&str) -> bool) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let stem = name.split('.').next().unwrap_or_default();
     let is_json = matches!(ending(&name).as_deref(), Some("json" | "jsonl"));
-    fauna::collection_of_file(stem).filter(|_| is_json).unwrap_or(stem).to_owned()
+    fauna::collection_of_file(stem).filter(|_| is_json && !is_declared(stem)).unwrap_or(stem).to_owned()
 }
 
 /// Whether the extension means tab-separated values.

@@ -88,7 +88,8 @@ fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
         );
         return Err(CliError::new(Exit::Refused, message));
     }
-    let Some(collection) = read::collection(catalog, &read::stem(file)) else {
+    let name = read::declared_stem(file, |name| read::collection(catalog, name).is_some());
+    let Some(collection) = read::collection(catalog, &name) else {
         let names = Vec::from_iter(catalog.collections.iter().map(|collection| collection.name.as_str()));
         let message = format!("{} must have the name of a collection: {}.", file.display(), names.join(", "));
         return Err(CliError::new(Exit::Refused, message));
