@@ -34,7 +34,7 @@ impl ModuleFile {
         let bundle = match vivarium_module::read(path) {
             Err(Error::NoBundler(message)) => {
                 output::print_info(&format!(
-                    "warning: {message} Operations in the files that it imports get no types."
+                    "Warning: {message} Operations in the files that it imports get no types."
                 ));
                 vivarium_module::read_text(path).map(|text| Bundle { text, inputs: Vec::new() })
             }
