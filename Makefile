@@ -218,5 +218,5 @@ playground: ## Build the page into playground/dist, which is committed; needs No
 dist: ## The fastest binary, target/dist/vivarium: built twice, with a profile of a load in between
 	deploy/dist.sh
 
-packages: dist ## The .deb and the archive, in target/packages
-	deploy/package.sh target/dist/vivarium target/packages
+packages: dist build-sim ## The .deb, the archive and the tarballs for npm, in target/packages
+	deploy/package.sh target/dist/vivarium target/packages "$${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"

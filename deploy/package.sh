@@ -81,8 +81,8 @@ package="$out/vivarium_${version}_$architecture.deb"
 dpkg-deb --root-owner-group -Zxz --build "$root" "$package" > /dev/null
 printf '%s\n' "$out/$name.tar.xz" "$package"
 
-if [ -e "$binary-static" ]; then
-    "$deploy/npm/pack.py" "$binary-static" "$work/notices" "$out"
+if [ -e "$binary-static" ] && [ -n "$simulator" ]; then
+    "$deploy/npm/pack.py" "$binary-static" "$simulator" "$work/notices" "$out"
 else
-    echo "warning: there is no $binary-static, so no tarballs for npm were made: see deploy/npm/link-static.sh" >&2
+    echo "warning: no tarballs for npm were made. They need the simulator and $binary-static: see deploy/npm/link-static.sh" >&2
 fi

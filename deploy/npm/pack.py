@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the tarballs for npm, and prints their paths: the binary, the command, the client and the creator.
+"""Makes the tarballs for npm, and prints their paths: the binaries, the command, the client and the creator.
 Needs npm, git and binutils."""
 
 import argparse
@@ -53,6 +53,11 @@ def processor_of(binary: Path) -> str:
     sys.exit(f"pack.py: {binary} is for a processor on which Vivarium is not tested")
 
 
+def glibc_needed_by(program: Path) -> str:
+    versions: list[str] = re.findall(r"\bGLIBC_([\d.]+)", output("readelf", "--version-info", "--wide", program))
+    return max(versions, key=lambda version: [int(number) for number in version.split(".")])
+
+
 def copy_sources(source: Path, target: Path) -> None:
     """Leaves out what git ignores, such as node_modules and the data of `vivarium dev`."""
     names = output("git", "ls-files", "-z", "--cached", folder=source).split("\0")
@@ -83,23 +88,26 @@ def declare_c_library(package: Path) -> None:
     listing.write_text(json.dumps(document, indent=2) + "\n", encoding="utf-8")
 
 
-def stage_binary(package: Path, binary: Path, notices: Path, version: str) -> None:
+def stage_binary(package: Path, binary: Path, simulator: Path, notices: Path, version: str) -> None:
     processor = processor_of(binary)
     shutil.copytree(notices, package)
     (package / "bin").mkdir()
-    output("strip", "-o", package / "bin/vivarium", binary)
-    (package / "bin/vivarium").chmod(0o755)
+    for name, program in {"vivarium": binary, "vivarium-sim": simulator}.items():
+        output("strip", "-o", package / "bin" / name, program)
+        (package / "bin" / name).chmod(0o755)
     declare_c_library(package)
     update_manifest(
         package,
         name=f"{CLI}-linux-{processor}",
         version=version,
-        description=f"Vivarium's binary for Linux on {processor}. Install {CLI} instead.",
+        description=f"Vivarium's server and simulator for Linux on {processor}. Install {CLI} instead.",
         license="Apache-2.0",
         os=["linux"],
         cpu=[processor],
         # Yarn would otherwise keep it in an archive, from which it cannot run.
         preferUnplugged=True,
+        # For the command's message. npm's own `libc` would keep the server from systems on which it runs.
+        simulatorGlibc=glibc_needed_by(simulator),
     )
 
 
@@ -146,6 +154,7 @@ def pack(package: Path, out: Path) -> Path:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path, help="as deploy/npm/link-static.sh makes it")
+    parser.add_argument("simulator", type=Path, help="as `make build-sim` makes it")
     parser.add_argument("notices", type=Path, help="a folder that deploy/notices.py has written")
     parser.add_argument("out", type=Path, help="the folder for the tarballs")
     parser.add_argument("--for-test", action="store_true", help="take any build; do not distribute these packages")
@@ -154,10 +163,13 @@ def main() -> None:
     version = version_of(binary)
     if not options.for_test:
         require_portable(binary)
+    simulator = options.simulator.resolve(strict=True)
+    if output(simulator, "--version") != f"vivarium-sim {version}\n":
+        sys.exit(f"pack.py: {simulator} is not the simulator of Vivarium {version}: build it with `make build-sim`")
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="vivarium-") as work:
         packages = [Path(work, name) for name in ["binary", "command", "client", "creator"]]
-        stage_binary(packages[0], binary, options.notices, version)
+        stage_binary(packages[0], binary, simulator, options.notices, version)
         stage_command(packages[1], manifest_of(packages[0])["name"], version)
         stage_client(packages[2])
         stage_creator(packages[3], version)

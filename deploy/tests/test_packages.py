@@ -1,8 +1,11 @@
 """The .deb and the archive that package.sh makes, and the systemd unit in them."""
 
+import os
 import re
 import shlex
+import shutil
 import signal
+import subprocess
 import unittest
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,6 +14,7 @@ from containers import (
     BINARY,
     DEPLOY,
     SIMULATOR,
+    TIMEOUT_S,
     Network,
     check_notices,
     folder,
@@ -20,14 +24,21 @@ from containers import (
 
 
 class PackageTest(unittest.TestCase):
-    archive: str
-    package: str
+    archive: Path
+    package: Path
 
     @classmethod
     def setUpClass(cls) -> None:
-        # A debug binary would take minutes at the usual level of compression.
-        made = run(DEPLOY / "package.sh", BINARY, folder(), SIMULATOR, XZ_OPT="-0 -T0", DPKG_DEB_COMPRESSOR_LEVEL="0")
-        cls.archive, cls.package = made.splitlines()
+        given = os.environ.get("VIVARIUM_PACKAGES")
+        made = Path(given) if given else folder()
+        if not given:
+            # A debug binary would take minutes at the usual level of compression.
+            run(DEPLOY / "package.sh", BINARY, made, SIMULATOR, XZ_OPT="-0 -T0", DPKG_DEB_COMPRESSOR_LEVEL="0")
+        # The folder may also hold earlier releases.
+        version = run(BINARY, "--version").split()[1]
+        cls.archive = made / f"vivarium-{version}-{os.uname().machine}-linux.tar.xz"
+        architecture = run("dpkg", "--print-architecture").strip()
+        cls.package = made / f"vivarium_{version.replace('-', '~', 1)}_{architecture}.deb"
 
     def assert_installed(self, prefix: Path) -> None:
         self.assertEqual(run(prefix / "bin/vivarium", "--version"), run(BINARY, "--version"))
@@ -42,6 +53,23 @@ class PackageTest(unittest.TestCase):
         completion = prefix / "share/bash-completion/completions/vivarium"
         self.assertIn("vivarium", run("bash", "-c", 'source "$0" && complete -p vivarium', completion))
         self.assertEqual(len([*prefix.glob("share/zsh/*/_vivarium"), *prefix.glob("share/fish/*/vivarium.fish")]), 2)
+        self.assert_demo_answers(prefix)
+        self.assert_simulator_finds_the_bug(prefix)
+
+    def assert_demo_answers(self, prefix: Path) -> None:
+        vivarium = Network().add_host().command("env", "-i", f"PATH={prefix}/bin", f"TMPDIR={folder()}", "vivarium")
+        demo = start_server(self.enterContext(ExitStack()), [*vivarium, "demo"], [*vivarium, "status", "--ready"])
+        # It is ready before it has its sample data, and prints this afterwards.
+        demo.wait_until(lambda: "listening on" in demo.printed.read_text(), TIMEOUT_S)
+        self.assertRegex(run(*vivarium, "query", "{ products { totalCount } }"), r'"totalCount": ?[1-9]')
+        self.assertEqual(demo.stop(signal.SIGTERM), 0)
+
+    def assert_simulator_finds_the_bug(self, prefix: Path) -> None:
+        stock = shutil.copytree(DEPLOY.parent / "examples/sim/stock", folder() / "stock")
+        command = ["env", "-i", f"PATH={prefix}/bin", "vivarium", "sim", "run", "schema.graphql", "workload.graphql"]
+        done = subprocess.run(command, cwd=stock, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+        self.assertRegex(done.stdout, r"(?s)FAIL StockAddsUp .*lost update")
 
     def test_the_archive_unpacks_into_a_prefix_where_systemd_accepts_its_unit(self) -> None:
         prefix = folder()
@@ -77,7 +105,7 @@ class PackageTest(unittest.TestCase):
         )
 
     def serve(self, root: Path) -> Path:
-        """Runs the unit's command line start_server it is ready, and stops it as systemd would. Returns its data folder."""
+        """Runs the unit's command line until it is ready, and stops it as systemd would. Returns its data folder."""
         lines = (root / "usr/lib/systemd/system/vivarium.service").read_text().splitlines()
         unit = dict(line.split("=", 1) for line in lines if re.match(r"\w+=", line))
         self.assertEqual(unit["Environment"], f"VIVARIUM_DATA=/var/lib/{unit['StateDirectory']}")

@@ -1,9 +1,11 @@
 #!/usr/bin/env node
 // Runs the binary of this platform's package, and passes on its signals and its exit code.
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
+import { join } from 'node:path';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 
@@ -42,8 +44,29 @@ function findBinary() {
   }
 }
 
+/**
+ * Unlike the server, the simulator needs the system's C library.
+ * @param {string} binary
+ */
+function requireSimulator(binary) {
+  const simulator = `${binary}-sim`;
+  if (!existsSync(simulator)) fail(`${simulator} is missing. Delete node_modules, and install again.`);
+  const { status, signal, error, stderr } = spawnSync(simulator, ['--version'], { encoding: 'utf8' });
+  if (status === 0) return;
+  // The file is there, so what the kernel has not found is its loader.
+  const lacksLoader = error && 'code' in error && error.code === 'ENOENT';
+  const reason = lacksLoader ? "glibc's loader is missing" : (error?.message ?? signal ?? stderr.trim());
+  const { simulatorGlibc } = require(join(binary, '../../package.json'));
+  fail(
+    `The simulator does not start on this system: ${reason}\n` +
+      `It needs glibc ${simulatorGlibc} or later, which Alpine and older distributions lack. ` +
+      'Run it in a container of a current Debian or Ubuntu. The other commands work here.',
+  );
+}
+
 const binary = findBinary();
 const words = process.argv.slice(2);
+if (words[0] === 'sim') requireSimulator(binary);
 const isDev = words[0] === 'dev';
 // With this, `vivarium dev` ends even if this process is killed.
 const env = isDev ? { ...process.env, VIVARIUM_PARENT: String(process.pid) } : process.env;

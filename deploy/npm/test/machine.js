@@ -44,7 +44,7 @@ export class Machine {
   constructor() {
     const bin = join(this.home, 'bin');
     mkdirSync(bin);
-    for (const name of ['node', 'npm', 'sh']) {
+    for (const name of ['node', 'npm', 'npx', 'sh']) {
       symlinkSync(execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(), join(bin, name));
     }
     const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|VIVARIUM_|NODE_TEST_)/i.test(name));

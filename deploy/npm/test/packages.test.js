@@ -9,6 +9,7 @@ import { chromium } from 'playwright-core';
 import { answers, freePort, HERE, Machine, until, WAIT_MS_MAX } from './machine.js';
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run check.sh');
+const SIMULATOR = process.env.VIVARIUM_SIMULATOR ?? assert.fail('run check.sh');
 const PACK = join(HERE, 'pack.py');
 const LAUNCHER = 'node_modules/.bin/vivarium';
 
@@ -19,16 +20,24 @@ const inApp = path => join(machine.home, 'chat', path);
 const read = path => readFileSync(inApp(path), 'utf8');
 const notices = join(machine.home, 'notices');
 
-before(async () => {
+function pack() {
   // The real notices need cargo, and have their own test.
   mkdirSync(notices);
-  writeFileSync(join(notices, 'third-party-notices.txt'), 'notices');
+  writeFileSync(join(notices, 'third-party-notices.txt'), 'Third-party notices');
   writeFileSync(join(notices, 'components.cdx.json'), JSON.stringify({ components: [{ name: 'tokio' }] }));
-  const packed = execFileSync(PACK, ['--for-test', BINARY, notices, join(machine.home, 'tarballs')], {
-    encoding: 'utf8',
-  });
+  const folder = join(machine.home, 'tarballs');
+  execFileSync(PACK, ['--for-test', BINARY, SIMULATOR, notices, folder]);
+  return folder;
+}
+
+before(async () => {
+  const folder = process.env.VIVARIUM_PACKAGES || pack();
+  // The folder may also hold earlier releases.
+  const version = execFileSync(BINARY, ['--version'], { encoding: 'utf8' }).split(/\s/)[1];
   await machine.startRegistry();
-  for (const tarball of packed.trim().split('\n')) await machine.run(0, '.', 'npm', 'publish', tarball);
+  for (const name of ['cli-linux-x64', 'cli', 'client', 'create']) {
+    await machine.run(0, '.', 'npm', 'publish', join(folder, `vivarium-db-${name}-${version}.tgz`));
+  }
 });
 after(() => machine.close());
 
@@ -36,9 +45,49 @@ test('a binary that needs the C library of this machine is refused', () => {
   const source = '#include <stdio.h>\nint main(void) { puts("vivarium 0.1.0"); }';
   const binary = join(machine.home, 'dynamic');
   execFileSync('cc', ['-x', 'c', '-o', binary, '-'], { input: source });
-  const { status, stderr } = spawnSync(PACK, [binary, notices, join(machine.home, 'refused')], { encoding: 'utf8' });
+  const words = [binary, SIMULATOR, notices, join(machine.home, 'refused')];
+  const { status, stderr } = spawnSync(PACK, words, { encoding: 'utf8' });
   assert.equal(status, 1);
   assert.match(stderr, /needs this machine's C library/);
+});
+
+test('a program that is not the simulator of this version is refused', () => {
+  const words = ['--for-test', BINARY, BINARY, notices, join(machine.home, 'refused')];
+  const { status, stderr } = spawnSync(PACK, words, { encoding: 'utf8' });
+  assert.equal(status, 1);
+  assert.match(stderr, /is not the simulator of Vivarium/);
+});
+
+test('the simulator finds the bug of its first example', async () => {
+  cpSync(join(HERE, '../../examples/sim/stock'), join(machine.home, 'stock'), { recursive: true });
+  writeFileSync(join(machine.home, 'stock/package.json'), '{}');
+  await machine.run(0, 'stock', 'npm', 'install', '--save-dev', '@vivarium-db/cli');
+  // Without --no, npx would fetch another's package of that name if ours had no such command.
+  const words = ['--no', 'vivarium', 'sim', 'run', 'schema.graphql', 'workload.graphql'];
+  assert.match(await machine.run(1, 'stock', 'npx', ...words), /FAIL StockAddsUp .*lost update/s);
+});
+
+test('the demo answers a query', async () => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const demo = machine.start('stock', LAUNCHER, 'demo', '--listen', address);
+  await until('it serves', () => demo.assertRuns() && demo.printed.includes('listening on'));
+  const query = ['query', '--url', `http://${address}`, '{ products { totalCount } }'];
+  assert.match(await machine.run(0, 'stock', LAUNCHER, ...query), /"totalCount": ?[1-9]/);
+  assert.equal((await demo.stop('SIGTERM'))[0], 0, demo.printed);
+});
+
+test('the command explains a simulator that cannot start', async () => {
+  const simulator = join(machine.home, 'stock/node_modules/@vivarium-db/cli-linux-x64/bin/vivarium-sim');
+  const bytes = readFileSync(simulator, 'latin1');
+  const refusal = () => machine.run(2, 'stock', LAUNCHER, 'sim', 'run');
+  // As with musl, and as with an old glibc.
+  writeFileSync(simulator, bytes.replace('/ld-linux', '/no-linux'), 'latin1');
+  assert.match(await refusal(), /loader is missing\nIt needs glibc 2\.\d\d or later/);
+  writeFileSync(simulator, bytes.replace('GLIBC_2.', 'GLIBC_9.'), 'latin1');
+  assert.match(await refusal(), /GLIBC_9.* not found.*\nIt needs glibc/);
+  rmSync(simulator);
+  assert.match(await refusal(), /vivarium-sim is missing/);
+  await machine.run(0, 'stock', LAUNCHER, '--version');
 });
 
 test('an empty folder becomes a live page', async t => {
@@ -105,7 +154,7 @@ test('the app has the template without its tests, and the manual', () => {
   assert.deepEqual(['AGENTS.md', 'test', 'check.sh'].map(inApp).map(existsSync), [true, false, false]);
   assert.match(read('node_modules/@vivarium-db/cli/docs/llms.txt'), /\]\(guide\/schema\.md\): /);
   assert.match(read('node_modules/@vivarium-db/cli/docs/guide/schema.md'), /@collection/);
-  assert.equal(read('node_modules/@vivarium-db/cli-linux-x64/third-party-notices.txt'), 'notices');
+  assert.match(read('node_modules/@vivarium-db/cli-linux-x64/third-party-notices.txt'), /^Third-party notices/);
   assert.match(read('node_modules/@vivarium-db/cli-linux-x64/c-library-notices.txt'), /LESSER GENERAL PUBLIC/);
   assert.match(read('node_modules/@vivarium-db/cli-linux-x64/components.cdx.json'), /"tokio"[\s\S]*"glibc"/);
 });
