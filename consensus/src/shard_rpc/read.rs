@@ -53,6 +53,14 @@ pub(crate) enum ScanValues {
     Lengths,
 }
 
+impl ScanValues {
+    pub(crate) fn apply(self, cell: &mut Cell) {
+        if self == ScanValues::Lengths {
+            cell.value = (cell.value.len() as u32).to_be_bytes()[..].into();
+        }
+    }
+}
+
 /// The rows that a replica has read, and the remaining read.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReadPage {
@@ -134,9 +142,7 @@ impl ShardRead {
             ShardRead::Get { space, keys } => get(reader, space, keys, bytes_max),
             ShardRead::Scan { space, scans, values } => {
                 let (mut rows, scans) = scan(reader, space, scans, bytes_max)?;
-                for Row { cell, .. } in rows.iter_mut().filter(|_| values == ScanValues::Lengths) {
-                    cell.value = (cell.value.len() as u32).to_be_bytes()[..].into();
-                }
+                rows.iter_mut().for_each(|row| values.apply(&mut row.cell));
                 let rest = (!scans.is_empty()).then_some(ShardRead::Scan { space, scans, values });
                 Ok(ReadPage { found: ReadResult::Rows(rows), rest })
             }

@@ -253,6 +253,7 @@ impl<'a> RoutedReader<'a> {
 
     async fn merge_scans(self, space: Space, scans: &[Scan], values: ScanValues) -> Result<Vec<Rows>> {
         let mut found = scans.iter().map(|scan| self.unsharded_rows(space, scan)).collect::<Result<Vec<_>>>()?;
+        found.iter_mut().flatten().for_each(|(_, cell)| values.apply(cell));
         let spanned = scans.iter().fold(ShardSet::EMPTY, |all, scan| all | ShardSet::of_range(space, &scan.range));
         let share =
             |shards| (shards, scans.iter().map(|scan| scan_share::first(space, scan, shards)).enumerate().collect());

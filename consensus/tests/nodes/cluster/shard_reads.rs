@@ -5,10 +5,11 @@ use super::shards::spread;
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
 use vivarium_storage::document::Projection;
-use vivarium_storage::engine::{ReadAhead, Scan, Shard};
+use vivarium_storage::engine::{ReadAhead, Scan, Shard, catalog_key};
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{
-    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Space, Value, ValueRef,
+    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, KeyRange, Space, Value,
+    ValueRef,
 };
 
 const OF: (DatabaseId, CollectionId) = (DatabaseId(1), CollectionId(1));
@@ -160,5 +161,19 @@ fn planted_bugs_are_detected() {
         ("replica-omits-a-field", "scans_and_columns_are_complete_however_the_rows_are_spread"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("cluster::shard_reads::{test}"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_some_shards_measures_metadata() {
+    let cluster = spread(2, Replicas::One).await;
+    let (node, key) = (&cluster.nodes[&1], catalog_key(OF.0));
+    // A value of four bytes is not its own length.
+    for value in ["four", "more than four"] {
+        let mut transaction = begin(node).await;
+        transaction.put(Space::Meta, key.clone(), value.as_bytes().to_vec());
+        transaction.commit(CommitOptions::default(), soon()).await.unwrap();
+        drop(begin(node).await);
+        assert_eq!(node.measure(Space::Meta, KeyRange::prefix(&key)).await.unwrap(), (key.len() + value.len()) as u64);
     }
 }
