@@ -92,6 +92,7 @@ fn long_a_walk_beyond_its_limit_is_refused_and_never_cut() {
     for first in (0..100_000).step_by(1_000) {
         admin.write(&format!("createFolders(data: [{}])", String::from_iter((first..first + 1_000).map(child))));
     }
+    admin.write(&format!("createFolder(data: {})", child(100_000)));
     assert_eq!(admin.codes(&of("a", "subtree { totalCount }")), "QUERY_TOO_COMPLEX");
-    assert_eq!(app.key(&["guest"]).values(&of("a", "subtree { totalCount }")), "100000");
+    assert_eq!(app.key(&["guest"]).values(&of("a", "subtree { totalCount }")), "100001");
 }
