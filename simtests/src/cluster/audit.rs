@@ -5,6 +5,7 @@ use crate::audit::{Audited, audit};
 use crate::check::replica::{self, Dump};
 use crate::check::{Violation, muted_checkers};
 use crate::history::Expectations;
+use crate::plan::{Operation, ScheduledOperation};
 use crate::simfs::interpose;
 use crate::trace;
 use madsim::time::sleep;
@@ -12,6 +13,8 @@ use std::time::Duration;
 
 /// After this time, the resources of answered requests have been released.
 const REST: Duration = Duration::from_secs(1);
+/// For this long, a replica keeps the snapshot of a backup that has turned to another replica.
+const PIN_IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 
 impl Cluster {
     /// Audits each node, then compares the replicas.
@@ -43,6 +46,19 @@ impl Cluster {
     /// Checks that idle nodes hold no more resources than they need.
     pub(super) async fn check_resources(&mut self) -> Result<(), Violation> {
         sleep(REST).await;
+        let is_backup =
+            |it: &ScheduledOperation| matches!(it.operation, Operation::BackUp { .. } | Operation::Follow { .. });
+        let may_have_pins = self.plan.knobs.sharding.is_some() && self.plan.operations.iter().any(is_backup);
+        match self.count_resources().await {
+            Err(violation) if violation.class == "snapshots" && may_have_pins => {
+                sleep(PIN_IDLE_TIME_MAX + REST).await;
+                self.count_resources().await
+            }
+            counted => counted,
+        }
+    }
+
+    async fn count_resources(&mut self) -> Result<(), Violation> {
         self.poll()?;
         for index in self.members.clone() {
             let Some(handle) = self.slots[index].handle().cloned() else { continue };
