@@ -170,9 +170,14 @@ async fn a_node_without_some_shards_measures_metadata() {
     let (node, key) = (&cluster.nodes[&1], catalog_key(OF.0));
     // A value of four bytes is not its own length.
     for value in ["four", "more than four"] {
-        let mut transaction = begin(node).await;
-        transaction.put(Space::Meta, key.clone(), value.as_bytes().to_vec());
-        transaction.commit(CommitOptions::default(), soon()).await.unwrap();
+        loop {
+            let mut transaction = begin(node).await;
+            transaction.put(Space::Meta, key.clone(), value.as_bytes().to_vec());
+            match transaction.commit(CommitOptions::default(), soon()).await {
+                Err(Error::Conflict) => {}
+                committed => break committed.map(drop).unwrap(),
+            }
+        }
         drop(begin(node).await);
         assert_eq!(node.measure(Space::Meta, KeyRange::prefix(&key)).await.unwrap(), (key.len() + value.len()) as u64);
     }
