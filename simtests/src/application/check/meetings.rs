@@ -31,7 +31,10 @@ pub(super) async fn note(past: &Past<'_>, log: &Log) -> Result<(), Violation> {
         let page = snapshot.changes(past.database.id(), collection.id, Version(log.first_version), usize::MAX).await;
         written.extend(page.map_err(unreadable)?.commits.into_iter().map(|commit| (collection, commit)));
     }
-    let mut facts = facts_of_writes(past, log, &written);
+    let mut snapshot = past.begin(past.last_version).await?;
+    let journal = past.database.queue_journal(&mut snapshot).await.map_err(unreadable)?;
+    let of_jobs = journal.iter().map(|(version, _)| *version).collect();
+    let mut facts = facts_of_writes(past, log, &written, &of_jobs);
     for call in log.steps.iter().flat_map(|step| &step.calls).filter(|call| call.request.query.contains("search:")) {
         for id in ids(&call.data) {
             facts.entry(id).or_default().insert(Fact::Found);
@@ -59,7 +62,12 @@ pub(super) async fn note(past: &Past<'_>, log: &Log) -> Result<(), Violation> {
     Ok(())
 }
 
-fn facts_of_writes(past: &Past<'_>, log: &Log, written: &[(&Collection, CommitChanges)]) -> Facts {
+fn facts_of_writes(
+    past: &Past<'_>,
+    log: &Log,
+    written: &[(&Collection, CommitChanges)],
+    of_jobs: &BTreeSet<Version>,
+) -> Facts {
     let steps = BTreeMap::from_iter(past.step_commits().map(|(commit, _)| (commit.version, &commit.request.query)));
     let deletes = |commit: &&CommitChanges| commit.changes.iter().any(|change| change.kind == ChangeKind::Deleted);
     let deleting = BTreeSet::from_iter(written.iter().map(|(_, commit)| commit).filter(deletes).map(|it| it.version));
@@ -67,12 +75,13 @@ fn facts_of_writes(past: &Past<'_>, log: &Log, written: &[(&Collection, CommitCh
     for (collection, commit) in written {
         let step = steps.get(&commit.version.0);
         let has_trigger = log.workload.catalog.logic.triggers.iter().any(|it| it.collection == collection.id);
-        // Jobs update records too, and so does an expiry that clears references.
-        let is_backfill = step.is_none() && !log.has_jobs() && !deleting.contains(&commit.version);
+        let is_background = step.is_none() && !of_jobs.contains(&commit.version);
+        // An expiry that clears references updates records too.
+        let is_backfill = is_background && log.migration.is_some() && !deleting.contains(&commit.version);
         for change in &commit.changes {
             let all = [
                 (Fact::Encrypted, collection.sealed.is_some()),
-                (Fact::Expired, step.is_none() && change.kind == ChangeKind::Deleted),
+                (Fact::Expired, is_background && change.kind == ChangeKind::Deleted),
                 (Fact::Restored, step.is_some_and(|query| query.contains("restore"))),
                 (Fact::Rewritten, is_backfill),
                 (Fact::Triggered, step.is_some() && has_trigger && change.kind == ChangeKind::Created),
