@@ -394,7 +394,7 @@ fn draw_databases(draft: &mut Draft) {
 
 fn draw_backups(draft: &mut Draft) {
     let at_ms = if draft.rng.chance(3, 4) { 0 } else { draft.moment_ms() };
-    let snapshot_every_ms = if draft.rng.chance(1, 2) { draft.rng.between(2000, 20_000) } else { 0 };
+    let mut snapshot_every_ms = if draft.rng.chance(1, 2) { draft.rng.between(2000, 20_000) } else { 0 };
     let only_main = draft.rng.chance(1, 4);
     for _ in 0..draft.rng.between(0, 3) {
         let power = draft.rng.chance(3, 4).then(|| *draft.rng.pick(&Policy::ALL));
@@ -409,8 +409,13 @@ fn draw_backups(draft: &mut Draft) {
         let node = draft.rng.between(1, draft.machines);
         draft.scatter(Operation::BackUp { node });
     }
-    let (store_loss_percent, generations) =
+    let (mut store_loss_percent, generations) =
         if draft.rng.chance(1, 3) { (draft.rng.between(2, 10), draft.rng.between(0, 2)) } else { (0, 0) };
+    if generations > 0 && draft.rng.chance(1, 2) {
+        // Pruning needs several snapshots. Each takes many requests, and a failed one is repeated only after a minute.
+        snapshot_every_ms = draft.rng.between(2000, 4000);
+        store_loss_percent = 1;
+    }
     draft.add(at_ms, Operation::Follow { snapshot_every_ms, only_main, store_loss_percent, generations });
 }
 
