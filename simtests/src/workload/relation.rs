@@ -38,7 +38,8 @@ pub(super) fn draw(number: u64, rng: &mut Rng) -> Operation {
             vec![Part::Create { of: table, rows: vec![NewRow::new(name(table, rng), [])] }]
         }
         10..=12 => vec![Part::Change(moves(rng))],
-        13..=15 => vec![Part::Change(relinks(rng))],
+        13 | 14 => vec![Part::Change(relinks(rng))],
+        15 => with_nested_update(relinks(rng)),
         16..=18 => {
             let table = *rng.pick(&[Table::Book, Table::Book, Table::Chapter, Table::Remark]);
             vec![Part::Delete { of: table, name: name(table, rng) }]
@@ -146,6 +147,17 @@ fn relinks(rng: &mut Rng) -> Change {
         relation_write.disconnects.retain(|name| !relation_write.connects.contains(name));
     }
     Change { relation_writes: vec![relation_write], ..Change::of(table, name(table, rng)) }
+}
+
+/// Follows a change by an update of the books that it has connected. A book that is drawn by chance is hardly ever related.
+fn with_nested_update(change: Change) -> Vec<Part> {
+    let mut parts = vec![Part::Change(change.clone())];
+    for write in change.relation_writes.iter().filter(|write| write.field == "books" && !write.connects.is_empty()) {
+        let updates = write.connects.iter().map(|book| NewRow::new(book, [("rank", Datum::Int(2))])).collect();
+        let relation_writes = vec![RelationWrite { field: write.field.clone(), updates, ..RelationWrite::default() }];
+        parts.push(Part::Change(Change { relation_writes, ..change.clone() }));
+    }
+    parts
 }
 
 /// Nested creates, updates and deletes. Some names are created only this way.
