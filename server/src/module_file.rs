@@ -36,7 +36,7 @@ impl ModuleFile {
                 output::print_info(&format!(
                     "Warning: {message} Operations in the files that it imports get no types."
                 ));
-                vivarium_module::read_text(path).map(|text| Bundle { text, inputs: Vec::new() })
+                vivarium_module::read_text(path).map(|text| Bundle { text, ..Bundle::default() })
             }
             bundle => bundle,
         };
@@ -67,7 +67,7 @@ impl ModuleFile {
 
     /// A module that is part of the binary.
     pub fn built_in(name: &str, text: &str) -> ModuleFile {
-        ModuleFile { path: name.into(), bundle: Bundle { text: text.to_owned(), inputs: Vec::new() } }
+        ModuleFile { path: name.into(), bundle: Bundle { text: text.to_owned(), ..Bundle::default() } }
     }
 
     /// The module as a database takes it. Its name has no folder, so that it is the same wherever it is applied from.
@@ -121,7 +121,10 @@ pub fn render_errors(schema: Source<'_>, module: Option<&ModuleFile>, diagnostic
     }
     match module {
         _ if of_module.is_empty() => {}
-        Some(module) => rendered.extend(module.render(of_module)),
+        Some(module) => {
+            rendered.extend(module.render(of_module));
+            rendered.extend(module.bundle.note.clone());
+        }
         None => rendered.push(diagnostic::render("the applied module", "", &of_module)),
     }
     rendered.join("\n\n")

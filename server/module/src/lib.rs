@@ -19,6 +19,8 @@ pub struct Bundle {
     pub text: String,
     /// The files that it is made of. Empty if it is simply the text of one.
     pub inputs: Vec<PathBuf>,
+    /// Why a file that is named as TypeScript was taken as JavaScript. It explains the errors of one that has types.
+    pub note: Option<String>,
 }
 
 /// Why there is no module.
@@ -39,16 +41,23 @@ pub enum Error {
 }
 
 /// Reads a file in UTF-8, or in UTF-16 with a byte order mark. One that is TypeScript, or has imports, is bundled.
+/// Without esbuild, a file without imports is taken as JavaScript, whatever its name.
 ///
 /// # Errors
 /// [`Error`].
 pub fn read(path: &Path) -> Result<Bundle, Error> {
     let text = read_text(path)?;
     let is_typescript = path.extension().is_some_and(|it| ["ts", "mts", "cts", "tsx"].iter().any(|each| it == *each));
-    if !text.trim().is_empty() && (is_typescript || has_imports(split_map_url(&text).0)) {
+    if has_imports(split_map_url(&text).0) {
         return esbuild::bundle(path);
     }
-    Ok(map_file::embed(&text, path, folder_of(path)).unwrap_or(Bundle { text, inputs: Vec::new() }))
+    if is_typescript && !text.trim().is_empty() {
+        return match esbuild::bundle(path) {
+            Err(Error::NoBundler(note)) => Ok(Bundle { text, inputs: Vec::new(), note: Some(note) }),
+            bundle => bundle,
+        };
+    }
+    Ok(map_file::embed(&text, path, folder_of(path)).unwrap_or(Bundle { text, ..Bundle::default() }))
 }
 
 /// The text of a file, without its imports.

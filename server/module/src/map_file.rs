@@ -17,7 +17,7 @@ pub(crate) fn embed(text: &str, path: &Path, base: &Path) -> Option<Bundle> {
     };
     let (map_folder, base) = (folder_of(&map_path).canonicalize().ok()?, base.canonicalize().ok()?);
     let text = map.compact(|source| name_of_source(source, &map_folder, &base)).append_to(code);
-    Some(Bundle { text, inputs: vec![path.to_owned(), map_path] })
+    Some(Bundle { text, inputs: vec![path.to_owned(), map_path], note: None })
 }
 
 /// A name that tells nothing about the folders of this machine.

@@ -13,11 +13,13 @@ fn only_typescript_and_imports_need_esbuild() {
     let dir = &instance.dir;
     dir.write("app.graphql", SCHEMA);
     dir.write("plain.js", "// import 'a';\nexport const answer = () => import('b');");
+    dir.write("plain.ts", "export const answer = () => 42;");
     dir.write("imports.js", "export { answer } from './plain.js';");
     dir.write("app.ts", "export const answer = (): number => 42;");
     let apply =
         |file: &str| instance.cli(&format!("schema apply app.graphql --functions {file}")).env("PATH", &dir.text(""));
     apply("plain.js").succeed();
+    apply("plain.ts").succeed();
     for file in ["imports.js", "app.ts"] {
         apply(file).fail(4, "Install it with `npm install --save-dev esbuild`.");
     }

@@ -3,11 +3,11 @@
 use super::{Exit, Stop};
 use crate::application::file::{BYTES_MAX, Source};
 use crate::application::init::Traffic;
-use crate::report::is_junit;
+use crate::report::{is_junit, printable};
 use clap::Args;
 use serde::Deserialize;
 use std::ffi::OsString;
-use std::io::Read;
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 /// JSON writes a byte as at most six, and the files come with a module and a migration.
@@ -145,7 +145,12 @@ pub(super) fn read_module(path: &Path) -> Result<Source, Stop> {
         return read(path);
     }
     match vivarium_module::read(path) {
-        Ok(bundle) => Ok(Source { name: path.display().to_string(), text: bundle.text }),
+        Ok(bundle) => {
+            if let Some(note) = bundle.note {
+                let _ = writeln!(std::io::stderr(), "warning: {} It is taken as JavaScript.", printable(&note));
+            }
+            Ok(Source { name: path.display().to_string(), text: bundle.text })
+        }
         Err(error @ vivarium_module::Error::Unreadable(..)) => {
             Err(Stop { exit: Exit::File, message: error.to_string() })
         }
