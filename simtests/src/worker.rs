@@ -42,12 +42,17 @@ pub struct Outputs {
     pub history: Option<PathBuf>,
     /// The file for the timeline.
     pub timeline: Option<PathBuf>,
+    /// The report names every bug whose site was reached, planted or not.
+    pub survey: bool,
 }
 
 /// Runs a plan.
 pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     let print_trace = outputs.trace;
     runtime::plant(plan.mutants.iter().cloned());
+    if outputs.survey {
+        runtime::survey();
+    }
     if plan.knobs.buggify {
         runtime::enable_buggify(plan.seed);
         runtime::activate_sites(plan.sites.iter().cloned());

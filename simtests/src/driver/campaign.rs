@@ -204,7 +204,7 @@ fn save_page(plan: &Plan, folder: &Path, repeat: &str) {
 /// Runs one plan again.
 pub fn replay(replay: &Replay) -> Result<bool, String> {
     let plan = replay.source.plan()?;
-    let outputs = Outputs { trace: replay.trace.is_some(), history: replay.history.clone(), timeline: None };
+    let outputs = Outputs { trace: replay.trace.is_some(), history: replay.history.clone(), ..Outputs::default() };
     let report = process::run(&plan, REPLAY_LIMIT, &outputs);
     match &report.verdict {
         Verdict::Pass => print_info(&format!("seed {}: pass, trace {}", report.seed, report.trace)),

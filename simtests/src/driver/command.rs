@@ -406,6 +406,9 @@ pub struct Worker {
     /// Write the run's timeline to this file.
     #[arg(long)]
     pub record: Option<PathBuf>,
+    /// Report every bug whose site is reached, planted or not.
+    #[arg(long)]
+    pub survey: bool,
 }
 
 #[cfg(test)]

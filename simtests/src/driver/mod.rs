@@ -95,7 +95,8 @@ fn worker_main(worker: &command::Worker) -> Result<bool, String> {
     let text = std::io::read_to_string(std::io::stdin()).map_err(|error| error.to_string())?;
     let plan = crate::plan::Plan::parse(&text)?;
     let (history, timeline) = (worker.history.clone(), worker.record.clone());
-    let report = crate::worker::run(&plan, &crate::worker::Outputs { trace: worker.trace, history, timeline });
+    let outputs = crate::worker::Outputs { trace: worker.trace, history, timeline, survey: worker.survey };
+    let report = crate::worker::run(&plan, &outputs);
     print_info(&serde_json::to_string(&report).map_err(|error| error.to_string())?);
     Ok(true)
 }

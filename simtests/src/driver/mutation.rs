@@ -11,7 +11,7 @@ use super::{matrix, print_failure, print_info};
 use crate::mutants::{self, Mutant};
 use crate::plan::{Plan, Profile, RunOptions};
 use crate::verdict::{Report, Verdict};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 /// The checkers of the simulator itself. Their failures say nothing about a bug, unless its entry names them.
@@ -91,11 +91,11 @@ fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
 fn report_swarm(mut chosen: Vec<&Mutant>, arguments: &Mutants) -> bool {
     chosen.sort_by_key(|mutant| &mutant.id);
     chosen.dedup_by_key(|mutant| &mutant.id);
+    let seeds = Vec::from_iter((1..=arguments.max_seeds).map(|seed| SwarmSeed { seed, control: OnceLock::new() }));
     let detected = for_each(&chosen, arguments, |mutant| {
         let any_checker = Mutant { only: None, ..mutant.clone() };
-        let (time_s, images, mutants) = (arguments.time, arguments.images, vec![mutant.id.clone()]);
-        let options = RunOptions { profile: Profile::Swarm, workload: None, time_s, mutants, images, black_box: false };
-        let mut attempts = (1..=arguments.max_seeds).map(|seed| Attempt::run(&any_checker, Plan::draw(seed, &options)));
+        let plans = seeds.iter().filter_map(|seed| seed.plan_reaching(mutant, arguments));
+        let mut attempts = plans.map(|plan| Attempt::run(&any_checker, plan));
         let Some(attempt) = attempts.find(Attempt::is_detected) else {
             print_info(&format!("{}: alive after {} seeds of the swarm", mutant.id, arguments.max_seeds));
             return None;
@@ -114,6 +114,36 @@ fn report_swarm(mut chosen: Vec<&Mutant>, arguments: &Mutants) -> bool {
         print_info(&format!("TOO FEW: it must kill {required}"));
     }
     killed == detected.len() && killed >= required
+}
+
+/// A seed of the plain swarm, which all bugs share.
+struct SwarmSeed {
+    seed: u64,
+    /// Its plan without a bug, and the report of the sites that it reaches.
+    control: OnceLock<(Plan, Report)>,
+}
+
+impl SwarmSeed {
+    /// Its plan with the bug, unless that would pass: until a run reaches the bug's site, it equals the control run.
+    fn plan_reaching(&self, mutant: &Mutant, arguments: &Mutants) -> Option<Plan> {
+        let (plan, report) = self.control.get_or_init(|| {
+            let options = RunOptions {
+                profile: Profile::Swarm,
+                workload: None,
+                time_s: arguments.time,
+                mutants: Vec::new(),
+                images: arguments.images,
+                black_box: false,
+            };
+            let plan = Plan::draw(self.seed, &options);
+            let report = process::run(&plan, RUN_LIMIT, &Outputs { survey: true, ..Outputs::default() });
+            (plan, report)
+        });
+        if report.verdict == Verdict::Pass && !report.mutants.contains_key(&mutant.id) {
+            return None;
+        }
+        Some(Plan { mutants: vec![mutant.id.clone()], ..plan.clone() })
+    }
 }
 
 /// Prints the percentage of seeds that detect each bug, and records each at once. False if one is too low.

@@ -24,6 +24,8 @@ pub struct Outputs {
     pub history: Option<PathBuf>,
     /// Its timeline in this file.
     pub timeline: Option<PathBuf>,
+    /// In its report, every bug whose site it reached, planted or not.
+    pub survey: bool,
 }
 
 /// Runs a plan in a process of its own.
@@ -49,6 +51,9 @@ fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Worker> {
     }
     if let Some(path) = &outputs.timeline {
         command.arg("--record").arg(path);
+    }
+    if outputs.survey {
+        command.arg("--survey");
     }
     let mut worker = Worker::spawn(&mut command)?;
     let mut stdin = worker.child.stdin.take().expect("the stream is piped");

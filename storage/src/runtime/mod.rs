@@ -43,7 +43,7 @@ pub use network::{note_sent, set_network, set_wiretap};
 pub(crate) use offload::count_steps;
 pub use offload::{idle_cores, offload, spawn_long};
 #[cfg(madsim)]
-pub use probes::{activate_sites, disable_buggify, enable_buggify, marks, plant, reached};
+pub use probes::{activate_sites, disable_buggify, enable_buggify, marks, plant, reached, survey};
 pub use probes::{buggify, buggify_setting, mutant, sometimes};
 pub(crate) use scheduler::{thread_id, waits_if_runnable};
 #[cfg(not(madsim))]

@@ -36,7 +36,8 @@ pub const fn buggify_setting(_name: &str) -> bool {
 
 #[cfg(madsim)]
 pub use planted::{
-    activate_sites, buggify, buggify_setting, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes,
+    activate_sites, buggify, buggify_setting, disable_buggify, enable_buggify, marks, mutant, plant, reached,
+    sometimes, survey,
 };
 
 #[cfg(madsim)]
@@ -47,6 +48,8 @@ mod planted {
     #[derive(Default)]
     struct Probes {
         planted: BTreeSet<String>,
+        /// Whether `reached` also counts the bugs that are not planted.
+        is_surveying: bool,
         reached: BTreeMap<String, u64>,
         marks: BTreeMap<&'static str, u64>,
         /// The seed of [`buggify`]; `None` disables it.
@@ -72,11 +75,16 @@ mod planted {
         with(|probes| probes.planted = ids.into_iter().collect());
     }
 
+    /// Makes [`reached`] count the sites of all bugs, planted or not.
+    pub fn survey() {
+        with(|probes| probes.is_surveying = true);
+    }
+
     /// True when the planted bug `id` is on in this process.
     pub fn mutant(id: &str) -> bool {
         with(|probes| {
             let on = probes.planted.contains(id);
-            if on {
+            if on || probes.is_surveying {
                 *probes.reached.entry(id.to_owned()).or_default() += 1;
             }
             on

@@ -33,7 +33,7 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
     }
     let (plan, loaded) = corrected(plan, arguments, output)?;
     loaded.workload().warnings().iter().for_each(|warning| output.say(&warning_line(&warning.error)));
-    let outputs = Outputs { trace: arguments.trace.is_some(), history: None, timeline: None };
+    let outputs = Outputs { trace: arguments.trace.is_some(), ..Outputs::default() };
     let (report, page_data) = html_report::record(&plan, "", outputs);
     let contents = failure::contents(&plan);
     if report.verdict == Verdict::Pass {
