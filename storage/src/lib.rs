@@ -14,6 +14,7 @@ pub mod memory;
 pub mod meter;
 pub mod runtime;
 mod stray;
+mod thread_safe;
 pub mod value;
 pub mod wal;
 mod zeros;

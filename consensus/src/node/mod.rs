@@ -60,6 +60,8 @@ pub struct Node {
     handle: Arc<Handle>,
 }
 
+vivarium_storage::thread_safe!(Node: handle);
+
 struct Handle {
     lifecycle: Arc<NodeLifecycle>,
     tasks: Arc<BackgroundTasks>,

@@ -61,6 +61,10 @@ pub(crate) struct LeaderClient {
     pub clocks: Arc<Clocks>,
 }
 
+vivarium_storage::thread_safe! {
+    LeaderClient: node, raft_status, address_book, driver_handle, progress, retry_queues, locks, disks, clocks,
+}
+
 impl LeaderClient {
     /// Where the leader is, as far as this node knows.
     pub fn location(&self) -> LeaderLocation {

@@ -79,6 +79,12 @@ pub(crate) struct RunningNode {
     _folder: Arc<DataFolder>,
 }
 
+vivarium_storage::thread_safe! {
+    RunningNode: store, progress, snapshot_sender, log_holds, leader, shards, readiness, watches, raft_status,
+    address_book, identity, region, keys, runtime, transaction_bytes_max, two_phase, store_repair, committed_before,
+    alone, wal, tasks, _folder,
+}
+
 impl RunningNode {
     /// As [`RunningNode::open`], but first fetches an unusable store from a peer, if there is one. `close_requested`
     /// cancels the fetch.

@@ -33,6 +33,10 @@ pub(crate) struct CompiledSchema {
     pub(super) vectors: Option<VectorCache>,
 }
 
+vivarium_storage::thread_safe! {
+    CompiledSchema: version, catalog, is_locked, admin_api, role_apis, callers, past, vectors,
+}
+
 impl CompiledSchema {
     pub(super) fn new(version: Version, catalog: impl Into<Arc<Catalog>>, limits: &Limits) -> CompiledSchema {
         let catalog: Arc<Catalog> = catalog.into();

@@ -103,6 +103,8 @@ pub struct Database {
     inner: Arc<Inner>,
 }
 
+vivarium_storage::thread_safe!(Database: inner);
+
 struct Inner {
     node: Node,
     id: DatabaseId,

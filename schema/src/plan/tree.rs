@@ -46,6 +46,11 @@ pub(crate) struct Plan {
     pub(crate) past_slots: Vec<Range<usize>>,
 }
 
+vivarium_storage::thread_safe! {
+    Plan: mutation, subscription, is_action, roots, slots, followed, consistency, idempotency, is_preview,
+    skips_triggers, introspection, names_user, services, reads_past, past_slots,
+}
+
 impl Plan {
     /// Whether a root field is a function.
     pub(crate) fn calls_function(&self) -> bool {

@@ -50,6 +50,11 @@ pub(crate) struct Context {
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
 }
 
+vivarium_storage::thread_safe! {
+    Context: port, database, database_name, user, numbers, backend, guard, memory, has_left, settings, turn, locks,
+    cursors, is_speculative, schema, system,
+}
+
 /// The deadline and admission state of the current statement.
 pub(super) struct Turn {
     began: Instant,

@@ -47,6 +47,8 @@ pub struct Snapshot {
     pub(super) gaps: Gaps,
 }
 
+crate::thread_safe!(Snapshot: engine, view, header, retained, erasures, catalogs, count_deltas, holdings, gaps);
+
 impl Snapshot {
     /// The newest commit that it sees.
     pub fn version(&self) -> Version {

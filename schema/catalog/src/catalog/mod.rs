@@ -125,6 +125,12 @@ pub struct Catalog {
     pub is_restricted: bool,
 }
 
+vivarium_storage::thread_safe! {
+    Catalog: version, sdl, collections, embedded, enums, abstract_types, account, buckets, logic, sql_schemas,
+    unowned_sequences, upload_type, key_generation, next_collection, next_type, next_index, conversions, pending,
+    is_restricted,
+}
+
 /// A type with `@collection`: its records are stored on their own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Collection {
@@ -175,6 +181,11 @@ pub struct Collection {
     pub table: Option<TableMapping>,
     /// The next number for a field.
     pub next_field: u16,
+}
+
+vivarium_storage::thread_safe! {
+    Collection: id, name, singular, plural, description, operations, read_only_id, fields, derived, indexes,
+    index_mappings, checks, rules, history, ttl, sealed, synonyms, table, next_field,
 }
 
 /// An interface or a union of collections. It stores nothing, so it has no ID.

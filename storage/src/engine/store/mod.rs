@@ -42,6 +42,8 @@ pub struct Store {
     inner: Arc<Inner>,
 }
 
+crate::thread_safe!(Store: thread, inner);
+
 struct Inner {
     dir: PathBuf,
     engine: Arc<Engine>,
