@@ -29,7 +29,7 @@ use round::{ACCESS_PATHS, Round};
 use server::run;
 use std::collections::BTreeSet;
 
-/// Rounds of a default run.
+/// The rounds that it takes to see every access path.
 const ROUNDS: u64 = 4;
 
 /// Turns per round. Each has several queries, then a mutation or a pagination.
@@ -50,8 +50,18 @@ fn seeds(rounds: u64) -> std::ops::Range<u64> {
 
 #[test]
 fn answers_are_those_of_the_oracle() {
+    compare_answers(1);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_answers_are_those_of_the_oracle_on_every_access_path() {
+    compare_answers(ROUNDS);
+}
+
+fn compare_answers(rounds: u64) {
     let mut paths = BTreeSet::new();
-    for seed in seeds(ROUNDS) {
+    for seed in seeds(rounds) {
         run(async {
             let mut round = Round::open(seed).await;
             round.fill().await;
@@ -78,7 +88,7 @@ fn answers_are_those_of_the_oracle() {
             paths.extend(round.paths);
         });
     }
-    let is_short = (seeds(ROUNDS).count() as u64) < ROUNDS;
+    let is_short = (seeds(rounds).count() as u64) < ROUNDS;
     let unseen: Vec<_> = ACCESS_PATHS.into_iter().filter(|path| !paths.contains(path)).collect();
     assert!(is_short || unseen.is_empty(), "no question was planned as {unseen:?}");
 }
@@ -102,7 +112,8 @@ fn lists_longer_than_a_read_batch_agree_with_the_oracle() {
 }
 
 #[test]
-fn the_next_page_starts_at_the_cursor_whatever_was_written() {
+#[ignore = "make long"]
+fn long_the_next_page_starts_at_the_cursor_whatever_was_written() {
     for seed in seeds(1) {
         run(async {
             let mut round = Round::open(seed).await;
@@ -118,7 +129,8 @@ fn the_next_page_starts_at_the_cursor_whatever_was_written() {
 }
 
 #[test]
-fn the_whole_database_equals_the_model_after_each_mutation() {
+#[ignore = "make long"]
+fn long_the_whole_database_equals_the_model_after_each_mutation() {
     for seed in seeds(1) {
         run(async {
             let mut round = Round::open(seed).await;

@@ -564,7 +564,8 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_survives_being_kept_as_text() {
+    #[ignore = "make long"]
+    fn long_a_plan_survives_being_kept_as_text() {
         for seed in 0..50 {
             for profile in [
                 Profile::Mix,
@@ -586,7 +587,8 @@ mod tests {
     }
 
     #[test]
-    fn a_swarm_has_one_of_everything() {
+    #[ignore = "make long"]
+    fn long_a_swarm_has_one_of_everything() {
         let plans: Vec<Plan> = (0..300).map(|seed| Plan::draw(seed, &of(Profile::Swarm))).collect();
         for workload in Workload::value_variants() {
             let with = || plans.iter().map(|plan| plan.knobs.workload).filter(|all| all.has(*workload));

@@ -356,7 +356,8 @@ fn with_more_jobs_than_can_be_locked(server: &SqlServer) -> Client {
 }
 
 #[test]
-fn a_lone_query_returns_more_rows_than_can_be_locked() {
+#[ignore = "make long"]
+fn long_a_lone_query_returns_more_rows_than_can_be_locked() {
     let server = SqlServer::start();
     let mut session = with_more_jobs_than_can_be_locked(&server);
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
