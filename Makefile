@@ -34,7 +34,7 @@ check-web: ## The playground, the TypeScript client, the audits and the example 
 check-outside: ## As root: the manual, earlier releases, the Python client, PostgreSQL, instructions, real disks and networks
 	@./.ci/check outside
 
-planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected
+planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected. Also requires the simulator's marks
 	@./.ci/long planted
 
 prerequisites: ## As root on Debian 12: install what make explore needs, besides Rust and Node
