@@ -8,7 +8,7 @@ use crate::store::Object;
 use crate::{DecodeError, Error, ErrorKind, Result};
 use std::collections::BTreeMap;
 use std::io::{self, Cursor};
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{buggify, mutant, sometimes};
 
 /// The extensions of the two folders beside a log.
 pub(super) const FRAMES: &str = "frames";
@@ -130,7 +130,11 @@ impl ObjectLogWriter {
     /// Stores the frame whose request has failed, if there is one, and returns its header.
     pub fn confirm(&mut self) -> Result<Option<FrameHeader>> {
         let Some((header, bytes)) = self.unconfirmed.take() else { return Ok(None) };
-        match frame(&self.head, self.stored + 1).create(&bytes) {
+        let created = match buggify("buggify: a frame does not reach the object store") {
+            true => Err(Error::new(ErrorKind::StoreUnavailable, "The request did not reach the store.")),
+            false => frame(&self.head, self.stored + 1).create(&bytes),
+        };
+        match created {
             // A planted bug: a request that failed is taken for one whose answer was lost.
             Err(error) if !(error.is_of_store() && mutant("backup-frame-assumed-stored")) => {
                 self.unconfirmed = Some((header, bytes));
