@@ -65,9 +65,22 @@ pub fn without_settings(mut command: Command) -> Command {
     command
 }
 
+/// A new folder fills a whole segment with zeros, and each start or check reads it. A test's own settings stay as they are.
+fn use_small_log(command: &mut Command) -> &mut Command {
+    let creates_folder = command.get_args().next().is_some_and(|first| first == "serve" || first == "restore");
+    let config = command.get_args().skip_while(|argument| *argument != "--config").nth(1);
+    let has_settings = config
+        .is_some_and(|file| std::fs::read_to_string(file).map_or(true, |text| text.contains("storage")))
+        || command.get_envs().any(|(_, value)| value.is_some());
+    if command.get_program() == BINARY && creates_folder && !has_settings {
+        command.env("VIVARIUM_STORAGE_SEGMENT_BYTES", (4 << 20).to_string());
+    }
+    command
+}
+
 /// Runs a command of the binary to its end.
 pub fn run(arguments: &[&str]) -> Output {
-    vivarium().args(arguments).stdin(Stdio::null()).output().unwrap()
+    use_small_log(vivarium().args(arguments)).stdin(Stdio::null()).output().unwrap()
 }
 
 /// Runs a command that must succeed, and returns its standard output.
@@ -139,6 +152,7 @@ impl Server {
         if !program.get_args().any(|argument| argument == "--listen") {
             program.args(["--listen", "127.0.0.1:0"]);
         }
+        use_small_log(&mut program);
         let mut child = program.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let mut words = BufReader::new(child.stderr.take().unwrap());
         let (sender, stderr) = channel();
