@@ -169,7 +169,7 @@ pub struct Run {
     /// A search that its budget ends before this many seeds is invalid. Default: a tenth of the seeds.
     #[arg(long, requires = "budget_s")]
     pub min_seeds: Option<u64>,
-    /// The time limit of one run, in seconds.
+    /// The time limit of one run, in seconds, without the time that it waits for a processor.
     #[arg(long, default_value_t = 120)]
     pub limit_s: u64,
     /// Append lines of JSON to this file, or print them: each report, or with files each event.
