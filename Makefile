@@ -140,6 +140,11 @@ test-deploy: binary ## As root: install the packages, and run the image and the 
 build-sim:
 	simtests/sim --help > /dev/null
 
+# For few runs: optimising the harness would take longer than it saves. The product's crates are those of build-sim.
+build-sim-quickly:
+	$(SIM_ENV) cargo build --quiet --locked --profile sim -p vivarium-simtests \
+		--config profile.sim.package.vivarium-simtests.opt-level=0
+
 test-simulated: ## The tests of the transport, under madsim
 	$(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes -- transport:: simulated::
 
