@@ -370,7 +370,7 @@ fn privileged_a_full_disk_is_named_and_keeps_what_was_there() {
     let test_dir = TestDir::new();
     let backup = backup(&test_dir);
     // A log's first segment alone is larger.
-    let disk = SmallDisk::mount(&test_dir.path("disk"), "16m");
+    let disk = SmallDisk::mount(&test_dir.path("disk"), "3m");
     let words = fail(8, &["restore", backup.to_str().unwrap(), "--data", &test_dir.text("disk/data")]);
     assert!(words.contains("No space left"), "{words}");
     assert!(!test_dir.path("disk/data").exists(), "{words}");
