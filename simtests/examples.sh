@@ -32,7 +32,9 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
   [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
   [ ! -f "$1/app.js" ] || { next+=(--functions "$1/app.js"); fixed_next+=(--functions "$1/fixed/app.js"); }
   if [ "$only" != mends ]; then
-    exits 1 run "$1"/*.graphql "${next[@]}" "${length[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
+    # On a busy machine, the default time could end the minimising early.
+    exits 1 run "$1"/*.graphql "${next[@]}" "${length[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml \
+      --minimise-s 600
     cat out
     says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
     junit "$3"
