@@ -15,6 +15,7 @@ mod process;
 mod shrink;
 mod strace;
 mod strace_audit;
+mod time_limit;
 
 use crate::verdict::{Report, Verdict};
 use command::{Arguments, Command};

@@ -3,6 +3,7 @@
 //! A worker that dies, hangs or prints no valid report gets the verdict `unknown`.
 
 use super::interrupt::Worker;
+use super::time_limit::{TimeLimit, time_in_run_queue};
 use crate::plan::Plan;
 use crate::verdict::{Report, Verdict};
 use std::io::{Read, Write};
@@ -61,17 +62,6 @@ fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Worker> {
     Ok(worker)
 }
 
-/// The longest time that a thread of the process has waited for a processor; zero if the kernel does not tell.
-/// It does not count against the limit, so that other work on the machine changes no verdict.
-fn time_in_run_queue(process: u32) -> Duration {
-    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    let nanos = threads.filter_map(|thread| {
-        let statistics = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
-        statistics.split(' ').nth(1)?.parse().ok()
-    });
-    Duration::from_nanos(nanos.max().unwrap_or(0))
-}
-
 fn wait(mut worker: Worker, began: Instant, limit: Duration, trace: bool) -> Result<Report, String> {
     let mut stdout = worker.child.stdout.take().expect("the stream is piped");
     let reader = std::thread::spawn(move || {
@@ -79,15 +69,12 @@ fn wait(mut worker: Worker, began: Instant, limit: Duration, trace: bool) -> Res
         let _ = stdout.read_to_string(&mut text);
         text
     });
-    let mut queued = Duration::ZERO;
+    let mut time_limit = TimeLimit::new(limit);
     let status = loop {
         match worker.status() {
             Ok(Some(status)) => break status,
-            Ok(None) if began.elapsed().saturating_sub(queued) > limit => {
-                queued = time_in_run_queue(worker.child.id());
-                if began.elapsed().saturating_sub(queued) > limit {
-                    return Err(format!("the run did not end within {} s", limit.as_secs()));
-                }
+            Ok(None) if time_limit.is_exceeded(began.elapsed(), || time_in_run_queue(worker.child.id())) => {
+                return Err(format!("the run did not end within {} s", limit.as_secs()));
             }
             Ok(None) => std::thread::sleep(POLL_INTERVAL),
             Err(error) => return Err(error.to_string()),
