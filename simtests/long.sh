@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 readonly FIRST_SEED=100001 SWARM_SEEDS=1000 PROFILE_SEEDS=200 MEND_SEEDS=1000
-declare -rA SHARES=([swarm]=2 [profiles]=4 [mends]=2 [rates]=3 [kills]=4)
+declare -rA SHARES=([swarm]=2 [profiles]=4 [mends]=4 [rates]=3 [kills]=4)
 
 shares() { for name; do seq --format "$name-%g" "${SHARES[$name]}"; done; }
 stages() { shares swarm profiles && echo marks && shares mends rates kills; }
