@@ -174,9 +174,7 @@ impl Applier {
     ) -> Result<()> {
         let shards = self.config.shards.clone();
         loop {
-            for (index, decision) in decisions {
-                shards.obtain_parts(*index, decision).await?;
-            }
+            shards.obtain_parts(decisions).await?;
             let _work = self.config.store.activity().begin();
             shards.cancel_copies_without_parts(decisions)?;
             let _assignment = shards.lock_assignment();

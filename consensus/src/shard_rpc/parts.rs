@@ -2,9 +2,10 @@
 
 use super::local::LocalShards;
 use super::message::{ShardRequest, ShardResponse};
+use super::replica_poll::ReplicaPoll;
 use crate::state_machine::{Decision, PreparedTransaction, PreparedWrites};
 use crate::{Error, Result};
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use std::time::Duration;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::{mutant, now, sleep, sometimes};
@@ -13,6 +14,10 @@ use vivarium_storage::runtime::{mutant, now, sleep, sometimes};
 const FETCH_TIME_MAX: Duration = Duration::from_secs(3);
 /// The pause before the peers are asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// The most parts that are fetched at once.
+const WINDOW_MAX: usize = 8;
+/// The bytes that those parts should have together: they share a link, and each must arrive in [`FETCH_TIME_MAX`].
+const WINDOW_BYTES: usize = 4 << 20;
 
 impl LocalShards {
     /// The shards of a decision that the store applies, and whose parts are not here.
@@ -25,27 +30,63 @@ impl LocalShards {
         (decision.shards() & (holdings.held | holdings.copying)) - self.parts.shards(decision.prepared)
     }
 
-    /// Makes the decision at `index` applicable. Stores the missing parts, or releases the shards whose parts no peer
-    /// still has, so that they are copied again.
+    /// Makes decisions applicable, each given with its index. Stores the missing parts, or releases the shards whose
+    /// parts no peer still has, so that they are copied again.
+    ///
+    /// Several parts share a round trip. A decision does not tell the size of its part, so the last parts set how many.
     ///
     /// # Errors
     /// `Stopped`, `Reopened`; `ShardsUnavailable` on a node without peers; storage errors.
-    pub async fn obtain_parts(&self, index: u64, decision: &Decision) -> Result<()> {
+    pub async fn obtain_parts(&self, decisions: &[(u64, Decision)]) -> Result<()> {
+        let (mut rest, mut window_size) = (decisions.iter(), 1);
+        loop {
+            let incomplete = rest.by_ref().filter(|(_, decision)| !self.missing_parts(decision).is_empty());
+            let window: Vec<_> = incomplete.take(window_size).collect();
+            if window.is_empty() {
+                return Ok(());
+            }
+            let fetched = try_join_all(window.iter().map(|(_, decision)| self.fetch_missing(decision))).await?;
+            let largest = fetched.iter().map(|(part, _)| part.bytes()).fold(1, usize::max);
+            window_size = (WINDOW_BYTES / largest).clamp(1, WINDOW_MAX);
+            for ((index, decision), (mut part, have_all_responded)) in window.iter().zip(fetched) {
+                if part.shards.is_empty() && !have_all_responded {
+                    window_size = 1;
+                    // The other parts may have delayed it, which is no reason to copy its shards.
+                    if window.len() > 1 {
+                        (part, _) = self.fetch_missing(decision).await?;
+                    }
+                }
+                self.make_applicable(*index, decision, part).await?;
+            }
+        }
+    }
+
+    /// As [`Self::obtain_parts`] for one decision, starting with a `part` that was fetched for it.
+    async fn make_applicable(&self, index: u64, decision: &Decision, mut part: PreparedWrites) -> Result<()> {
         loop {
             let missing = self.missing_parts(decision);
             if missing.is_empty() {
                 return Ok(());
             }
-            self.client.progress.check()?;
-            self.client.address_book.transport().ok_or(Error::ShardsUnavailable(missing))?;
-            let (part, _) = self.fetch_part(decision.prepared, missing).await;
             if !part.shards.is_empty() {
                 sometimes("a part is fetched from another replica");
                 self.parts.store(&part).await?;
             } else if !self.abandon(missing, index).await? {
                 sleep(RETRY_PAUSE).await;
             }
+            (part, _) = self.fetch_missing(decision).await?;
         }
+    }
+
+    /// As [`Self::fetch_part`], for the missing parts of a decision.
+    async fn fetch_missing(&self, decision: &Decision) -> Result<(PreparedWrites, bool)> {
+        let missing = self.missing_parts(decision);
+        if missing.is_empty() {
+            return Ok((PreparedWrites::empty(decision.prepared), true));
+        }
+        self.client.progress.check()?;
+        self.client.address_book.transport().ok_or(Error::ShardsUnavailable(missing))?;
+        Ok(self.fetch_part(decision.prepared, missing).await)
     }
 
     /// Cancels the copies that have begun while the parts of these decisions were obtained. They need those parts too,
@@ -91,7 +132,8 @@ impl LocalShards {
 
     /// Releases those of `shards` that are being copied, or that another replica serves at `index`. False if there are none.
     async fn abandon(&self, shards: ShardSet, index: u64) -> Result<bool> {
-        let poll = self.poll_replicas(index, Some(self.client.node), |_| false).await?;
+        let are_served = |poll: &ReplicaPoll| (shards - poll.served(index)).is_empty();
+        let poll = self.poll_replicas(index, Some(self.client.node), are_served).await?;
         // The replicas may have joined after this entry.
         for (node, address) in poll.0.values().flat_map(|report| &report.members) {
             if self.client.address_book.member_table().get(*node).is_none() {
