@@ -73,7 +73,11 @@ impl Status {
                 instant(&jump.from_micros),
                 instant(&jump.to_micros)
             ),
-            None if self.has_backlog => "Deletion is catching up. Expired data is already hidden.".to_owned(),
+            None if self.has_backlog => {
+                "Deletion is behind. Expired data is already hidden.\nIf that lasts, search the leader's log for \
+                 `a background task keeps failing`."
+                    .to_owned()
+            }
             None => "Deletion is up to date.".to_owned(),
         };
         format!("{state}\nDeleted by this node since its start: {}", self.deleted)
