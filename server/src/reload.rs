@@ -31,6 +31,7 @@ fn reload(source: &ReloadSource, service: &HttpService) -> Result<(), String> {
         None if !node.has_peer_tls() => {}
         _ => return Err("Turning TLS between nodes on or off needs a restart of all nodes.".to_owned()),
     }
+    service.metrics().certificates.set_peers(settings.peer_tls.as_ref());
     let endpoints = settings.functions.endpoints();
     service.services().functions.replace(settings.functions);
     service.state().databases().main().replace_endpoints(endpoints);

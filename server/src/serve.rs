@@ -157,6 +157,7 @@ async fn serve(
     // Before the first request, whose function may name a destination or a secret.
     state.databases().main().start_jobs(services.functions.endpoints());
     let metrics = listener.metrics();
+    metrics.certificates.set_peers(settings.cluster.as_ref().and_then(|cluster| cluster.tls.as_ref()));
     // Both go on while the node closes, on threads that no read can block.
     let stall_max = Duration::from_millis(settings.storage.stall_ms_max);
     let _space = threads.spawn("disk space", SpaceMonitor::start(&settings, node.clone(), metrics.clone()).await.run());

@@ -1,8 +1,15 @@
-//! The parts of an X.509 certificate that PostgreSQL's sign-in needs and rustls does not show.
+//! The parts of an X.509 certificate that rustls does not show.
 
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
 use ring::digest::{SHA256, SHA384, SHA512, digest};
 
 const VERSION_TAG: u8 = 0xa0;
+const UTC_TIME_TAG: u8 = 0x17;
+/// Positions among the fields that follow the optional version.
+const VALIDITY: usize = 3;
+const SUBJECT: usize = 4;
 /// 2.5.4.3.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 
@@ -31,8 +38,7 @@ pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
 
 /// Whether the subject's common name is this host, or a wildcard for its first label.
 pub fn has_common_name(certificate: &[u8], host: &str) -> bool {
-    let fields = child(certificate, &[0, 0]).unwrap_or_default();
-    let subject = elements(fields).filter(|(tag, _)| *tag != VERSION_TAG).nth(4).unwrap_or_default().1;
+    let subject = field(certificate, SUBJECT).unwrap_or_default();
     let mut parts = elements(subject).map(|(_, part)| part);
     let name = parts.find(|part| child(part, &[0, 0]) == Some(COMMON_NAME)).and_then(|part| child(part, &[0, 1]));
     match name.unwrap_or_default() {
@@ -41,6 +47,24 @@ pub fn has_common_name(certificate: &[u8], host: &str) -> bool {
         }
         name => name.eq_ignore_ascii_case(host.as_bytes()),
     }
+}
+
+/// The end of its validity, `notAfter` of RFC 5280. `None` for 9999-12-31, which means that there is no end.
+pub fn expiry(certificate: &[u8]) -> Option<Timestamp> {
+    let (tag, text) = elements(field(certificate, VALIDITY)?).nth(1)?;
+    let century: &[u8] = match (tag, text) {
+        (UTC_TIME_TAG, [b'5'..=b'9', ..]) => b"19",
+        (UTC_TIME_TAG, _) => b"20",
+        _ => b"",
+    };
+    let time = DateTime::strptime("%Y%m%d%H%M%SZ", [century, text].concat()).ok()?;
+    Offset::UTC.to_timestamp(time).ok()
+}
+
+/// The content of a field of the signed part.
+fn field(certificate: &[u8], position: usize) -> Option<&[u8]> {
+    let fields = elements(child(certificate, &[0, 0])?);
+    Some(fields.filter(|(tag, _)| *tag != VERSION_TAG).nth(position)?.1)
 }
 
 /// The content of an element, by its position at each level.
@@ -63,6 +87,20 @@ fn elements(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_expiry_is_read_with_two_and_four_digits_of_the_year() {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let read = |year| {
+            let mut parameters = rcgen::CertificateParams::default();
+            parameters.not_after = rcgen::date_time_ymd(year, 12, 31) + std::time::Duration::from_secs(3723);
+            expiry(parameters.self_signed(&key).unwrap().der()).map(|time| time.to_string())
+        };
+        for year in [1950, 1999, 2000, 2049, 2050] {
+            assert_eq!(read(year), Some(format!("{year}-12-31T01:02:03Z")));
+        }
+        assert_eq!(read(9999), None);
+    }
 
     #[test]
     fn the_common_name_and_the_hash_of_the_signature_are_found() {

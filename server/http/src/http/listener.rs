@@ -78,6 +78,9 @@ impl Listener {
         let listener = listener.into_std()?;
         let listener = threads.within(|| TcpListener::from_std(listener))?;
         let metrics = Arc::new(Metrics::default());
+        if let Some(tls) = &tls {
+            metrics.certificates.follow_clients(tls);
+        }
         let (probes, probing) = mpsc::channel(BACKLOG_MAX);
         let (others, incoming) = mpsc::channel(BACKLOG_MAX);
         let router = Router { probes, others, idle_max: settings.idle_max(), tls };

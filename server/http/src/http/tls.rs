@@ -6,6 +6,7 @@ use crate::certificate;
 use crate::config::{SettingsError, TlsFiles};
 use crate::text_file;
 use arc_swap::ArcSwap;
+use jiff::Timestamp;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -40,6 +41,13 @@ pub struct Tls {
 struct Loaded {
     server: Arc<ServerConfig>,
     end_point: Option<Vec<u8>>,
+    expiry: Option<Timestamp>,
+}
+
+impl Loaded {
+    fn expired_at(&self) -> Option<Timestamp> {
+        self.expiry.filter(|expiry| *expiry < Timestamp::now())
+    }
 }
 
 /// The contents of both files.
@@ -70,12 +78,38 @@ impl Tls {
         (ServerConfig::clone(&loaded.server), loaded.end_point.clone())
     }
 
+    /// When the certificate in use expires.
+    pub fn expiry(&self) -> Option<Timestamp> {
+        self.config.load().expiry
+    }
+
+    /// Uses this pair for new connections, unless an expired certificate would replace a valid one.
+    fn replace(&self, pair: &PemPair) -> Result<(), String> {
+        let loaded = pair.config()?;
+        if let (Some(expiry), None) = (loaded.expired_at(), self.config.load().expired_at()) {
+            return Err(format!("the certificate expired at {expiry}"));
+        }
+        self.config.store(loaded);
+        Ok(())
+    }
+
+    /// Logs an error if the certificate in use has expired, once for each.
+    fn report_expiry(&self, reported: &mut Option<Timestamp>) {
+        let expired_at = self.config.load().expired_at();
+        if let Some(expiry) = expired_at.filter(|_| expired_at != *reported) {
+            tracing::error!(certificate = %self.certificate.display(), %expiry, "the TLS certificate has expired");
+        }
+        *reported = expired_at;
+    }
+
     /// Reloads the files whenever they change, until it is dropped. Open connections are unaffected.
     pub fn watch(self: Arc<Tls>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut seen = Ok(self.at_start.clone());
             let mut unreported = None;
+            let mut reported_expiry = None;
             loop {
+                self.report_expiry(&mut reported_expiry);
                 sleep(RELOAD_INTERVAL).await;
                 let tls = Arc::clone(&self);
                 let read = tokio::task::spawn_blocking(move || PemPair::read(&tls.certificate, &tls.key));
@@ -88,7 +122,7 @@ impl Tls {
                     }
                     continue;
                 }
-                unreported = read.clone().and_then(|pair| pair.config()).map(|config| self.config.store(config)).err();
+                unreported = read.clone().and_then(|pair| self.replace(&pair)).err();
                 if unreported.is_none() {
                     tracing::info!(certificate = %self.certificate.display(), "TLS certificate reloaded");
                 }
@@ -112,6 +146,7 @@ impl PemPair {
         let chain = chain.filter(|chain| !chain.is_empty()).ok_or("the certificate file holds no PEM certificate")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "the key file holds no unencrypted PEM key")?;
         let end_point = certificate::end_point(&chain[0]);
+        let expiry = certificate::expiry(&chain[0]);
         let mut config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
@@ -119,7 +154,7 @@ impl PemPair {
             .with_single_cert(chain, key)
             .map_err(|error| format!("the key does not match the certificate ({error})"))?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(Arc::new(Loaded { server: Arc::new(config), end_point }))
+        Ok(Arc::new(Loaded { server: Arc::new(config), end_point, expiry }))
     }
 }
 

@@ -2,6 +2,7 @@
 //! between queries and mutations.
 
 mod backups;
+mod certificates;
 mod databases;
 mod disk;
 mod feeds;
@@ -16,6 +17,7 @@ pub use backups::OwnBackupStatus;
 use crate::query_stats::QueryStats;
 use crate::running::{RunningOperations, SqlSessions};
 use backups::BackupGauges;
+use certificates::CertificateGauges;
 use disk::DiskGauges;
 use live::LiveGauges;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -70,6 +72,8 @@ pub struct Metrics {
     pub live: LiveGauges,
     /// Backups.
     pub backups: BackupGauges,
+    /// TLS certificates.
+    pub certificates: CertificateGauges,
     /// The SQL port.
     pub sql: SqlMetrics,
     batch_sizes: SampledHistogram,
@@ -223,6 +227,8 @@ impl Default for Metrics {
         live.register(&mut registry);
         let backups = BackupGauges::default();
         backups.register(&mut registry);
+        let certificates = CertificateGauges::default();
+        certificates.register(&mut registry);
         let batch_sizes = SampledHistogram::default();
         registry.register("commit_batch_size", "Entries that the leader logs and sends together", batch_sizes.clone());
         let node = NodeGauges::default();
@@ -249,6 +255,7 @@ impl Default for Metrics {
             expiry_lag_seconds,
             live,
             backups,
+            certificates,
             batch_sizes,
             node,
             raft,
@@ -273,6 +280,7 @@ impl Metrics {
         self.backups.sample(vivarium_storage::Version(node.runtime().now_micros()));
         let batch_sizes = node.batch_sizes();
         self.batch_sizes.set(batch_sizes.entries as f64, batch_sizes.buckets());
+        self.certificates.sample();
         self.node.sample(node);
         self.disk.sample(node);
         self.raft.sample(node);

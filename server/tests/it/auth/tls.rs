@@ -1,7 +1,7 @@
 //! TLS for clients.
 
 use crate::app::*;
-use crate::harness::certificates::Authority;
+use crate::harness::certificates::{Authority, EXPIRY_SECONDS, reported_expiry};
 use crate::harness::{Reply, TestDir, request};
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -24,9 +24,13 @@ fn issue(dir: &TestDir) -> RootCertStore {
 fn start(config: &str) -> (App, RootCertStore) {
     let dir = TestDir::new();
     let roots = issue(&dir);
+    (start_in(dir, config), roots)
+}
+
+fn start_in(dir: TestDir, config: &str) -> App {
     let tls =
         format!("http.tls = {{ certificate = {:?}, key = {:?} }}", dir.text("certificate.pem"), dir.text("key.pem"));
-    (App::start_in(dir, SCHEMA, &format!("{tls}\n{config}")), roots)
+    App::start_in(dir, SCHEMA, &format!("{tls}\n{config}"))
 }
 
 fn connect(app: &App, roots: &RootCertStore, protocol: &str) -> io::Result<Stream> {
@@ -72,6 +76,28 @@ fn a_renewed_certificate_is_used_and_a_bad_pair_is_not() {
     app.dir.write("key.pem", &rcgen::KeyPair::generate().unwrap().serialize_pem());
     assert!(app.await_log("TLS certificate not reloaded").contains("does not match"));
     assert_eq!(get(connect(&app, &new, "http/1.1").unwrap(), "/health/ready"), 200);
+}
+
+#[test]
+fn an_expired_certificate_is_reported_and_replaces_no_valid_one() {
+    let issue_expired = |dir: &TestDir, seconds| Authority::new().sign_until("localhost", &dir.path(""), seconds);
+    let (app, roots) = start("");
+    issue_expired(&app.dir, 1_000_000_000);
+    assert!(app.await_log("TLS certificate not reloaded").contains("expired at 2001-09-09T01:46:40Z"));
+    assert_eq!(get(connect(&app, &roots, "http/1.1").unwrap(), "/health/ready"), 200);
+
+    let dir = TestDir::new();
+    issue_expired(&dir, 1_000_000_000);
+    let app = start_in(dir, "");
+    assert!(app.await_log("the TLS certificate has expired").contains("01:46:40Z"));
+    issue_expired(&app.dir, 1_000_000_001);
+    assert!(app.await_log("the TLS certificate has expired").contains("01:46:41Z"));
+
+    let roots = issue(&app.dir);
+    app.await_log("TLS certificate reloaded");
+    let mut stream = connect(&app, &roots, "http/1.1").unwrap();
+    stream.write_all(&request("GET", "/metrics", &[("authorization", &format!("Bearer {}", app.admin))], b"")).unwrap();
+    assert_eq!(reported_expiry(Reply::read(stream).unwrap().text(), "clients"), Some(EXPIRY_SECONDS));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::fixture::{Application, HEADER, sign};
 use super::provider::Provider;
-use crate::harness::certificates::Authority;
+use crate::harness::certificates::{Authority, EXPIRY_SECONDS, reported_expiry};
 use crate::harness::{Server, TestDir, succeed};
 
 /// The line that reports the outcome.
@@ -58,9 +58,12 @@ fn a_certificate_that_peers_would_refuse_is_not_taken() {
     let (data, tls) = (dir.text("data"), Vec::from_iter(tls.iter().map(String::as_str)));
     succeed(&["cluster", "init", "--data", &data]);
     let server = Server::start(&[&["--data", &data, "--cluster-listen", "127.0.0.1:0"], &tls[..]].concat());
-    authority.sign("localhost", &dir.path(""));
+    let expiry = |audience| reported_expiry(server.get("/metrics", None).text(), audience);
+    authority.sign_until("localhost", &dir.path(""), EXPIRY_SECONDS + 1);
     let line = reload(&server);
     assert!(line.contains("nothing was reloaded") && line.contains("other nodes would refuse"), "{line}");
-    authority.sign("127.0.0.1", &dir.path(""));
+    assert_eq!([expiry("peers"), expiry("clients")], [Some(EXPIRY_SECONDS), None]);
+    authority.sign_until("127.0.0.1", &dir.path(""), EXPIRY_SECONDS + 2);
     assert!(reload(&server).contains("reloaded [functions]"));
+    assert_eq!(expiry("peers"), Some(EXPIRY_SECONDS + 2));
 }
