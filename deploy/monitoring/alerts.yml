@@ -11,6 +11,15 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           runbook_url: docs/operating/runbooks.md#vivariumnodedown
 
+      - alert: VivariumClusterDown
+        # The other critical alerts need the metrics of at least one node.
+        expr: max by (job) (up{job=~"vivarium.*"}) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus can scrape no node of {{ $labels.job }}"
+          runbook_url: docs/operating/runbooks.md#vivariumclusterdown
+
       - alert: VivariumNoLeader
         expr: max by (job) (vivarium_raft_leader_known) == 0
         for: 1m
@@ -116,6 +125,14 @@ groups:
         annotations:
           summary: "The key source of {{ $labels.instance }} lacks a master key that its data needs"
           runbook_url: docs/operating/runbooks.md#vivariummasterkeymissing
+
+      - alert: VivariumCertificateExpiring
+        expr: vivarium_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.audience }} expires within a week, or has expired"
+          runbook_url: docs/operating/runbooks.md#vivariumcertificateexpiring
 
       - alert: VivariumJobsLagging
         expr: |

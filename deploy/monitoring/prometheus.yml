@@ -6,6 +6,12 @@ global:
 rule_files:
   - alerts.yml
 
+# Without an Alertmanager, alerts reach nobody.
+# alerting:
+#   alertmanagers:
+#     - static_configs:
+#         - targets: ["127.0.0.1:9093"]
+
 scrape_configs:
   - job_name: vivarium
     # With TLS, add `scheme: https`.

@@ -1,6 +1,7 @@
 //! The alert rules and the dashboard of `deploy/monitoring`, against real nodes and a real Prometheus.
 
 use super::prometheus::{DASHBOARD, Process, Prometheus, RULES};
+use crate::harness::certificates::{Authority, EXPIRY_SECONDS};
 use crate::harness::cluster::{Cluster, Deployment, post};
 use crate::harness::disk::SmallDisk;
 use crate::harness::slow::{FsyncDelay, SlowDisks};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const RUNBOOKS: &str = include_str!("../../../../docs/operating/runbooks.md");
 const SCHEMA: &str = r#"
@@ -62,6 +63,7 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     let keys = deployment.test_dir.write("keys", &"a".repeat(64));
     let config = deployment.test_dir.write("vivarium.toml", &format!("{CONFIG}[encryption]\nkey_file = {keys:?}"));
     deployment.arguments = ["--config", config.as_str(), "--sql-listen", "127.0.0.1:0"].map(str::to_owned).into();
+    deployment.authority = Some(Authority::new());
     deployment.slow_disks = Some(SlowDisks::new());
     deployment.disks.push(SmallDisk::mount(&deployment.test_dir.path("node-3"), "256m"));
     let cluster = Cluster::bootstrap(deployment);
@@ -79,6 +81,7 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     with_bad_disks(&cluster, &prometheus);
     with_missing_nodes(&cluster, &prometheus);
     with_a_removed_key(&cluster, &prometheus);
+    with_an_expiring_certificate(&cluster, &prometheus);
     let _follower = with_a_stopped_backup(&cluster, &prometheus);
     with_troubled_jobs(&cluster, &prometheus);
 
@@ -152,6 +155,9 @@ fn with_missing_nodes(cluster: &Cluster, prometheus: &Prometheus) {
     prometheus.expect(missing);
     cluster.pause(2);
     prometheus.expect(&format!("{missing} NoLeader"));
+    cluster.pause(1);
+    prometheus.expect("NodeDown ClusterDown");
+    cluster.resume(1);
     cluster.resume(2);
     cluster.resume(3);
     succeed(&["cluster", "shards", "--check", "--wait", "--timeout", "2m", "--url", &cluster.url(1)]);
@@ -177,6 +183,16 @@ fn with_a_removed_key(cluster: &Cluster, prometheus: &Prometheus) {
     succeed(&["schema", "apply", &schema, "--database", "secrets", "--url", &url]);
     for (digit, alerts) in [("b", "MasterKeyMissing"), ("a", "")] {
         dir.write("keys", &digit.repeat(64));
+        prometheus.expect(alerts);
+    }
+}
+
+fn with_an_expiring_certificate(cluster: &Cluster, prometheus: &Prometheus) {
+    let authority = cluster.deployment.authority.as_ref().unwrap();
+    let tomorrow = UNIX_EPOCH.elapsed().unwrap().as_secs() + 24 * 60 * 60;
+    for (expiry, alerts) in [(tomorrow, "CertificateExpiring"), (EXPIRY_SECONDS, "")] {
+        authority.sign_until("127.0.0.1", &cluster.deployment.test_dir.path("node-1"), expiry);
+        cluster.with(1, |server| server.signal("HUP"));
         prometheus.expect(alerts);
     }
 }
