@@ -347,19 +347,20 @@ fn the_writers_of_links_take_turns_with_those_of_their_first_record() {
     }
 }
 
-fn with_more_jobs_than_can_be_locked(server: &SqlServer) -> Client {
+fn with_more_jobs_than_can_be_locked() -> (SqlServer, Client) {
+    // On a busy machine, an unoptimised build needs longer for so many locks than the defaults allow.
+    let server = SqlServer::with("", "limits.timeout_ms = 110000\nsql.idle_in_transaction_ms_max = 110000");
     let mut session = server.session("CREATE TABLE jobs (id int PRIMARY KEY)");
     for first in (0..66_000).step_by(6_000) {
         session.run(&format!("INSERT INTO jobs SELECT generate_series({first}, {first} + 5999)"));
     }
-    session
+    (server, session)
 }
 
 #[test]
 #[ignore = "make long"]
 fn long_a_lone_query_returns_more_rows_than_can_be_locked() {
-    let server = SqlServer::start();
-    let mut session = with_more_jobs_than_can_be_locked(&server);
+    let (_server, mut session) = with_more_jobs_than_can_be_locked();
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
     let counted = "INSERT INTO jobs SELECT count(*) FROM (SELECT id FROM jobs FOR UPDATE) all_jobs RETURNING id";
     assert_eq!(session.rows(counted), "66000");
@@ -368,8 +369,7 @@ fn long_a_lone_query_returns_more_rows_than_can_be_locked() {
 
 #[test]
 fn a_block_validates_the_rows_that_it_cannot_lock() {
-    let server = SqlServer::start();
-    let mut session = with_more_jobs_than_can_be_locked(&server);
+    let (server, mut session) = with_more_jobs_than_can_be_locked();
     session.run("BEGIN");
     assert_eq!(session.run("SELECT id FROM jobs ORDER BY id FOR UPDATE"), "SELECT 66000");
     let mut other = server.session("DELETE FROM jobs WHERE id = 65999");
@@ -380,8 +380,7 @@ fn a_block_validates_the_rows_that_it_cannot_lock() {
 #[test]
 #[ignore = "make long"]
 fn long_a_lone_query_skips_a_locked_row_among_more_than_can_be_locked() {
-    let server = SqlServer::start();
-    let mut session = with_more_jobs_than_can_be_locked(&server);
+    let (server, mut session) = with_more_jobs_than_can_be_locked();
     let _holder = server.session("BEGIN; SELECT 1 FROM jobs WHERE id = 65999 FOR UPDATE");
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE SKIP LOCKED"), "SELECT 65999");
 }

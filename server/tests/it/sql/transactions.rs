@@ -89,7 +89,9 @@ fn concurrent_transfers_through_three_nodes_keep_their_sum() {
 #[ignore = "make long"]
 fn long_an_idle_block_does_not_keep_its_node_from_installing_a_checkpoint() {
     let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
-    let config = deployment.test_dir.write("config.toml", "[storage]\nsegment_bytes = 8192\nlog_segments_kept = 0\n");
+    // Only the checkpoint may end the block, however long the inserts take.
+    let settings = "storage = { segment_bytes = 8192, log_segments_kept = 0 }\nsql.idle_in_transaction_ms_max = 600000";
+    let config = deployment.test_dir.write("config.toml", settings);
     deployment.arguments.extend(["--sql-listen", "127.0.0.1:0", "--config", &config].map(str::to_owned));
     let cluster = Cluster::bootstrap(deployment);
     // The founder retains its log for the nodes that have just joined, so another one has to lead.
