@@ -96,7 +96,8 @@ fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits
     deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
     let cluster = Cluster::bootstrap(deployment);
     let leader = cluster.leader(&[1, 2, 3]);
-    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    let addresses = [1, 2, 3].map(|node| cluster.with(node, sql_address));
+    let connect = |node: usize| Client::connect(&addresses[node - 1]).sign_in(&[("user", "someone")], "").unwrap();
     let (paused, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let [mut holder, mut waiter] = [paused, other].map(connect);
     holder.run("SELECT pg_advisory_lock(1)");
@@ -110,6 +111,11 @@ fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits
     holder.start("COMMIT");
     cluster.resume(paused);
     let code = holder.answer().code();
-    assert!(["40001", "57P01"].contains(&code.as_str()), "{code}");
-    assert_eq!(waiter.rows("SELECT count(*) FROM notes"), "0");
+    // The outcome is unknown to a node that sends the commit before it sees that the leader has closed their connection.
+    assert!(["40001", "57P01", "08007"].contains(&code.as_str()), "{code}");
+    // A later commit of that node, so that the first is no longer on its way.
+    cluster.ready(paused);
+    cluster.caught_up(paused, cluster.leader(&[1, 2, 3]));
+    connect(paused).run("INSERT INTO notes (text) VALUES ('next')");
+    assert_eq!(waiter.rows("SELECT string_agg(text, ',') FROM notes"), "next");
 }
