@@ -5,6 +5,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Field, isNumeric } from '../collection';
 import { NAME_FIELDS } from '../words';
+import { Memo } from './Memo';
 import { Time } from './Time';
 import './marks.css';
 
@@ -54,6 +55,8 @@ const ROWS_AROUND = 6;
 const PIXELS_AROUND = 120;
 /** Up to so many columns are all drawn, for the browser's search and for screen readers. */
 const COLUMNS_DRAWN_MAX = 30;
+/** With more columns, one task adds at most so many rows, so that a jump does not hold up the next key. */
+const ROWS_PER_TASK = 8;
 
 interface Props {
   label: string;
@@ -71,17 +74,18 @@ interface Props {
   cellMark?(row: Row, column: string): Mark | undefined;
   /** Keeps a row's element while the row moves. By default rows are told apart by position. */
   rowKey?(row: Row, at: number): string | number;
+  /** What drawing a row reads besides the row and signals. While that is unchanged, only kept rows are drawn again. */
+  rowInputs?: readonly unknown[];
 }
 
 export function Grid(props: Props) {
-  const { label, rows, columns, cells, rowClass, rowKey, rowMark, cellMark } = props;
+  const { label, rows, columns, cells, rowClass, rowKey, rowMark, cellMark, rowInputs } = props;
   const { box, seen, onScroll } = useSight(props);
   const first = Math.max(0, Math.floor(seen.top / ROW_PIXELS) - ROWS_AROUND);
   const end = Math.min(rows.length, Math.ceil((seen.top + seen.height) / ROW_PIXELS) + ROWS_AROUND);
   useLayoutEffect(() => props.onSight?.(first, end), [first, end]);
 
   const kept = cells?.kept ?? [];
-  const down = runsOf(rows.length, at => (at >= first && at < end) || kept.some(place => place.row === at));
   const lefts = [0];
   for (const { width = 0 } of columns) lefts.push((lefts.at(-1) as number) + width);
   const leftOf = (at: number) => lefts[at] as number;
@@ -90,6 +94,10 @@ export function Grid(props: Props) {
     leftOf(at + 1) > seen.left - PIXELS_AROUND && leftOf(at) < seen.left + seen.width + PIXELS_AROUND;
   const isWhole = !isSized || columns.length <= COLUMNS_DRAWN_MAX;
   const across = runsOf(columns.length, at => isWhole || at === 0 || isNear(at) || kept.some(one => one.column === at));
+  const isKept = (at: number) => kept.some(place => place.row === at);
+  const isDue = useDueRows({ first, end }, seen, isWhole);
+  const down = runsOf(rows.length, at => isDue(at) || isKept(at));
+  const drawnColumns = across.map(({ at, skipped }) => skipped || columns[at]?.name).join();
 
   const headOf = ({ at, skipped }: Run) => {
     const column = columns[at] as Column;
@@ -111,8 +119,8 @@ export function Grid(props: Props) {
   const rowOf = ({ at, skipped }: Run) => {
     if (skipped) return <Spacer key={at === 0 ? 'above' : `from ${at}`} rows={skipped} columns={across.length} />;
     const row = rows[at] as Row;
-    return (
-      <tr key={rowKey?.(row, at) ?? at} aria-rowindex={at + 2} class={rowClass?.(row, at)} {...marked(rowMark?.(row))}>
+    const draw = () => (
+      <tr aria-rowindex={at + 2} class={rowClass?.(row, at)} {...marked(rowMark?.(row))}>
         {across.map(run => {
           if (run.skipped) return <td key={run.at} aria-hidden="true" />;
           const column = columns[run.at] as Column;
@@ -129,6 +137,8 @@ export function Grid(props: Props) {
         })}
       </tr>
     );
+    const inputs = rowInputs && !isKept(at) ? [row, at, drawnColumns, ...rowInputs] : undefined;
+    return <Memo key={rowKey?.(row, at) ?? at} inputs={inputs} draw={draw} />;
   };
   return (
     <div ref={box} class="grow gridbox" role="region" aria-label={label} tabIndex={cells ? -1 : 0} onScroll={onScroll}>
@@ -165,10 +175,34 @@ function runsOf(count: number, isDrawn: (at: number) => boolean): Run[] {
   return runs;
 }
 
+/** Tells which rows of a range to draw now. Unless the grid is drawn whole, new ones follow in tasks of their own. */
+function useDueRows({ first, end }: { first: number; end: number }, seen: Sight, isWhole: boolean) {
+  const [, redraw] = useState({});
+  const due = useRef({ rows: [] as number[], left: seen.left });
+  // After a jump sideways, no cell that was drawn is in sight.
+  const hasJumped = Math.abs(seen.left - due.current.left) > seen.width;
+  const wanted = Array.from({ length: end - first }, (_, offset) => first + offset);
+  const rows = wanted.filter(at => isWhole || (!hasJumped && due.current.rows.includes(at)));
+  due.current = { rows, left: seen.left };
+  useLayoutEffect(() => {
+    if (rows.length === wanted.length) return;
+    const timer = setTimeout(() => {
+      rows.push(...wanted.filter(at => !rows.includes(at)).slice(0, ROWS_PER_TASK));
+      redraw({});
+    });
+    return () => clearTimeout(timer);
+  });
+  const drawn = new Set(rows);
+  return (at: number) => drawn.has(at);
+}
+
+/** In pixels. */
+type Sight = Record<'top' | 'height' | 'left' | 'width', number>;
+
 /** What is scrolled to. In a grid that is edited, rows that come or go above it do not move it. */
 function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
   const box = useRef<HTMLDivElement>(null);
-  const [seen, setSeen] = useState({ top: 0, height: 600, left: 0, width: 1_200 });
+  const [seen, setSeen] = useState<Sight>({ top: 0, height: 600, left: 0, width: 1_200 });
   const before = useRef({ rows, question });
   const look = () => {
     if (!box.current) return;
@@ -177,6 +211,8 @@ function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
     setSeen(old => (JSON.stringify(old) === JSON.stringify(next) ? old : next));
     if (height > 0 && top + height > scrollHeight - 10 * ROW_PIXELS) onEnd?.();
   };
+  // In a task of its own: within the frame, drawing a whole screen of cells would add to the time of laying them out.
+  const lookSoon = () => setTimeout(look);
   useLayoutEffect(() => {
     const element = box.current as HTMLDivElement;
     const old = before.current;
@@ -197,12 +233,11 @@ function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
       if (move) element.scrollTop = seen.top + move * ROW_PIXELS;
     }
     look();
-    const observer = new ResizeObserver(look);
+    const observer = new ResizeObserver(lookSoon);
     observer.observe(element);
     return () => observer.disconnect();
   }, [rows, question, onEnd]);
-  // In a task of its own: within the frame, drawing a whole screen of cells would add to the time of laying them out.
-  return { box, seen, onScroll: () => setTimeout(look) };
+  return { box, seen, onScroll: lookSoon };
 }
 
 const marked = (mark: Mark | undefined) =>
@@ -224,7 +259,7 @@ const cut = (text: string) => (text.length > CELL_CHARS_MAX ? `${text.slice(0, C
  * A value in one line, by the type of its field: related records as a name or a count, and whatever else has a
  * structure as JSON. What is too long for a cell is cut.
  */
-export function Value({ value, field }: { value: unknown; field?: Field }) {
+export function valueInLine(value: unknown, field?: Field) {
   if (value === null || value === undefined) return <span class="muted">null</span>;
   if (typeof value === 'object' && (field?.kind === 'reference' || field?.kind === 'many'))
     return <span class="reference">{field.kind === 'many' || field.list ? countOf(value) : summary(value)}</span>;
@@ -232,6 +267,8 @@ export function Value({ value, field }: { value: unknown; field?: Field }) {
   const text = cut(textOfValue(value, field));
   return RIGHT_TO_LEFT.test(text) ? <bdi>{text}</bdi> : text;
 }
+
+export const Value = ({ value, field }: { value: unknown; field?: Field }) => valueInLine(value, field);
 
 /** Hebrew, Arabic and their neighbours. */
 const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;

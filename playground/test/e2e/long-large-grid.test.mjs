@@ -63,6 +63,12 @@ describe('a large grid', () => {
       .getByText(/f497 \d+497 → 12345/)
       .waitFor();
     assert.ok((await page.getByRole('columnheader').count()) < 40, 'only columns in sight are drawn');
+    // No row in sight stays undrawn.
+    await page.waitForFunction(() => {
+      const box = document.querySelector('.records .gridbox').getBoundingClientRect();
+      const gaps = [...document.querySelectorAll('.records .spacer')].map(gap => gap.getBoundingClientRect());
+      return gaps.every(gap => gap.bottom <= box.top || gap.top >= box.bottom);
+    });
     await shot(page, 'grid-wide');
     await watched.accessible('500 fields');
     await watched.clean();

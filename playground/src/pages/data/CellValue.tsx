@@ -1,10 +1,11 @@
 //! What a cell of the grid shows: the stored value by its type, or what is pending in its place.
 
+import { computed, type ReadonlySignal } from '@preact/signals';
 import type { FileValue } from '../../api/uploads';
 import { type Collection, type Field, isNumeric } from '../../collection';
 import { href } from '../../router';
 import { collections, hidden } from '../../state/server';
-import { type Mark, type Row, summary, textOfValue, Value } from '../../ui/Grid';
+import { type Mark, type Row, summary, textOfValue, Value, valueInLine } from '../../ui/Grid';
 import { HiddenMark } from '../Hidden';
 import { found, inverses } from './browse';
 import { conflicts } from './conflicts';
@@ -24,8 +25,16 @@ interface Props {
   row: Row;
 }
 
+/** A signal for each row, so that typing into one does not draw the others again. */
+const pendingByRow = new WeakMap<Row, ReadonlySignal<Edit | undefined>>();
+
 /** Pending changes are of the present. */
-export const pendingOf = (row: Row): Edit | undefined => (found.value.moment ? undefined : editsById.value.get(row.id));
+export function pendingOf(row: Row): Edit | undefined {
+  const pending =
+    pendingByRow.get(row) ?? computed(() => (found.value.moment ? undefined : editsById.value.get(row.id)));
+  pendingByRow.set(row, pending);
+  return pending.value;
+}
 
 /** A function and not a component: a grid draws a thousand at a time. */
 export function cellValue({ collection, field, row }: Props) {
@@ -80,7 +89,7 @@ function typed(field: Field, value: unknown) {
       </span>
     ));
   if (typeof value === 'string' && field.kind === 'enum') return <span class="pill enum">{value}</span>;
-  return value === false ? <span class="muted">false</span> : <Value value={value} field={field} />;
+  return value === false ? <span class="muted">false</span> : valueInLine(value, field);
 }
 
 /** Of a list, the elements that match and the number of the others. */

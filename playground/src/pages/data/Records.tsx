@@ -124,21 +124,18 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
       number: isNumeric(field),
       cell: (row, index) => {
         const mark = marks.get(row.id);
-        return (
-          <>
-            {mark && mark !== true && mark.has(name) && <span key={row._meta?.version} class="fresh" />}
-            {cellValue({ collection, field, row })}
-            {editor && editor.row.id === row.id && editor.input.name === name ? (
-              <CellEditor
-                key="editor"
-                open={editor}
-                go={direction => cells.go({ row: index, column: at }, direction)}
-              />
-            ) : (
-              cells.kept[0]?.row === index && cells.kept[0].column === at && <MenuButton />
-            )}
-          </>
-        );
+        const isOpen = editor && editor.row.id === row.id && editor.input.name === name;
+        const hasCursor = cells.kept[0]?.row === index && cells.kept[0].column === at;
+        // An array, because a fragment costs as much as a component.
+        return [
+          mark && mark !== true && mark.has(name) && <span key={row._meta?.version} class="fresh" />,
+          cellValue({ collection, field, row }),
+          isOpen ? (
+            <CellEditor key="editor" open={editor} go={direction => cells.go({ row: index, column: at }, direction)} />
+          ) : (
+            hasCursor && <MenuButton key="menu" />
+          ),
+        ];
       },
     };
   };
@@ -189,6 +186,7 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
         columns={columns}
         cells={cells}
         rowKey={row => row.id}
+        rowInputs={[collection, found.value, readOnly, marks, selected, opened, open, cells.range]}
         onEnd={more}
         onSight={(first, end) => {
           sight.value = { first, end };

@@ -75,6 +75,8 @@ function neighbourOf({ row, column }: Place, direction: Direction, columns: read
 interface Cursor extends Cells {
   /** Moves on from a cell. Returns whether there was a cell to go to. */
   go(from: Place, direction: Direction): boolean;
+  /** Changes with the selected cells. Empty while they are only the cursor. */
+  range: string;
 }
 
 export function useCells(rows: readonly Row[], columns: readonly Column[], actions: Actions, open?: Place): Cursor {
@@ -226,6 +228,7 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   };
   return {
     go,
+    range: isSame(cursor, corner) ? '' : JSON.stringify(area),
     kept: [cursor, corner, ...(open ? [open] : [])],
     table: {
       ref: table,
