@@ -362,6 +362,23 @@ fn a_member_that_lost_its_secret_or_its_folder_gets_the_remedy() {
 }
 
 #[test]
+fn a_join_outlasts_the_loss_of_the_leader() {
+    let cluster = Cluster::start(2);
+    let leader = cluster.leader(&[1, 2]);
+    let follower = 3 - leader;
+    cluster.pause(follower);
+    std::thread::scope(|scope| {
+        let joining = scope.spawn(|| cluster.try_join("new", &free_address(), leader, &cluster.token));
+        until("the leader steps down", || cluster.view(leader)["leader"].is_null().then_some(()));
+        let answer = cluster.with(leader, |server| server.ask("{ notes { totalCount } }", json!({})));
+        assert_eq!(answer["errors"][0]["extensions"]["code"], "UNAVAILABLE", "{answer}");
+        cluster.resume(follower);
+        let joined = joining.join().unwrap();
+        assert_eq!(joined.stdout, b"3\n", "{}", String::from_utf8_lossy(&joined.stderr));
+    });
+}
+
+#[test]
 fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let cluster = Cluster::start(2);
     let foreign = TestDir::new();

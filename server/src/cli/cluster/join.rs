@@ -6,13 +6,16 @@ use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{confirm_membership, join};
+use vivarium_consensus::{Error, confirm_membership, join};
 use vivarium_http::config;
 use vivarium_storage::DataFolder;
-use vivarium_storage::runtime::{Runtime, now};
+use vivarium_storage::runtime::{Instant, Runtime, now, sleep};
 
 /// The join timeout: the member forwards to its leader, which may have to be elected first.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// An attempt without time to connect would report the member as unreachable.
+const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(2);
 
 /// Join an existing cluster with a new data folder.
 #[derive(Args)]
@@ -57,7 +60,7 @@ impl Join {
             .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
         let system = Runtime::system();
         let has_joined = vivarium_consensus::token(&self.data).is_ok_and(|token| token.is_some());
-        let joining = async { join(&self.data, &options, &token, &self.member, &system, now() + JOIN_TIME_MAX).await };
+        let joining = retry(async |deadline| join(&self.data, &options, &token, &self.member, &system, deadline).await);
         let node = runtime.block_on(joining).map_err(|error| failure(&self.data, &error))?;
         let confirming = confirm_membership(&self.data, &options, &token, &self.member, &system);
         if has_joined && !runtime.block_on(confirming).map_err(|error| failure(&self.data, &error))? {
@@ -97,5 +100,19 @@ impl Join {
             }
         }
         Ok(())
+    }
+}
+
+/// Repeats a join that an election or a busy node interrupts. The folder's join id makes all attempts one request.
+async fn retry(attempt: impl AsyncFn(Instant) -> Result<u64, Error>) -> Result<u64, Error> {
+    let deadline = now() + JOIN_TIME_MAX;
+    let has_time = || now() + RETRY_DELAY + ATTEMPT_TIME_MIN < deadline;
+    loop {
+        match attempt(deadline).await {
+            Err(Error::Unavailable { .. } | Error::Reopened | Error::UnknownOutcome) if has_time() => {
+                sleep(RETRY_DELAY).await;
+            }
+            result => return result,
+        }
     }
 }
