@@ -522,7 +522,7 @@ fn the_demo_of_regions_delays_its_links_and_prefers_the_first() {
     let options = |base: u16| format!("--regions 3 --sql-listen 127.0.0.1:{}", base + 3);
     let Demo { process: mut demo, words, nodes } = start_demo(&test_dir, options);
     let last: u16 = nodes[2].0.rsplit(':').next().unwrap().parse().unwrap();
-    let mut session = Client::connect(&format!("127.0.0.1:{}", last + 3)).sign_in(&[("user", "someone")], "").unwrap();
+    let mut session = Client::without_key(&format!("127.0.0.1:{}", last + 3));
     assert_eq!(session.rows("SELECT count(*) FROM products"), "62");
     drop(session);
     let url = format!("http://{}", nodes[0].0);

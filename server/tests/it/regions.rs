@@ -116,7 +116,7 @@ fn a_lone_sql_write_begins_at_its_node_and_answers_as_of_the_newest_state() {
     let cluster = with_a_far_node();
     let connect = |node: usize| {
         let address = cluster.endpoint(node).unwrap().sql.unwrap();
-        Client::connect(&address).sign_in(&[("user", "someone")], "").unwrap()
+        Client::without_key(&address)
     };
     let (mut near, mut far) = (connect(1), connect(3));
     // Each statement at the far node arrives before the commit that precedes it.

@@ -73,7 +73,7 @@ fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
     let (cluster, leader) = cluster(12_000);
     let (other, load) = (leader % 3 + 1, Load::new(&cluster));
     let address = cluster.with(leader, sql_address);
-    let mut idle = Client::connect(&address).sign_in(&[("user", "someone"), ("database", "main")], "").unwrap();
+    let mut idle = Client::without_key(&address);
     cluster.delay_fsync(leader, FsyncDelay { log_ms: 600_000, store_ms: 0 });
     let since = Instant::now();
     load.write(1, other - 1);

@@ -116,7 +116,7 @@ fn with_heavy_operations(cluster: &Cluster, prometheus: &Prometheus) {
     sending(cluster, 4, INCREMENT, || prometheus.expect("ManyConflicts"));
     prometheus.expect("");
     let address = cluster.with(1, sql_address);
-    let session = || Client::connect(&address).sign_in(&[("user", "someone"), ("database", "main")], "").unwrap();
+    let session = || Client::without_key(&address);
     repeating(1, &|| drop(session().run("SELECT pg_sleep(2)")), || prometheus.expect("OperationsSlow"));
     session().fails("SELECT 1 / 0", "22012");
     prometheus.expect("");

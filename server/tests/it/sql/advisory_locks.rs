@@ -97,7 +97,7 @@ fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits
     let cluster = Cluster::bootstrap(deployment);
     let leader = cluster.leader(&[1, 2, 3]);
     let addresses = [1, 2, 3].map(|node| cluster.with(node, sql_address));
-    let connect = |node: usize| Client::connect(&addresses[node - 1]).sign_in(&[("user", "someone")], "").unwrap();
+    let connect = |node: usize| Client::without_key(&addresses[node - 1]);
     let (paused, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let [mut holder, mut waiter] = [paused, other].map(connect);
     holder.run("SELECT pg_advisory_lock(1)");

@@ -49,6 +49,11 @@ impl Client {
         Client::over(stream, address)
     }
 
+    /// A session in the main database of a server that needs no key.
+    pub fn without_key(address: &str) -> Client {
+        Client::connect(address).sign_in(&[("user", "someone")], "").unwrap()
+    }
+
     /// Cancel requests go to `address`.
     pub fn over(stream: TcpStream, address: &str) -> Client {
         stream.set_nodelay(true).unwrap();

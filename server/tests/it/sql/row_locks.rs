@@ -464,7 +464,7 @@ fn three_nodes() -> Cluster {
 }
 
 fn session_at(cluster: &Cluster, node: usize) -> Client {
-    Client::connect(&cluster.endpoint(node).unwrap().sql.unwrap()).sign_in(&[("user", "someone")], "").unwrap()
+    Client::without_key(&cluster.endpoint(node).unwrap().sql.unwrap())
 }
 
 #[test]

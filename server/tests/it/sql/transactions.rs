@@ -73,7 +73,7 @@ fn concurrent_transfers_through_three_nodes_keep_their_sum() {
     let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
     deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
     let cluster = Cluster::bootstrap(deployment);
-    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    let connect = |node| Client::without_key(&cluster.with(node, sql_address));
     let mut sessions = [1, 2, 3].map(connect);
     sessions[0].run(ACCOUNTS);
     scope(|scope| {
@@ -97,7 +97,7 @@ fn long_an_idle_block_does_not_keep_its_node_from_installing_a_checkpoint() {
     // The founder retains its log for the nodes that have just joined, so another one has to lead.
     let behind = 1;
     let addresses = [1, 2, 3].map(|node| cluster.with(node, sql_address));
-    let connect = |node: usize| Client::connect(&addresses[node - 1]).sign_in(&[("user", "someone")], "").unwrap();
+    let connect = |node: usize| Client::without_key(&addresses[node - 1]);
     let mut idle = connect(behind);
     idle.run("BEGIN; SELECT count(*) FROM notes");
     cluster.pause(behind);

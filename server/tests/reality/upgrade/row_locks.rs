@@ -30,7 +30,7 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
             (cluster.leader(&[1, 2, 3]) == node).then_some(())
         })
     };
-    let mut session = Client::connect(&address).sign_in(&[("user", "someone")], "").unwrap();
+    let mut session = Client::without_key(&address);
 
     lead(OLD);
     let id = session.rows("INSERT INTO topics (name, views) VALUES ('gone', 0) RETURNING id");
