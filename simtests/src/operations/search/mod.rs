@@ -138,6 +138,7 @@ impl Blog {
         sometimes("a live search finds a new word");
         self.check(&self.state.answers.take())?;
         watchers.into_iter().try_for_each(|watcher| self.check(&watcher.answers()))?;
+        self.read_deleted_vector().await?;
         match self.insist(|database| async move { database.verify().await.ok() }).await.problems.first() {
             Some(problem) => Err(violation("inconsistent", problem.clone())),
             None => Ok(()),
@@ -247,6 +248,24 @@ impl Blog {
             }
         }
         Ok(())
+    }
+
+    /// Searches the past for the vector of a deleted post, while searches of the present drop it from the caches.
+    async fn read_deleted_vector(&self) -> Result<(), Violation> {
+        let before = self.newest();
+        let posts = self.state.writes.borrow().posts_at(before);
+        let Some((no, vector)) = posts.iter().find_map(|post| Some((number(post), vector_of(post)?))) else {
+            return Ok(());
+        };
+        self.write(Caller::Admin, Write::Delete(no)).await?;
+        for past in [None, Some(before)].repeat(QUESTIONS) {
+            let condition = Condition::NearestVectors(vector.clone());
+            let question = Question { caller: Caller::Admin, team: None, condition };
+            let (list, version) = self.list(&question, past).await?;
+            let (version, present_min) = (past.unwrap_or(version), past.map(|_| self.newest()));
+            self.state.answers.borrow_mut().push(Answer { question, version, present_min, list });
+        }
+        self.check(&self.state.answers.take())
     }
 
     /// The posts that a question finds now or at a past version, and the version of the response.
