@@ -8,7 +8,7 @@ use crate::transport::Transport;
 use crate::{Result, raft};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DataFolder, Error, Replacement, Snapshot};
@@ -27,7 +27,8 @@ pub(crate) struct AddressBook {
 /// The part of the address book that only a clustered node has.
 struct Network {
     transport: Transport,
-    folder: Arc<DataFolder>,
+    /// Weak: a detached task may outlive the node, and must not keep its folder locked.
+    folder: Weak<DataFolder>,
     own: u64,
     voters_max: usize,
     /// A term, and the same setting of its leader.
@@ -46,6 +47,10 @@ struct LearnedAddress {
 }
 
 impl Network {
+    fn folder(&self) -> Result<Arc<DataFolder>> {
+        self.folder.upgrade().ok_or_else(|| crate::Error::Stopped("it is closed".to_owned()))
+    }
+
     fn learned(&self) -> MutexGuard<'_, BTreeMap<u64, LearnedAddress>> {
         // Poisoning is harmless: no update leaves the state inconsistent.
         self.learned.lock().unwrap_or_else(PoisonError::into_inner)
@@ -64,7 +69,7 @@ impl AddressBook {
     }
 
     /// The address book of a clustered node.
-    pub fn new(transport: Transport, folder: Arc<DataFolder>, own: u64, voters_max: usize) -> AddressBook {
+    pub fn new(transport: Transport, folder: Weak<DataFolder>, own: u64, voters_max: usize) -> AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
             shard_map: ArcSwapOption::empty(),
@@ -171,7 +176,7 @@ impl AddressBook {
     /// I/O errors on the saved peer list.
     pub fn others(&self) -> Result<BTreeMap<u64, String>> {
         let Some(network) = &self.network else { return Ok(BTreeMap::new()) };
-        let mut peers = network.folder.peers()?;
+        let mut peers = network.folder()?.peers()?;
         peers.remove(&network.own);
         Ok(peers)
     }
@@ -186,7 +191,7 @@ impl AddressBook {
         if self.others()?.is_empty() {
             return Ok(false);
         }
-        network.folder.begin_replacement(&Replacement { node: network.own, join_id })?;
+        network.folder()?.begin_replacement(&Replacement { node: network.own, join_id })?;
         Ok(true)
     }
 
@@ -234,11 +239,11 @@ impl AddressBook {
             }
             let reached = belong.into_iter().filter(|(node, _)| !member_table.has_lost_address(*node));
             let mut peers: BTreeMap<u64, String> = reached.map(|(node, row)| (node, row.address.clone())).collect();
-            let known = network.folder.peers()?;
+            let known = network.folder()?.peers()?;
             if member_table.is_empty() {
                 peers = known;
             } else if peers != known {
-                network.folder.set_peers(&peers)?;
+                network.folder()?.set_peers(&peers)?;
             }
             let mut learned = network.learned();
             learned.retain(|node, learned| match member_table.get(*node) {
@@ -261,4 +266,31 @@ fn configured(snapshot: &Snapshot) -> Result<Vec<u64>> {
         Error::Corrupt { what: "configuration", path, detail }
     })?;
     Ok([voters, learners].concat())
+}
+
+#[cfg(all(test, not(madsim)))]
+mod tests {
+    use crate::{ClusterOptions, Error, Node, NodeOptions, initialise};
+    use vivarium_storage::runtime::Runtime;
+    use vivarium_storage::{DataFolder, StoreOptions, WalOptions};
+
+    #[tokio::test]
+    async fn an_address_book_that_outlives_its_node_neither_locks_nor_uses_the_folder() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = NodeOptions {
+            dir: dir.path().into(),
+            store: StoreOptions::default(),
+            wal: WalOptions::default(),
+            runtime: Runtime::seeded(1),
+            cluster: Some(ClusterOptions::new("127.0.0.1:0")),
+        };
+        initialise(&options.dir, &options.runtime).unwrap();
+        let node = Node::open(options).await.unwrap();
+        let address_book = node.running().unwrap().address_book.clone();
+        node.close().await.unwrap();
+        drop(node);
+
+        DataFolder::open(dir.path()).unwrap();
+        assert!(matches!(address_book.begin_replacement([0; 16]), Err(Error::Stopped(_))));
+    }
 }

@@ -91,7 +91,9 @@ fn is_complete(wal: &Wal) -> bool {
 
 /// Starts a repair when any read finds corruption. Ends when the store closes, and does not keep it open.
 pub(crate) async fn watch(store_repair: Weak<StoreRepair>, damaged: impl Future<Output = Option<String>>) {
-    if let (Some(damage), Some(store_repair)) = (damaged.await, store_repair.upgrade()) {
+    if let Some(damage) = damaged.await
+        && let Some(store_repair) = store_repair.upgrade()
+    {
         store_repair.begin_repair(&damage);
     }
 }

@@ -133,7 +133,7 @@ impl Node {
             sink: Arc::new(transport.clone()),
             address_book: Arc::new(AddressBook::new(
                 transport.clone(),
-                folder.clone(),
+                Arc::downgrade(folder),
                 identity.node,
                 cluster.voters_max,
             )),
