@@ -222,20 +222,23 @@ impl Blog {
     /// Asks drawn questions of the present, or of a past version.
     async fn read(&self, past: Option<u64>) -> Result<(), Violation> {
         for caller in CALLERS.repeat(QUESTIONS) {
-            let (question, acknowledged) = (self.draw(|rng| draw::question(rng, caller)), self.newest());
-            let (list, version) = self.list(&question, past).await?;
-            if past.is_none() && version < acknowledged {
-                return Err(violation(
-                    "stale",
-                    format!("{question:?} reads {version} after a write at {acknowledged}"),
-                ));
-            }
+            self.record_answer(self.draw(|rng| draw::question(rng, caller)), past).await?;
             if past.is_some_and(|past| caller == Caller::User && self.hides_since(past)) {
                 sometimes("a user searches a past in which a hidden post was open");
             }
-            let (version, present_min) = (past.unwrap_or(version), past.map(|_| acknowledged));
-            self.state.answers.borrow_mut().push(Answer { question, version, present_min, list });
         }
+        Ok(())
+    }
+
+    /// Asks one question, and keeps its answer for the checker.
+    async fn record_answer(&self, question: Question, past: Option<u64>) -> Result<(), Violation> {
+        let acknowledged = self.newest();
+        let (list, version) = self.list(&question, past).await?;
+        if past.is_none() && version < acknowledged {
+            return Err(violation("stale", format!("{question:?} reads {version} after a write at {acknowledged}")));
+        }
+        let (version, present_min) = (past.unwrap_or(version), past.map(|_| acknowledged));
+        self.state.answers.borrow_mut().push(Answer { question, version, present_min, list });
         Ok(())
     }
 
@@ -260,10 +263,7 @@ impl Blog {
         self.write(Caller::Admin, Write::Delete(no)).await?;
         for past in [None, Some(before)].repeat(QUESTIONS) {
             let condition = Condition::NearestVectors(vector.clone());
-            let question = Question { caller: Caller::Admin, team: None, condition };
-            let (list, version) = self.list(&question, past).await?;
-            let (version, present_min) = (past.unwrap_or(version), past.map(|_| self.newest()));
-            self.state.answers.borrow_mut().push(Answer { question, version, present_min, list });
+            self.record_answer(Question { caller: Caller::Admin, team: None, condition }, past).await?;
         }
         self.check(&self.state.answers.take())
     }
