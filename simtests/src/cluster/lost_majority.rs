@@ -7,11 +7,14 @@ use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::check::isolation::IsolationChecker;
 use crate::check::status::StatusChecker;
 use crate::check::{Violation, muted_checkers, oracles};
+use crate::client;
+use crate::history::{Call, End};
 use crate::nemesis::resolve;
 use crate::plan::LostMajority;
 use crate::simfs::Disk;
 use crate::timeline;
 use crate::trace;
+use crate::workload::Step;
 use madsim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -93,6 +96,24 @@ impl Cluster {
             sometimes("acknowledged commits are lost with their majority");
         }
         self.keep_only(survivor);
+        Ok(())
+    }
+
+    /// If the loss has left too few answers to judge the run, the clients send their lost writes again, under the same keys.
+    pub(super) async fn resend_lost_writes(&mut self) -> Result<(), Violation> {
+        let answered = self.shared.with_history(|history| history.answered());
+        if self.cluster.lost_majority.is_none() || answered >= self.plan.acknowledged_min {
+            return Ok(());
+        }
+        // A late declaration would undo later ones.
+        let is_write = |call: &Call| call.client > 0 && call.key.is_some() && call.action.declares().is_none();
+        let mut lost = self.shared.with_history(|history| history.calls.clone());
+        lost.retain(|call| is_write(call) && matches!(call.end, End::Lost(_)));
+        for (call, index) in lost.into_iter().zip(self.members.clone().iter().cycle()) {
+            self.poll()?;
+            let Some(handle) = self.slots[*index].handle().cloned() else { continue };
+            client::call(&self.shared, handle, call.client, &Step::at_once(call.key, call.action), None).await;
+        }
         Ok(())
     }
 

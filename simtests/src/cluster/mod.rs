@@ -182,6 +182,7 @@ impl Cluster {
             self.set_up_at = interpose::stamp();
         }
         self.finish_workload().await?;
+        self.resend_lost_writes().await?;
         self.poll_during(self.operators.clone().finish()).await?;
         self.probe(ProbePhase::Healed, &self.members.clone()).await?;
         self.check_regions().await?;
