@@ -380,3 +380,24 @@ pub fn files(dir: &Path) -> Vec<PathBuf> {
     found.sort();
     found
 }
+
+/// The bytes of all files below a folder, for a search. If a running server moves a file meanwhile, all are read again.
+pub fn stored_bytes(dir: &Path) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    cluster::until("the folder is read whole", || match append_stored(dir, &mut bytes) {
+        Ok(()) => Some(()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound && dir.exists() => None,
+        Err(error) => panic!("{}: {error}", dir.display()),
+    });
+    bytes
+}
+
+fn append_stored(path: &Path, bytes: &mut Vec<u8>) -> std::io::Result<()> {
+    if path.is_dir() {
+        return std::fs::read_dir(path)?.try_for_each(|entry| append_stored(&entry?.path(), bytes));
+    }
+    // Logs and journals are mostly zeros, which a debug build searches slowly.
+    let file = std::fs::read(path)?;
+    file.chunks(4_096).filter(|block| **block != [0; 4_096]).for_each(|block| bytes.extend_from_slice(block));
+    Ok(())
+}

@@ -1,7 +1,7 @@
 //! Encrypted fields with real processes: what reaches disks, peers and backups, and keys that change or go missing.
 
 use crate::harness::cluster::{free_address, until};
-use crate::harness::{Reply, Server, TestDir, files, request, vivarium};
+use crate::harness::{Reply, Server, TestDir, request, stored_bytes, vivarium};
 use crate::instance::cli;
 use crate::sql::fixture::SqlServer;
 use serde_json::{Value, json};
@@ -43,10 +43,6 @@ fn age(server: &Server) -> Value {
 fn assert_only_decoy(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     assert_eq!((text.contains("decoy"), text.contains("canary")), (true, false));
-}
-
-fn folder_bytes(dir: &TestDir, name: &str) -> Vec<u8> {
-    files(&dir.path(name)).iter().flat_map(std::fs::read).collect::<Vec<_>>().concat()
 }
 
 /// An address that forwards to `target`, and records both directions.
@@ -125,7 +121,7 @@ fn no_disk_peer_or_backup_sees_a_value_while_the_keys_rotate() {
     let told = metrics + &nodes.map(Server::kill).concat();
     assert!(["canary", "aaaaaaaa", "bbbbbbbb"].iter().all(|secret| !told.contains(secret)), "{told}");
     assert_only_decoy(&heard.lock().unwrap());
-    assert_only_decoy(&folder_bytes(&dir, "data"));
+    assert_only_decoy(&stored_bytes(&dir.path("data")));
 }
 
 #[test]
@@ -275,7 +271,7 @@ fn sql_reads_encrypted_columns_and_its_ddl_keeps_them_encrypted() {
     }
     session.run("CREATE TABLE visit (ssn text REFERENCES patients (ssn)); INSERT INTO visit VALUES ('canary')");
     assert!(session.query("ALTER TABLE visit DROP CONSTRAINT visit_ssn_fkey").report(b'E', b'D').contains("encrypted"));
-    assert_only_decoy(&folder_bytes(&server.dir, "data"));
+    assert_only_decoy(&stored_bytes(&server.dir.path("data")));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::app::*;
 use crate::harness::cluster::until;
-use crate::harness::{TestDir, files, vivarium};
+use crate::harness::{TestDir, stored_bytes, vivarium};
 use ring::hmac;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -110,8 +110,7 @@ fn no_secret_reaches_the_log_the_data_folder_or_a_backup() {
     assert!(made.status.success(), "{made:?}");
     let (_, log) = app.server.stop();
     assert!(log.contains("TRACE") && log.contains("sign-in.failed") && !log.contains("$argon2"));
-    let read = |path| String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned();
-    let stored: String = files(&app.dir.path("data")).into_iter().map(read).collect();
+    let stored = String::from_utf8_lossy(&stored_bytes(&app.dir.path("data"))).into_owned();
     let backup = decompressed(&std::fs::read(backup).unwrap());
     assert!(stored.contains("$argon2id$") && backup.contains("$argon2id$"), "the search sees stored values");
     for (place, text) in [("log", log), ("data folder", stored), ("backup", backup)] {

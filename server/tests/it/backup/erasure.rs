@@ -2,7 +2,7 @@
 
 use super::continuous::{Follower, await_coverage, put};
 use crate::harness::cluster::{Cluster, Deployment};
-use crate::harness::{Server, TestDir, fail, files, succeed};
+use crate::harness::{Server, TestDir, fail, stored_bytes, succeed};
 use crate::instance::cli;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -41,13 +41,7 @@ fn count(bytes: &[u8]) -> [usize; 2] {
 }
 
 fn in_folders(dirs: &[&str]) -> [usize; 2] {
-    let mut bytes = Vec::new();
-    for path in dirs.iter().flat_map(|dir| files(Path::new(dir))) {
-        // Logs and journals are mostly zeros, which a debug build searches slowly.
-        let read = std::fs::read(path).unwrap();
-        read.chunks(4_096).filter(|block| **block != [0; 4_096]).for_each(|block| bytes.extend_from_slice(block));
-    }
-    count(&bytes)
+    count(&Vec::from_iter(dirs.iter().map(|dir| stored_bytes(Path::new(dir)))).concat())
 }
 
 fn in_new_backup(url: &str, path: &str) -> [usize; 2] {

@@ -2,7 +2,7 @@
 
 use super::continuous::{Follower, await_coverage, put, restore};
 use crate::harness::cluster::{Cluster, Load};
-use crate::harness::{NOTES, Server, files};
+use crate::harness::{NOTES, Server, files, stored_bytes};
 use crate::instance::cli;
 use serde_json::{Value, json};
 
@@ -85,10 +85,7 @@ fn a_continuous_backup_has_the_values_of_two_phase_commits_that_its_node_never_g
     writers.during(1, || follower.await_message("Appending"));
 
     // Write through another node, until a value bypasses the log of node 1.
-    let has_logged = |text: &str| {
-        let has = |file| String::from_utf8_lossy(&std::fs::read(file).unwrap()).contains(text);
-        files(&dir.path("node-1/data/log")).into_iter().any(has)
-    };
+    let has_logged = |text: &str| String::from_utf8_lossy(&stored_bytes(&dir.path("node-1/data/log"))).contains(text);
     let passed_by = (100..200).find(|number| {
         let mark = format!("large-{number}-");
         let data = json!({ "number": -number, "text": mark.repeat(8_000) });

@@ -4,7 +4,7 @@
 use crate::files::Sample;
 use crate::functions::provider::Provider;
 use crate::harness::cluster::until;
-use crate::harness::{Server, TestDir, files};
+use crate::harness::{Server, TestDir, stored_bytes};
 use crate::instance::{Invocation, cli};
 use serde_json::{Value, json};
 use vivarium_backup::Decoder;
@@ -410,12 +410,7 @@ impl History {
     }
 
     fn folder(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        for file in files(&self.dir.path("data")).iter().map(|path| std::fs::read(path).unwrap()) {
-            // Logs and journals are mostly zeros, which a debug build searches slowly.
-            file.chunks(4_096).filter(|block| **block != [0; 4_096]).for_each(|block| bytes.extend_from_slice(block));
-        }
-        bytes
+        stored_bytes(&self.dir.path("data"))
     }
 
     fn backup(&self) -> Vec<u8> {
