@@ -11,8 +11,8 @@ const MANTISSA_PAST: u128 = 1 << 96;
 const AVERAGE_SCALE: u32 = 10;
 
 /// A sum of Decimals, as one integer for each scale.
-#[derive(Clone, Debug)]
-pub(crate) struct DecimalSum {
+#[derive(Clone, Debug, Default)]
+pub struct DecimalSum {
     mantissas: [i128; SCALE_MAX + 1],
 }
 
@@ -24,11 +24,8 @@ struct Parts {
 }
 
 impl DecimalSum {
-    pub(super) fn new() -> DecimalSum {
-        DecimalSum { mantissas: [0; SCALE_MAX + 1] }
-    }
-
-    pub(super) fn add(&mut self, value: Decimal) {
+    /// Adds a value without rounding.
+    pub fn add(&mut self, value: Decimal) {
         let place = usize::try_from(value.scale()).expect("at most 28");
         // 2^31 values of 96 bits fit: more records than one operation reads.
         self.mantissas[place] += value.mantissa();
@@ -40,7 +37,7 @@ impl DecimalSum {
     }
 
     /// The exact sum without trailing zeros; `None` if it has more digits than a Decimal.
-    pub(super) fn total(&self) -> Option<Decimal> {
+    pub fn total(&self) -> Option<Decimal> {
         let Parts { negative, whole, digits } = self.parts();
         let scale = digits.iter().rposition(|digit| *digit != 0).map_or(0, |last| last + 1);
         let mut mantissa = whole;
@@ -52,7 +49,7 @@ impl DecimalSum {
 
     /// The sum divided by a non-zero count, rounded half to even. The scale is 10 or the sum's if greater, reduced to
     /// fit.
-    pub(super) fn average(&self, count: u64) -> Option<Decimal> {
+    pub fn average(&self, count: u64) -> Option<Decimal> {
         let Parts { negative, whole, digits } = self.parts();
         let count = u128::from(count);
         let scale_max = digits.iter().rposition(|digit| *digit != 0).map_or(0, |last| last + 1);
@@ -80,12 +77,12 @@ impl DecimalSum {
     }
 
     /// The sum with as many decimal places as fit, rounded half to even; `None` if its whole part does not fit.
-    pub(super) fn rounded(&self) -> Option<Decimal> {
+    pub fn rounded(&self) -> Option<Decimal> {
         self.average(1)
     }
 
     /// The nearest double.
-    pub(super) fn double(&self) -> f64 {
+    pub fn double(&self) -> f64 {
         let Parts { negative, whole, digits } = self.parts();
         let fraction: String = digits.iter().map(|digit| char::from(b'0' + digit)).collect();
         let size: f64 = format!("{whole}.{fraction}").parse().expect("digits are a number");
@@ -93,7 +90,7 @@ impl DecimalSum {
     }
 
     /// Compares two sums exactly.
-    pub(super) fn compare(&self, other: &DecimalSum) -> Ordering {
+    pub fn compare(&self, other: &DecimalSum) -> Ordering {
         let (one, other) = (self.parts(), other.parts());
         let size = |parts: &Parts| (parts.whole, parts.digits);
         match (one.negative, other.negative) {
@@ -147,20 +144,23 @@ const PLACES: usize = (1074 + 1024) / PLACE_BITS + 4;
 
 /// A sum of doubles as one wide binary number, rounded only when the total is read.
 #[derive(Clone, Debug)]
-pub(crate) struct FloatSum {
+pub struct FloatSum {
     /// Least significant first: limb n has weight 2^(32 n - 1074). Each can absorb 2^31 values without a carry.
     places: Box<[i64; PLACES]>,
+}
+
+impl Default for FloatSum {
+    fn default() -> FloatSum {
+        FloatSum { places: Box::new([0; PLACES]) }
+    }
 }
 
 impl FloatSum {
     /// The memory that each allocates.
     pub(super) const BYTES: usize = size_of::<[i64; PLACES]>();
 
-    pub(super) fn new() -> FloatSum {
-        FloatSum { places: Box::new([0; PLACES]) }
-    }
-
-    pub(super) fn add(&mut self, value: f64) {
+    /// Adds a value without rounding.
+    pub fn add(&mut self, value: f64) {
         let bits = value.to_bits();
         let exponent = usize::try_from((bits >> 52) & 0x7FF).expect("eleven bits");
         let fraction = bits & ((1 << 52) - 1);
@@ -177,7 +177,7 @@ impl FloatSum {
     }
 
     /// The nearest double, ties to even; infinite on overflow.
-    pub(super) fn total(&self) -> f64 {
+    pub fn total(&self) -> f64 {
         let mut carried = [0i64; PLACES];
         let negative = self.carry(1, &mut carried) < 0;
         if negative {
@@ -236,112 +236,4 @@ fn scaled(mantissa: u64, exponent: i32) -> f64 {
         left -= step;
     }
     size
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    fn total_of(digits: &[&str]) -> Option<String> {
-        let mut sum = DecimalSum::new();
-        digits.iter().for_each(|digits| sum.add(digits.parse().unwrap()));
-        sum.total().map(|total| total.to_string())
-    }
-
-    fn average_of(digits: &[&str], count: u64) -> String {
-        let mut sum = DecimalSum::new();
-        digits.iter().for_each(|digits| sum.add(digits.parse().unwrap()));
-        sum.average(count).unwrap().to_string()
-    }
-
-    #[test]
-    fn decimals_add_up_exactly() {
-        assert_eq!(total_of(&["0.10", "0.2", "-1"]).unwrap(), "-0.7");
-        assert_eq!(total_of(&["-0.01", "1"]).unwrap(), "0.99");
-        assert_eq!(total_of(&["-0.01", "-1"]).unwrap(), "-1.01");
-        assert_eq!(total_of(&["-1.00", "1"]).unwrap(), "0");
-        assert_eq!(total_of(&["-5", "3"]).unwrap(), "-2");
-        let tiny = "0.0000000000000000000000000001";
-        assert_eq!(total_of(&["7922816251426433759354395033", tiny]), None, "too many digits for a Decimal");
-        assert_eq!(total_of(&["7922816251426433759354395033", tiny, "-7922816251426433759354395033"]).unwrap(), tiny);
-    }
-
-    #[test]
-    fn sums_that_no_decimal_holds_are_compared_to_the_last_digit() {
-        let sum = |digits: &[&str]| {
-            let mut sum = DecimalSum::new();
-            digits.iter().for_each(|digits| sum.add(digits.parse().unwrap()));
-            sum
-        };
-        let (large, tiny) = ("99999999999999999999999999.99", "0.0000000000000000000000000001");
-        let ascending: [&[&str]; 8] = [
-            &["-99999999999999999999999999.99", "-0.0000000000000000000000000001"],
-            &["-99999999999999999999999999.99"],
-            &["-0.1"],
-            &["0.1"],
-            &[large],
-            &[large, tiny],
-            &[large, tiny, tiny],
-            &["79228162514264337593543950335", "1", "0.01"],
-        ];
-        for (one, next) in ascending.iter().zip(&ascending[1..]) {
-            assert_eq!(sum(one).compare(&sum(next)), Ordering::Less, "{one:?} {next:?}");
-            assert_eq!(sum(next).compare(&sum(one)), Ordering::Greater, "{one:?} {next:?}");
-        }
-        assert_eq!(sum(&[large, tiny]).compare(&sum(&[tiny, large])), Ordering::Equal);
-        assert_eq!(sum(&[large, tiny]).rounded(), large.parse().ok());
-        assert_eq!(sum(ascending[7]).rounded(), None);
-        assert_eq!(sum(ascending[7]).double(), 79_228_162_514_264_337_593_543_950_336.0);
-    }
-
-    #[test]
-    fn averages_of_decimals_are_rounded_once() {
-        assert_eq!(average_of(&["1"], 3), "0.3333333333");
-        assert_eq!(average_of(&["-2"], 3), "-0.6666666667");
-        assert_eq!(average_of(&["10.00"], 4), "2.5");
-        assert_eq!(average_of(&["0.00000000001"], 1), "0.00000000001");
-        assert_eq!(average_of(&["0.00000000005"], 2), "0.00000000002", "half to even");
-        assert_eq!(average_of(&["0.00000000015"], 2), "0.00000000008", "half to even");
-        assert_eq!(average_of(&["79228162514264337593543950335"], 1), "79228162514264337593543950335");
-        let digits = ["7922816251426433759354395033", "0.0000000000000000000000000001"];
-        assert_eq!(average_of(&digits, 2), "3961408125713216879677197516.5");
-    }
-
-    fn float_total(values: &[f64]) -> f64 {
-        let mut sum = FloatSum::new();
-        values.iter().for_each(|value| sum.add(*value));
-        sum.total()
-    }
-
-    #[test]
-    fn floats_add_up_to_the_nearest_double() {
-        assert_eq!(float_total(&[]), 0.0);
-        assert_eq!(float_total(&[0.1; 10]), 1.0);
-        assert_eq!(float_total(&[1e300, 1.0, -1e300]), 1.0);
-        assert_eq!(float_total(&[f64::MAX, f64::MAX, -f64::MAX]), f64::MAX);
-        assert_eq!(float_total(&[f64::MAX, f64::MAX]), f64::INFINITY);
-        assert_eq!(float_total(&[5e-324, 5e-324]), 1e-323);
-        assert_eq!(float_total(&[-5e-324]), -5e-324);
-        assert_eq!(float_total(&[1.0, f64::EPSILON / 2.0]), 1.0, "half to even");
-        assert_eq!(float_total(&[1.0, f64::EPSILON / 2.0, 5e-324]), 1.0 + f64::EPSILON);
-    }
-
-    proptest! {
-        #[test]
-        fn one_double_and_two_add_up_as_the_machine_has_it(one in any::<i64>(), other in any::<i64>()) {
-            for (one, other) in [(one as f64, other as f64), (one as f64 * 1e-30, other as f64 * 1e-12)] {
-                prop_assert_eq!(float_total(&[one]), one);
-                prop_assert_eq!(float_total(&[one, other]), one + other);
-            }
-        }
-
-        #[test]
-        fn doubles_of_any_size_come_back(bits in any::<u64>()) {
-            let value = f64::from_bits(bits);
-            prop_assume!(value.is_finite());
-            prop_assert_eq!(float_total(&[value]), value);
-            prop_assert_eq!(float_total(&[value, 1.5, -1.5]), value);
-        }
-    }
 }

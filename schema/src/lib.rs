@@ -19,6 +19,8 @@ mod feature_level;
 pub mod file;
 mod hex;
 pub mod interactive;
+#[doc(hidden)]
+pub mod internals;
 pub mod kv;
 mod login;
 mod meta;

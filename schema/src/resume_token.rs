@@ -35,19 +35,3 @@ impl fmt::Display for ResumeToken {
         self.rights.map_or(Ok(()), |rights| write!(f, "-{rights:0RIGHTS_DIGITS$x}"))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_token_keeps_its_text() {
-        for (rights, text) in [(None, "0000000000000007"), (Some(255), "0000000000000007-00000000000000ff")] {
-            let token = ResumeToken { version: Version(7), rights };
-            assert_eq!((token.to_string().as_str(), ResumeToken::parse(text)), (text, Some(token)));
-        }
-        for text in ["", "-7", "7-", "7-ff", "7-00000000000000fg", "-00000000000000ff"] {
-            assert_eq!(ResumeToken::parse(text), None, "{text}");
-        }
-    }
-}

@@ -111,7 +111,7 @@ impl Sum {
         *self = match (&*self, value) {
             (Sum::Whole(sum), ValueRef::Decimal(_)) => Sum::Scaled(*sum, 0),
             (Sum::Whole(sum), ValueRef::Float(_)) => {
-                let mut floats = FloatSum::new();
+                let mut floats = FloatSum::default();
                 floats.add(*sum as f64);
                 Sum::Float(floats)
             }
@@ -134,7 +134,7 @@ impl Sum {
     fn digits(&self) -> DecimalSum {
         match self {
             Sum::Scaled(sum, scale) => {
-                let mut digits = DecimalSum::new();
+                let mut digits = DecimalSum::default();
                 digits.add_scaled(*sum, *scale);
                 digits
             }
@@ -199,7 +199,7 @@ impl Total {
 
     /// The exact value of a decimal sum.
     fn digits(&self) -> DecimalSum {
-        let mut sum = DecimalSum::new();
+        let mut sum = DecimalSum::default();
         match self {
             Total::Rounded(_, digits) | Total::DecimalOverflow(_, digits) => return (**digits).clone(),
             Total::Value(Value::Decimal(value)) => sum.add(*value),

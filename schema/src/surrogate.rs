@@ -12,7 +12,8 @@ pub const HALF: &str = "holds half of a character, as JavaScript's slice leaves 
 const MARK: &str = "\u{FFFF}\u{FFFE}";
 
 /// The path of the first lone surrogate; `None` if there is none, or the JSON is invalid for another reason.
-pub(crate) fn find(json: &str) -> Option<Vec<PathItem>> {
+#[doc(hidden)]
+pub fn find(json: &str) -> Option<Vec<PathItem>> {
     let marked: Value = untrusted_json::from_str(&marked(json)?).ok()?;
     let mut path = Vec::new();
     is_below(&marked, &mut path).then_some(path)
@@ -71,25 +72,5 @@ fn is_below(value: &Value, path: &mut Vec<PathItem>) -> bool {
             .iter()
             .any(|(name, value)| inspect(PathItem::Name(name.replace(MARK, "\u{FFFD}")), name.contains(MARK), value)),
         _ => false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_lone_surrogate_is_reported_with_its_path() {
-        let name = |name: &str| PathItem::Name(name.to_owned());
-        let cut = r#"{"a": "\ud83d\ude80 \\ud83d", "data": {"tags": ["x", "Ship it \uD83D\uDE80\uD83D"]}}"#;
-        assert_eq!(find(cut), Some(vec![name("data"), name("tags"), PathItem::Index(1)]));
-        assert_eq!(find(r#"{"a": "\ude80"}"#), Some(vec![name("a")]), "the second half alone");
-        assert_eq!(find(r#"{"a": "\ud83d\ud83d\ude80"}"#), Some(vec![name("a")]));
-        for whole in
-            [r#"{"a": "\ud83d\ude80"}"#, r#"{"a": "\\ud83d"}"#, r#"{"a": "\u00e9"}"#, "{}", "", "\\", "\\é", "\\u12"]
-        {
-            assert!(!has_lone_surrogate(whole), "{whole}");
-        }
-        assert_eq!(find(r#"{"a": "\ud83d""#), None, "no JSON for another reason");
     }
 }

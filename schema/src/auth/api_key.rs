@@ -89,7 +89,7 @@ pub enum Installed {
 
 /// The stored form of a key.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct ApiKey {
+pub struct ApiKey {
     pub owner: DatabaseId,
     pub digest: Digest,
     pub name: String,

@@ -13,7 +13,7 @@ pub const ITERATIONS: u32 = 4_096;
 
 /// `StoredKey` and `ServerKey` of RFC 5802.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct ScramKeys {
+pub struct ScramKeys {
     stored_key: Digest,
     server_key: Digest,
 }
@@ -38,7 +38,8 @@ impl ScramKeys {
         ScramKeys::salted(token.expose().as_bytes(), &salt(name))
     }
 
-    fn salted(password: &[u8], salt: &[u8]) -> ScramKeys {
+    /// The keys of a password with this salt.
+    pub fn salted(password: &[u8], salt: &[u8]) -> ScramKeys {
         let keyed = keyed(password);
         let mut round: [u8; 32] = sign(keyed.clone().chain_update(salt), &1_u32.to_be_bytes());
         let mut salted = round;
@@ -53,14 +54,15 @@ impl ScramKeys {
     }
 
     /// The server's signature, if the proof is valid. It compares digests, so timing reveals nothing useful.
-    fn verify(&self, message: &[u8], proof: [u8; 32]) -> Option<[u8; 32]> {
+    pub fn verify(&self, message: &[u8], proof: [u8; 32]) -> Option<[u8; 32]> {
         let client_key = xor(proof, hmac(&self.stored_key.0, message));
         (Digest::of(&client_key) == self.stored_key).then(|| hmac(&self.server_key.0, message))
     }
 }
 
 impl Challenge {
-    pub(crate) fn of(name: &str, keys: &[ApiKey]) -> Challenge {
+    #[doc(hidden)]
+    pub fn of(name: &str, keys: &[ApiKey]) -> Challenge {
         Challenge { salt: salt(name), keys: keys.iter().map(|key| (key.digest, key.scram)).collect() }
     }
 
@@ -112,38 +114,4 @@ fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
 
 fn xor(one: [u8; 32], other: [u8; 32]) -> [u8; 32] {
     std::array::from_fn(|at| one[at] ^ other[at])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use base64::prelude::{BASE64_STANDARD, Engine};
-
-    #[test]
-    fn the_exchange_of_rfc_7677_is_verified() {
-        let decode = |text: &str| BASE64_STANDARD.decode(text).unwrap();
-        let keys = ScramKeys::salted(b"pencil", &decode("W22ZaJ0SNY7soEsUEjb6gQ=="));
-        let nonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-        let message =
-            format!("n=user,r=rOprNGfwEbeRWgbNEkqO,r={nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096,c=biws,r={nonce}");
-        let proof = decode("dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=").try_into().unwrap();
-        let signature = keys.verify(message.as_bytes(), proof).unwrap();
-        assert_eq!(BASE64_STANDARD.encode(signature), "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
-        assert!(keys.verify(b"another exchange", proof).is_none());
-        assert!(keys.verify(message.as_bytes(), keys.stored_key.0).is_none());
-    }
-
-    #[test]
-    fn a_key_of_an_earlier_release_is_checked_by_its_token() {
-        let runtime = vivarium_storage::runtime::Runtime::seeded(1);
-        let [(secret, token), (other, _)] = [(); 2].map(|()| Token::generate(TokenKind::Key, &runtime));
-        let stored = serde_json::json!({
-            "owner": 0, "digest": token.digest, "name": "old", "roles": ["admin"], "created_at": 1, "expires_at": null,
-            "rotated": false,
-        });
-        let challenge = Challenge::of("old", &[serde_json::from_value(stored).unwrap()]);
-        assert!(!challenge.takes_scram());
-        assert_eq!([&secret, &other].map(|secret| challenge.verify_token(secret)), [Some(token), None]);
-        assert_eq!(challenge.salt(), Challenge::of("old", &[]).salt());
-    }
 }

@@ -16,7 +16,7 @@ mod recheck;
 mod references;
 mod row;
 mod run;
-mod source;
+pub(crate) mod source;
 mod sql_texts;
 mod write;
 

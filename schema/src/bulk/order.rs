@@ -40,22 +40,3 @@ fn refers_to(field: &Field) -> Option<CollectionId> {
         _ => None,
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_referred_to_comes_first() {
-        let sdl = r#"
-            type Line @collection { id: ID! order: Order! @relation(inverse: "lines") product: Product! @relation }
-            type Order @collection { id: ID! lines: [Line!]! @relation(inverse: "order") next: Order @relation buyer: Buyer @relation }
-            type Product @collection { id: ID! name: String! }
-            type Buyer @collection { id: ID! home: Town! @relation favourite: Order @relation }
-            type Town @collection { id: ID! name: String! }
-        "#;
-        let catalog = crate::sdl::declare(sdl, None).unwrap();
-        let names: Vec<&str> = in_import_order(&catalog).iter().map(|collection| collection.name.as_str()).collect();
-        assert_eq!(names, ["Product", "Town", "Order", "Line", "Buyer"]);
-    }
-}

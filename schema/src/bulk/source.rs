@@ -15,7 +15,7 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key, MetaKin
 const HASH_BYTES: usize = 16;
 
 /// Makes the keys `[8][database][collection][hash]`, under which the record that was created from a source is kept.
-pub(super) struct SourceKeys {
+pub struct SourceKeys {
     database: DatabaseId,
     collection: CollectionId,
     /// Set once the collection was sealed: a plain hash would confirm a guess at a row.
@@ -23,7 +23,8 @@ pub(super) struct SourceKeys {
 }
 
 impl SourceKeys {
-    pub(super) fn new(
+    /// Takes the blinder from the keyring that the transaction sees.
+    pub fn new(
         transaction: &Transaction,
         database: DatabaseId,
         collection: CollectionId,
@@ -33,7 +34,7 @@ impl SourceKeys {
     }
 
     /// The key to write.
-    pub(super) fn key(&self, source: &str) -> Key {
+    pub fn key(&self, source: &str) -> Key {
         self.all(source).swap_remove(0)
     }
 
@@ -66,17 +67,4 @@ pub(super) fn record(value: &[u8]) -> Result<DocumentId, TransactionError> {
         Error::Corrupt { what: "source of a record", path: PathBuf::new(), detail }
     })?;
     Ok(id)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_key_is_on_record() {
-        let key =
-            SourceKeys { database: DatabaseId(1), collection: CollectionId(7), blinder: None }.key("monday.csv 1");
-        let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
-        insta::assert_snapshot!(hex, @"080000000100000007d9724df2fdff1f7988fad471491b63ac");
-    }
 }

@@ -3,8 +3,8 @@
 //! Invariant: only `transaction.rs` owns a transaction that can commit. All other code holds an [`OpenTransaction`].
 //! A user's data commits through `Database::transact`, which adds the checks that this module does not know.
 
-mod options;
-mod retry;
+pub(crate) mod options;
+pub(crate) mod retry;
 mod transaction;
 
 pub(crate) use options::{OnUnknownOutcome, TransactOptions};
@@ -16,9 +16,9 @@ use vivarium_consensus::{Consistency, Error, Node};
 use vivarium_storage::runtime::BoxFuture;
 
 /// One attempt of [`transact_internal`].
-pub(crate) struct InternalAttempt<'a> {
-    pub node: &'a Node,
-    pub transaction: OpenTransaction,
+pub struct InternalAttempt<'a> {
+    pub(crate) node: &'a Node,
+    pub(crate) transaction: OpenTransaction,
 }
 
 /// As `Database::transact`, but **without the dual write and the quota**. Only for writes that are no changes of a
@@ -27,7 +27,7 @@ pub(crate) struct InternalAttempt<'a> {
 /// # Errors
 /// Those of `body` and of the node.
 #[expect(clippy::disallowed_methods, reason = "it needs no checks")]
-pub(crate) async fn transact_internal<'a, T>(
+pub async fn transact_internal<'a, T>(
     node: &'a Node,
     options: TransactOptions,
     body: impl for<'t> Fn(&'t mut InternalAttempt<'a>) -> BoxFuture<'t, Result<T, Error>>,

@@ -5,7 +5,7 @@ use vivarium_storage::runtime::Instant;
 
 /// How a transaction is retried and checked.
 #[derive(Clone, Copy)]
-pub(crate) struct TransactOptions {
+pub struct TransactOptions {
     pub(super) limit: RetryLimit,
     pub(super) on_unknown_outcome: OnUnknownOutcome,
     pub(super) is_queued: bool,
@@ -26,7 +26,7 @@ pub(super) enum RetryLimit {
 
 /// What happens when it is not known whether a commit succeeded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnUnknownOutcome {
+pub enum OnUnknownOutcome {
     /// Returns `UnknownOutcome`. The default: the body never takes effect twice.
     Report,
     /// Runs the body again. Only for a body that is safe to commit twice.
@@ -38,16 +38,17 @@ pub(crate) enum OnUnknownOutcome {
 
 impl TransactOptions {
     /// Retries until `deadline`.
-    pub(crate) fn until(deadline: Instant) -> TransactOptions {
+    pub fn until(deadline: Instant) -> TransactOptions {
         TransactOptions::new(RetryLimit::Deadline(deadline))
     }
 
     /// Makes at most `count` attempts, each with its own `timeout`. For background work, which no client waits for.
-    pub(crate) fn attempts(count: u32, timeout: Duration) -> TransactOptions {
+    pub fn attempts(count: u32, timeout: Duration) -> TransactOptions {
         TransactOptions::new(RetryLimit::Attempts { count, timeout })
     }
 
-    pub(crate) fn on_unknown_outcome(self, on_unknown_outcome: OnUnknownOutcome) -> TransactOptions {
+    /// Replaces the default, [`OnUnknownOutcome::Report`].
+    pub fn on_unknown_outcome(self, on_unknown_outcome: OnUnknownOutcome) -> TransactOptions {
         TransactOptions { on_unknown_outcome, ..self }
     }
 
@@ -57,17 +58,17 @@ impl TransactOptions {
     }
 
     /// The caller holds another transaction. That keeps the node from reopening, so `Reopened` is returned, not retried.
-    pub(crate) fn nested(self) -> TransactOptions {
+    pub fn nested(self) -> TransactOptions {
         TransactOptions { is_nested: true, ..self }
     }
 
     /// Runs the body and all checks, but commits nothing.
-    pub(crate) fn dry_run(self) -> TransactOptions {
+    pub fn dry_run(self) -> TransactOptions {
         TransactOptions { is_dry_run: true, ..self }
     }
 
     /// May enlarge a database that has reached its byte quota, and use the reserve of a disk.
-    pub(crate) fn without_quota(self) -> TransactOptions {
+    pub fn without_quota(self) -> TransactOptions {
         TransactOptions { has_quota: false, ..self }
     }
 

@@ -24,9 +24,12 @@ pub struct Attempts {
 
 /// Why a body runs again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RetryCause {
+pub enum RetryCause {
+    /// It conflicted with another commit.
     Conflict,
+    /// The node reopened its store.
     Reopened,
+    /// Its commit may have succeeded.
     UnknownOutcome,
     /// It was refused at a snapshot that may have been stale.
     StaleRefusal,

@@ -9,7 +9,7 @@ use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// A transaction that can read and buffer writes, but not commit itself. Dropping it rolls it back.
 /// It is boxed, since it passes through many futures, each of which would hold and copy it.
-pub(crate) struct OpenTransaction(Box<Transaction>);
+pub struct OpenTransaction(Box<Transaction>);
 
 /// Begins a transaction.
 ///

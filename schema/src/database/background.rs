@@ -241,18 +241,6 @@ fn pause(time: Duration) -> BoxFuture<'static, ()> {
 }
 
 /// The pause of a task that has been failing for the time `lasted`.
-fn backoff(interval: Duration, lasted: Duration) -> Duration {
+pub fn backoff(interval: Duration, lasted: Duration) -> Duration {
     (lasted / BACKOFF_DIVISOR).min(BACKOFF_MAX).max(interval)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_backoff_grows_with_the_failure_and_is_never_below_the_interval() {
-        let seconds = |interval, lasted| backoff(Duration::from_secs(interval), Duration::from_secs(lasted)).as_secs();
-        assert_eq!([0, 10, 50, 3_600].map(|lasted| seconds(1, lasted)), [1, 1, 5, 10]);
-        assert_eq!(seconds(60, 3_600), 60);
-    }
 }

@@ -159,24 +159,10 @@ fn check_pattern(pattern: &str) -> Result<(), ApiError> {
     Err(ApiError::new(Code::BadUserInput, message))
 }
 
-fn matches(pattern: &str, name: &str) -> bool {
+/// Whether a name fits a pattern, in which `*` stands for any text.
+pub fn matches(pattern: &str, name: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
     let Some(between) = name.strip_prefix(start).and_then(|name| name.strip_suffix(end)) else { return false };
     middle.split('*').try_fold(between, |rest, part| Some(rest.split_once(part)?.1)).is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::matches;
-
-    #[test]
-    fn a_star_stands_for_any_text_and_the_rest_for_itself() {
-        for pattern in ["aba", "*", "**", "a*", "*a", "a*a", "ab*a", "*b*", "*a*a*", "aba*"] {
-            assert!(matches(pattern, "aba"), "{pattern}");
-        }
-        for pattern in ["ab", "b*", "*b", "ab*ba", "*b*b*", "a*a*a"] {
-            assert!(!matches(pattern, "aba"), "{pattern}");
-        }
-    }
 }

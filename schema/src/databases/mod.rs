@@ -3,9 +3,9 @@
 mod alarm;
 mod changes;
 mod cleanup;
-mod copy;
+pub(crate) mod copy;
 mod directory;
-mod listing;
+pub(crate) mod listing;
 mod maintenance;
 mod needed_keys;
 mod waking;

@@ -10,7 +10,8 @@ use vivarium_storage::{Cell, DatabaseId, Error, Key, KeyRange, Result, Space};
 const FORMAT: u8 = 1;
 const DATABASE_BYTES: usize = 4;
 
-pub(super) fn pair_key(database: DatabaseId, bucket: &str, key: &str) -> Key {
+/// The key of a pair.
+pub fn pair_key(database: DatabaseId, bucket: &str, key: &str) -> Key {
     [&database.0.to_be_bytes(), bucket.as_bytes(), &[0], key.as_bytes()].concat().into()
 }
 
@@ -26,11 +27,13 @@ pub(crate) fn bucket_of(pair: &[u8]) -> Result<String> {
     name.and_then(|name| String::from_utf8(name.to_vec()).ok()).ok_or_else(|| corrupt(pair))
 }
 
-pub(super) fn pair_value(entry: &Entry) -> Vec<u8> {
+/// The value of a pair.
+pub fn pair_value(entry: &Entry) -> Vec<u8> {
     [&[FORMAT][..], &entry.expires_at.unwrap_or(0).to_be_bytes(), &entry.value].concat()
 }
 
-pub(super) fn entry(pair: &[u8], cell: &Cell) -> Result<Entry> {
+/// Decodes a pair.
+pub fn entry(pair: &[u8], cell: &Cell) -> Result<Entry> {
     let decode = || {
         let key = pair.get(DATABASE_BYTES..)?.splitn(2, |byte| *byte == 0).nth(1)?;
         let (expires_at, value) = split_value(&cell.value)?;
@@ -49,13 +52,14 @@ pub(crate) fn queue_prefix(database: DatabaseId, expiry: i64) -> Key {
     queue_key(&database.0.to_be_bytes(), expiry.max(0))
 }
 
-pub(super) fn queue_key(pair: &[u8], expiry: i64) -> Key {
+/// The key of a pair's row in the queue.
+pub fn queue_key(pair: &[u8], expiry: i64) -> Key {
     let (database, name) = pair.split_at(DATABASE_BYTES);
     [database, &[0], &expiry.to_be_bytes(), name].concat().into()
 }
 
 /// The expiry and the pair's key in a row of the queue.
-pub(crate) fn split_queue_key(row: &[u8]) -> Result<(i64, Key)> {
+pub fn split_queue_key(row: &[u8]) -> Result<(i64, Key)> {
     let split = || {
         let (database, rest) = row.split_at_checked(DATABASE_BYTES)?;
         let (expiry, name) = rest.strip_prefix(&[0])?.split_first_chunk()?;
@@ -90,24 +94,5 @@ fn corrupt(key: &[u8]) -> Error {
         what: "key-value row",
         path: "store".into(),
         detail: format!("under a key of {} bytes", key.len()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use vivarium_storage::Version;
-
-    #[test]
-    fn rows_keep_their_bytes_and_decode() {
-        let written = Entry { key: "a\0b".into(), value: b"[1]".to_vec(), version: Version(5), expires_at: Some(258) };
-        let (pair, value) = (pair_key(DatabaseId(7), "carts", &written.key), pair_value(&written));
-        assert_eq!(&*pair, b"\0\0\0\x07carts\0a\0b");
-        assert_eq!(value, b"\x01\0\0\0\0\0\0\x01\x02[1]");
-        assert_eq!(entry(&pair, &Cell { version: Version(5), value: value.as_slice().into() }).unwrap(), written);
-        let queued = queue_key(&pair, 258);
-        assert_eq!(&*queued, b"\0\0\0\x07\0\0\0\0\0\0\0\x01\x02carts\0a\0b");
-        assert!(split_queue_key(&pair).is_err());
-        assert_eq!(split_queue_key(&queued).unwrap(), (258, pair));
     }
 }

@@ -23,7 +23,7 @@ pub(crate) mod hints;
 pub(crate) mod index_usage;
 pub(crate) mod kv;
 mod limits;
-mod lines;
+pub(crate) mod lines;
 mod mutation;
 mod order_by;
 mod paging;

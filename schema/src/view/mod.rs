@@ -29,7 +29,7 @@ mod record;
 mod referenced;
 mod scan;
 mod sequence;
-mod statistics;
+pub(crate) mod statistics;
 mod tally;
 mod vector_bounds;
 mod vector_cache;
@@ -38,7 +38,7 @@ mod vector_generation;
 mod vector_refresh;
 mod vector_scan;
 mod visibility;
-mod write;
+pub(crate) mod write;
 
 use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;

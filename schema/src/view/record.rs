@@ -38,7 +38,8 @@ impl Record {
     }
 
     /// A record that is not stored, with one field: the result of a function.
-    pub(crate) fn detached(field: FieldId, value: Value) -> vivarium_storage::Result<Record> {
+    #[doc(hidden)]
+    pub fn detached(field: FieldId, value: Value) -> vivarium_storage::Result<Record> {
         let mut builder = DocumentBuilder::new();
         builder.set(field, value);
         let value = Bytes::from(builder.finish(0, None)?.as_slice());
@@ -77,10 +78,5 @@ impl Record {
 
     pub(crate) fn into_cell(self) -> Cell {
         self.cell
-    }
-
-    #[cfg(test)]
-    pub(crate) fn with_bytes(value: Bytes) -> Record {
-        Record { id: DocumentId([0; 16]), cell: Cell { version: Version(1), value } }
     }
 }

@@ -38,11 +38,11 @@ pub(crate) enum EntryCount {
 
 /// What a sample says about all ranges of an access.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sample {
+pub struct Sample {
     /// Their entries, at least one for each. A long range counts only as far as its probe went.
-    pub(crate) entries: f64,
+    pub entries: f64,
     /// The share of the ranges that are longer than a probe.
-    pub(crate) long_share: f64,
+    pub long_share: f64,
 }
 
 /// Sizes as of one snapshot, and the remaining probe budget.

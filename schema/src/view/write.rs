@@ -9,14 +9,14 @@ use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key,
 
 /// The key of one index entry, with the collection that the entry points to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct EntryKey {
-    pub(crate) key: Key,
+pub struct EntryKey {
+    pub key: Key,
     pub(crate) target: CollectionId,
 }
 
 /// The two indexes of a many-to-many relation, seen from one side.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LinkIndexes {
+pub struct LinkIndexes {
     /// Keyed by this side.
     pub(crate) forward: IndexRef,
     /// Keyed by the other side.
@@ -25,7 +25,7 @@ pub(crate) struct LinkIndexes {
 
 /// Why no link tombstone may be written now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum TombstoneObstacle {
+pub enum TombstoneObstacle {
     /// A schema change derives the next schema's links from the individual entries that a commit writes.
     SchemaChange,
     /// These nodes may run a release that ignores tombstones, and would keep serving the dead links.
@@ -34,7 +34,7 @@ pub(crate) enum TombstoneObstacle {
 
 impl LinkIndexes {
     /// The indexes of a many-to-many field of `collection`.
-    pub(crate) fn of(collection: CollectionId, field: &Field) -> LinkIndexes {
+    pub fn of(collection: CollectionId, field: &Field) -> LinkIndexes {
         let FieldKind::ManyToMany { target, links, inverse_links, .. } = field.kind else {
             unreachable!("only many-to-many relations have links")
         };
@@ -42,7 +42,7 @@ impl LinkIndexes {
     }
 
     /// The forward and the inverse entry of one link.
-    pub(crate) fn entries(self, database: DatabaseId, from: DocumentId, to: DocumentId) -> [EntryKey; 2] {
+    pub fn entries(self, database: DatabaseId, from: DocumentId, to: DocumentId) -> [EntryKey; 2] {
         [(self.forward, from, to), (self.inverse, to, from)]
             .map(|(index, from, to)| EntryKey { key: link_key(database, index.id, from, to), target: index.target })
     }

@@ -50,7 +50,7 @@ struct KeyOwner {
 
 /// What happens to a key's entries when a record releases it.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum KeyRelease {
+pub enum KeyRelease {
     /// No record has the key any more.
     Free,
     /// Another record has the entry; this one only had a suffixed entry.
@@ -148,7 +148,8 @@ impl Deferred {
     }
 
     /// Records that a record took a key that another one holds.
-    pub(super) fn share(&mut self, key: &Key, there: DocumentId, id: DocumentId, failure: ApiError) {
+    #[doc(hidden)]
+    pub fn share(&mut self, key: &Key, there: DocumentId, id: DocumentId, failure: ApiError) {
         let owners = self.shared.entry(key.clone()).or_insert_with(|| vec![KeyOwner { id: there, failure: None }]);
         owners.push(KeyOwner { id, failure: Some(self.failures.len()) });
         self.failures.push(failure);
@@ -162,7 +163,8 @@ impl Deferred {
     }
 
     /// Records that a record released a key.
-    pub(super) fn leave(&mut self, key: &Key, id: DocumentId) -> KeyRelease {
+    #[doc(hidden)]
+    pub fn leave(&mut self, key: &Key, id: DocumentId) -> KeyRelease {
         let Entry::Occupied(mut shared) = self.shared.entry(key.clone()) else { return KeyRelease::Free };
         let owners = shared.get_mut();
         let had_it = owners.last().is_some_and(|last| last.id == id);
@@ -181,28 +183,4 @@ pub(super) fn suffixed_key(key: &Key, id: DocumentId) -> Key {
     let mut bytes = key.to_vec();
     key::push_id(&mut bytes, id);
     bytes.into_boxed_slice()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Code;
-
-    fn failure(message: &str) -> ApiError {
-        ApiError::new(Code::UniqueViolation, message)
-    }
-
-    #[test]
-    fn a_key_goes_back_to_the_one_that_got_it_last_before() {
-        let (key, [a, b, c]) = (Key::from([7]), [1, 2, 3].map(|id| DocumentId([id; 16])));
-        let mut deferred = Deferred::default();
-        assert_eq!(deferred.leave(&key, a), KeyRelease::Free);
-        deferred.share(&key, a, b, failure("b"));
-        deferred.share(&key, b, c, failure("c"));
-        assert_eq!(deferred.check(), Err(failure("c")));
-        assert_eq!(deferred.leave(&key, a), KeyRelease::Suffixed);
-        assert_eq!(deferred.leave(&key, c), KeyRelease::To(b));
-        assert_eq!(deferred.check(), Ok(()), "b has it alone");
-        assert_eq!(deferred.leave(&key, b), KeyRelease::Free);
-    }
 }

@@ -13,9 +13,9 @@ use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{buggify, mutant};
 
 /// Links of one record above which a tombstone is preferred.
-pub(super) const LINKS_EACH_MAX: usize = 1_000;
+pub const LINKS_EACH_MAX: usize = 1_000;
 /// Links that one write removes one by one: each is two keys in one log entry.
-const LINKS_MAX: usize = 20_000;
+pub const LINKS_MAX: usize = 20_000;
 
 /// Unlinks a record from `remove`, then links it to `add`. Links that are already as requested are not written.
 pub(super) async fn update(
@@ -72,19 +72,20 @@ pub(super) async fn update_checked(
 
 /// How all links of a record in one relation are removed.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Removal {
+pub enum Removal {
     /// The records at the other ends.
     OneByOne(Vec<DocumentId>),
+    /// One write hides them all, and the sweep removes them later.
     Tombstone,
 }
 
 /// Chooses the [`Removal`] for each record of one write.
 #[derive(Default)]
-pub(super) struct RemovalPlanner {
+pub struct RemovalPlanner {
     /// Links that the write already removes one by one.
-    pub(super) removed: usize,
+    pub removed: usize,
     /// The view's result, cached after the first call.
-    obstacle: Option<Option<TombstoneObstacle>>,
+    pub obstacle: Option<Option<TombstoneObstacle>>,
 }
 
 impl RemovalPlanner {
@@ -92,7 +93,7 @@ impl RemovalPlanner {
     ///
     /// # Errors
     /// `AFFECTED_LIMIT_EXCEEDED` if there are too many links to remove one by one and no tombstone may be written.
-    pub(super) async fn plan(
+    pub async fn plan(
         &mut self,
         view: &mut View<'_>,
         indexes: LinkIndexes,
@@ -123,63 +124,5 @@ impl RemovalPlanner {
             }
         };
         Err(path.blame(failure).into())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Code, sdl};
-    use std::time::Duration;
-    use vivarium_consensus::{Consistency, Node, NodeOptions};
-    use vivarium_storage::runtime::{self, Runtime};
-    use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
-
-    const SCHEMA: &str = "type Tag @collection { id: ID! name: String posts: [Post!]! @relation(inverse: \"tags\") }
-        type Post @collection { id: ID! title: String tags: [Tag!]! @relation(inverse: \"posts\") }";
-
-    /// Plans the removal of a tag's links on a single node.
-    fn plan(planner: &mut RemovalPlanner, links: usize) -> Result<Removal, TransactionError> {
-        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-            let dir = tempfile::tempdir().unwrap();
-            let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
-            let store = StoreOptions { workers: 0, ..StoreOptions::default() };
-            let options =
-                NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(7), cluster: None };
-            let node = Node::open(options).await?;
-            let mut transaction =
-                crate::commit::begin(&node, Consistency::Strong, runtime::now() + Duration::from_secs(30)).await?;
-            let catalog = sdl::declare(SCHEMA, None).unwrap();
-            let mut view = View::new(&node, DatabaseId(1), &catalog, &mut transaction);
-            let tags = catalog.collection_named("Tag").unwrap();
-            let (indexes, tag) = (LinkIndexes::of(tags.id, tags.field_named("posts").unwrap()), DocumentId([9; 16]));
-            for post in 0..links as u128 {
-                for entry in indexes.entries(view.database(), tag, DocumentId(post.to_be_bytes())) {
-                    view.put_entry(entry.key, Vec::new());
-                }
-            }
-            let first = view.relatives(indexes.forward, &[tag], LINKS_EACH_MAX + 1).await?.concat();
-            planner.plan(&mut view, indexes, tag, first, &InputPath::Root(&[])).await
-        })
-    }
-
-    #[test]
-    fn the_cluster_is_asked_only_when_a_tombstone_is_due() {
-        let mut planner = RemovalPlanner::default();
-        assert!(matches!(plan(&mut planner, LINKS_EACH_MAX), Ok(Removal::OneByOne(_))));
-        assert_eq!(planner.obstacle, None);
-        assert_eq!(plan(&mut planner, LINKS_EACH_MAX + 1).unwrap(), Removal::Tombstone);
-    }
-
-    #[test]
-    fn with_outdated_nodes_links_are_removed_one_by_one_up_to_the_limit() {
-        let obstacle = Some(Some(TombstoneObstacle::OutdatedNodes(vec![2, 5])));
-        let mut planner = RemovalPlanner { removed: LINKS_MAX - 1_500, obstacle };
-        assert!(matches!(plan(&mut planner, 1_500), Ok(Removal::OneByOne(all)) if all.len() == 1_500));
-        let Err(TransactionError::Failed(failure)) = plan(&mut planner, 1_501) else {
-            panic!("one link too many is refused")
-        };
-        assert_eq!(failure.code, Code::AffectedLimitExceeded);
-        assert!(failure.message.contains("upgrade nodes 2, 5"), "{}", failure.message);
     }
 }

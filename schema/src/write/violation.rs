@@ -10,7 +10,7 @@ use vivarium_storage::{Document, DocumentId, FieldId};
 pub(super) const NAMED_MAX: usize = 3;
 
 /// "an Album", "a Customer", "a User", "an SMS": by the sound that a name begins with.
-pub(super) fn a(name: &str) -> String {
+pub fn a(name: &str) -> String {
     let lower = name.to_lowercase();
     let begins = |words: &[&str]| words.iter().any(|word| lower.starts_with(word));
     let is_vowel = |letter: Option<char>| letter.is_some_and(|letter| "aeiou".contains(letter));
@@ -347,29 +347,5 @@ fn bare(json: &Json) -> String {
             fields.iter().map(field).collect::<Vec<_>>().join(", ")
         }
         other => other.to_string(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn articles_go_by_the_sound() {
-        let names = [
-            "Album",
-            "Customer",
-            "User",
-            "Unit",
-            "Uncle",
-            "Update",
-            "UnassignedTask",
-            "Hour",
-            "House",
-            "SMS",
-            "URL",
-            "Euro",
-        ];
-        let said: Vec<String> = names.iter().map(|name| super::a(name)).collect();
-        let articles: Vec<&str> = said.iter().map(|said| said.split(' ').next().expect("it has one")).collect();
-        assert_eq!(articles, ["an", "a", "a", "a", "an", "an", "an", "an", "a", "an", "a", "a"]);
     }
 }

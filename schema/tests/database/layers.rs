@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// The modules of a row are separated by spaces, and do not use each other.
 const SCHEMA: &[&str] = &[
+    "internals",
     "databases",
     "bulk reinstate interactive control",
     "database",

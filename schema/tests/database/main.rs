@@ -28,4 +28,5 @@ mod schema_change;
 mod search;
 mod statistics;
 mod undrop;
+mod units;
 mod writer;

@@ -13,7 +13,7 @@ use vivarium_storage::runtime::mutant;
 
 /// A kind of callers. Of two whose turn it is, the earlier goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::database) enum Class {
+pub enum Class {
     /// Users, and keys with a role.
     Client,
     /// Callers with no role but `public`, and the senders of hooks.
@@ -24,8 +24,10 @@ pub(in crate::database) enum Class {
 
 /// Whom a call runs for. The calls of one party are served in the order of their arrival.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::database) struct Party {
+pub struct Party {
+    /// It decides the share.
     pub class: Class,
+    /// The database of the function.
     pub database: DatabaseId,
     /// Empty for all callers without a credential.
     pub name: String,
@@ -40,10 +42,10 @@ pub(super) struct Share {
     pub party_permits_max: usize,
 }
 
-pub(super) struct FairQueue(Mutex<State>);
+pub struct FairQueue(Mutex<State>);
 
 /// A place in the queue, and then a permit. Dropping it gives up either.
-pub(super) struct Ticket {
+pub struct Ticket {
     queue: Arc<FairQueue>,
     party: Party,
     number: u64,
@@ -95,7 +97,7 @@ impl FairQueue {
     }
 
     /// The receiver resolves when the ticket has a permit, and fails if it is dropped before.
-    pub(super) fn join(self: &Arc<FairQueue>, party: &Party) -> (Ticket, oneshot::Receiver<()>) {
+    pub fn join(self: &Arc<FairQueue>, party: &Party) -> (Ticket, oneshot::Receiver<()>) {
         let party =
             if mutant("engines-serve-in-arrival-order") { Party::background(party.database) } else { party.clone() };
         let (sender, granted) = oneshot::channel();
@@ -109,7 +111,7 @@ impl FairQueue {
 }
 
 impl Ticket {
-    pub(super) fn has_permit(&self) -> bool {
+    pub fn has_permit(&self) -> bool {
         let state = lock(&self.queue.0);
         !state.lines[self.party.class as usize].accounts[&self.party].waiting.contains_key(&self.number)
     }

@@ -52,7 +52,7 @@ pub struct Outgoing {
 
 /// The arguments of `tx.send`.
 #[derive(Deserialize)]
-pub(super) struct SendQuestion<'a> {
+pub struct SendQuestion<'a> {
     pub(super) destination: String,
     #[serde(borrow)]
     pub(super) request: SendOptions<'a>,
@@ -137,7 +137,7 @@ impl SendOptions<'_> {
 impl SendQuestion<'_> {
     /// # Errors
     /// A message fragment for the function's author.
-    pub(super) fn outgoing(&self, endpoints: &Endpoints) -> Result<Outgoing, String> {
+    pub fn outgoing(&self, endpoints: &Endpoints) -> Result<Outgoing, String> {
         self.check_names(endpoints)?;
         let method = self.request.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
         if !METHODS.contains(&method.as_str()) {
@@ -225,7 +225,7 @@ pub(super) fn checked_headers<'h>(given: impl Iterator<Item = &'h Field>) -> Res
 }
 
 /// A path that stays below a URL. The error is a message fragment.
-pub(super) fn checked_path(given: &str) -> Result<String, String> {
+pub fn checked_path(given: &str) -> Result<String, String> {
     if given.len() > HEAD_BYTES_MAX {
         return Err(format!("path has more than {HEAD_BYTES_MAX} bytes"));
     }
@@ -256,54 +256,5 @@ fn header(Field { name, value, .. }: &Field) -> Result<(String, String), String>
     match text(value).filter(|text| text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic())) {
         Some(value) => Ok((name, value)),
         None => Err(format!("the header {name} must be one line of ASCII")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn request(options: &str) -> Result<Outgoing, String> {
-        let text = format!(r#"{{"destination":"to","request":{options}}}"#);
-        let question: SendQuestion<'_> = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        question.outgoing(&Endpoints::new(["to"], []))
-    }
-
-    #[test]
-    fn a_path_stays_below_its_destination() {
-        let leaving = [
-            "..",
-            "/a/../b",
-            "/%2E%2e/b",
-            "/..%2fb",
-            "/..;/b",
-            "/%252e%252e/",
-            "//host",
-            "https://host",
-            "/a\\b",
-            "/a b",
-            "/#",
-            "/\n",
-        ];
-        assert_eq!(Vec::from_iter(leaving.into_iter().filter(|given| checked_path(given).is_ok())), [""; 0]);
-        let staying =
-            [("", ""), ("a/b..c", "/a/b..c"), ("@host", "/@host"), (".host", "/.host"), ("?to=../a", "?to=../a")];
-        assert_eq!(staying.map(|(given, _)| checked_path(given).unwrap()), staying.map(|(_, sent)| sent));
-    }
-
-    #[test]
-    fn a_header_cannot_end_early_or_reroute() {
-        for headers in
-            [r#"{"a":"b\r\nc: d"}"#, r#"{"a\n":"b"}"#, r#"{"Host":"b"}"#, r#"{"a":null}"#, r#"{"Idempotency-Key":""}"#]
-        {
-            assert!(request(&format!(r#"{{"headers":{headers}}}"#)).is_err(), "{headers}");
-        }
-    }
-
-    #[test]
-    fn a_form_is_encoded() {
-        let sent = request(r#"{"form":{"a[b]":"ä &=","c":[1,true]}}"#).unwrap();
-        assert_eq!(sent.body.unwrap(), "a%5Bb%5D=%C3%A4%20%26%3D&c=1&c=true");
-        assert!(request(r#"{"data":"a"}"#).unwrap_err().contains("unknown field `data`"));
     }
 }

@@ -18,9 +18,10 @@ const BACKGROUND_COST_FACTOR: u64 = 4;
 /// A function is refused once so many more of its steps are abandoned than can run at once.
 const ABANDONED_EXTRA_MAX: usize = 3;
 
-pub(super) struct Scheduler {
+/// The queues for the engines and the cores of one node.
+pub struct Scheduler {
     /// A call holds a permit for as long as its engine exists.
-    pub(super) engines: Arc<FairQueue>,
+    pub engines: Arc<FairQueue>,
     /// A step holds a permit while it computes.
     pub(super) cores: Arc<FairQueue>,
     /// The abandoned steps that still compute.
@@ -42,7 +43,8 @@ impl Origin {
 }
 
 impl Scheduler {
-    pub(super) fn new(limits: &Limits) -> Arc<Scheduler> {
+    /// Gives each class its share of the engines that the limits allow.
+    pub fn new(limits: &Limits) -> Arc<Scheduler> {
         let engines = limits.engines_max.max(1);
         let cores = runtime::isolated_cores();
         let public_percent = limits.public_share_percent.clamp(1, 100);
@@ -89,25 +91,5 @@ impl Drop for Abandoned {
         if *count == 0 {
             all.remove(&self.1);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn clients_go_before_jobs_and_no_class_starves() {
-        let scheduler = Scheduler::new(&Limits { engines_max: 1, ..Limits::default() });
-        let party = |class| Party { class, database: DatabaseId(1), name: String::new() };
-        let (blocker, _) = scheduler.engines.join(&party(Class::Background));
-        let classes = [Class::Background, Class::Public, Class::Client];
-        let arrivals = classes.into_iter().flat_map(|class| [class; 40]);
-        let mut tickets = Vec::from_iter(arrivals.map(|class| (class, scheduler.engines.join(&party(class)).0)));
-        drop(blocker);
-        let mut serve = || tickets.remove(tickets.iter().position(|(_, ticket)| ticket.has_permit()).unwrap()).0;
-        let served = Vec::from_iter((0..35).map(|_| serve()));
-        assert!(!served[..16].contains(&Class::Background), "{served:?}");
-        assert_eq!(classes.map(|class| served.iter().filter(|each| **each == class).count()), [1, 9, 25]);
     }
 }

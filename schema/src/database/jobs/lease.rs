@@ -22,7 +22,7 @@ const RENEWAL_RETRY: Duration = Duration::from_secs(1);
 type Moves = std::sync::Mutex<Vec<Place>>;
 
 /// What became of a row that was due.
-pub(super) enum Claim {
+pub enum Claim {
     /// Its attempt is committed.
     Leased(Place, Box<Job>),
     /// It has had its last attempt, whose node never reported. The row has not moved.
@@ -75,7 +75,7 @@ impl Database {
 }
 
 /// The body of [`Database::claim`]. If the row has left `place` for one of its own `moves`, the claim is committed.
-async fn claim_in(attempt: &mut Attempt<'_>, place: &Place, moves: &Moves) -> Result<Claim, TransactionError> {
+pub async fn claim_in(attempt: &mut Attempt<'_>, place: &Place, moves: &Moves) -> Result<Claim, TransactionError> {
     let database = attempt.database;
     let now = now(attempt);
     let transaction = &mut *attempt.transaction;
@@ -119,48 +119,4 @@ async fn renew_in(attempt: &mut Attempt<'_>, moves: &Moves) -> Result<(Place, i6
         return Ok((moved, job.pause_micros()));
     }
     Ok((places[0].clone(), LEASE_MICROS_MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::database::Outgoing;
-    use crate::database::transact::tests::run;
-    use vivarium_storage::DocumentId;
-
-    /// The body runs again as it does after an unknown outcome: with the moves of its first run.
-    #[test]
-    fn a_claim_recognises_its_own_commit_and_no_other() {
-        run(async |_, database| {
-            let request = Outgoing { destination: "payments".into(), method: "POST".into(), ..Outgoing::default() };
-            let work = Work::Delivery { request, then: None, context: "null".into(), retries: Default::default() };
-            let job = &Job::new(work, 1, 1);
-            let queued = database.transact(database.job_options(), |attempt| {
-                Box::pin(
-                    async move { Ok(job.put_waiting(&mut attempt.transaction, database.id(), DocumentId([7; 16]), 1)) },
-                )
-            });
-            let place = &queued.await.unwrap();
-            let own = &Moves::default();
-            let other = &Moves::default();
-            let mut claims = Vec::new();
-            for moves in [own, own, other] {
-                let claimed =
-                    database.transact(database.job_options(), |attempt| Box::pin(claim_in(attempt, place, moves)));
-                claims.push(match claimed.await.unwrap() {
-                    Claim::Leased(moved, job) => Some((moved, job.attempts)),
-                    Claim::Spent | Claim::Missed => None,
-                });
-            }
-            let first = Some((lock(own)[0].clone(), 1));
-            assert_eq!(claims, [first.clone(), first, None]);
-        });
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    fn planted_bug_of_a_claim_is_detected() {
-        let test = "database::jobs::lease::tests::a_claim_recognises_its_own_commit_and_no_other";
-        runtime::mutation_testing::assert_killed("claim-forgets-own-commit", test);
-    }
 }

@@ -26,12 +26,13 @@ pub enum JobState {
 
 /// The value of a row.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Job {
+pub struct Job {
     pub(super) work: Work,
     pub(super) created_micros: i64,
     /// When it was first due. Retries end some time after that.
     pub(super) since_micros: i64,
-    pub(super) attempts: u32,
+    /// How many attempts have begun.
+    pub attempts: u32,
     /// Why the last attempt failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) error: Option<String>,
@@ -78,7 +79,7 @@ pub(in crate::database) enum Work {
 
 /// The key of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub struct Place {
     pub(super) state: JobState,
     /// The destination of a waiting request; otherwise empty.
     pub(super) lane: String,
@@ -152,7 +153,8 @@ impl Job {
         }
     }
 
-    pub(super) fn put_waiting(
+    /// Writes its row among the waiting ones, and returns where.
+    pub fn put_waiting(
         &self,
         transaction: &mut Transaction,
         database: DatabaseId,
@@ -184,7 +186,8 @@ impl Job {
 }
 
 impl Place {
-    pub(super) fn waiting(lane: &str, time_micros: i64, id: DocumentId) -> Place {
+    /// The place of a waiting job without a key.
+    pub fn waiting(lane: &str, time_micros: i64, id: DocumentId) -> Place {
         Place { state: JobState::Waiting, lane: lane.to_owned(), time_micros, id, digest: None }
     }
 
@@ -192,7 +195,8 @@ impl Place {
         Place { state: JobState::Failed, lane: String::new(), time_micros, id, digest: None }
     }
 
-    pub(super) fn key(&self, database: DatabaseId) -> Key {
+    /// Its bytes in the meta space.
+    pub fn key(&self, database: DatabaseId) -> Key {
         let time = self.time_micros.max(0).to_be_bytes();
         let digest = self.digest.as_ref().map_or(&[][..], |digest| &digest.0[..]);
         meta::key(
@@ -202,7 +206,8 @@ impl Place {
         )
     }
 
-    pub(super) fn parse(key: &[u8]) -> Option<Place> {
+    /// The inverse of [`Place::key`].
+    pub fn parse(key: &[u8]) -> Option<Place> {
         let (state, rest) = meta::split(MetaKind::Job, key)?.1.split_first()?;
         let (lane, rest) = rest.split_at(rest.iter().position(|byte| *byte == 0)?);
         let (time, rest) = rest[1..].split_first_chunk()?;
@@ -277,32 +282,4 @@ pub(in crate::database) fn id_text(id: DocumentId) -> String {
     let mut quoted = Vec::new();
     crate::scalar::write_json(crate::scalar::Scalar::Uuid, ValueRef::Uuid(id), &mut quoted);
     String::from_utf8_lossy(&quoted).trim_matches('"').to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_format_of_a_row_is_stable() {
-        let place = Place::waiting("to", 258, DocumentId([7; 16]));
-        let key = place.key(DatabaseId(1));
-        assert_eq!(*key, [&[0x1e, 0, 0, 0, 1, 1, b't', b'o', 0, 0, 0, 0, 0, 0, 0, 1, 2][..], &[7; 16]].concat());
-        let keyed = Place { digest: Some(KeyDigest([1; 17])), ..place.clone() };
-        assert_eq!(*keyed.key(DatabaseId(1)), [&key[..], &[1; 17]].concat());
-        assert_eq!(Place::parse(&keyed.key(DatabaseId(1))), Some(keyed));
-        assert_eq!(Place::parse(&key), Some(place));
-        let rows = [
-            r#"{"work":{"Call":{"run":"f","argument":"1"}},"created_micros":1,"since_micros":2,"attempts":0,"trace":{"parent":"p","state":"s"}}"#,
-            r#"{"work":{"Call":{"run":"f","argument":"1"}},"created_micros":1,"since_micros":2,"attempts":0,"at_micros":2,"key":"k"}"#,
-            r#"{"work":{"Schedule":{"run":"f","cron":"@daily","time_zone":"UTC"}},"created_micros":1,"since_micros":2,"attempts":0,"local_seconds":3,"done":[[4,5]]}"#,
-            r#"{"work":{"Call":{"run":"f","argument":"[1]"}},"created_micros":1,"since_micros":2,"attempts":3,"error":"no"}"#,
-            r#"{"work":{"Schedule":{"run":"f","every_micros":5,"offset_micros":4}},"created_micros":1,"since_micros":2,"attempts":0}"#,
-            r#"{"work":{"Delivery":{"request":{"destination":"to","method":"PUT","path":"/a","headers":[["b","c"]],"body":"d"},"then":"f","context":"null"}},"created_micros":1,"since_micros":2,"attempts":0}"#,
-            r#"{"work":{"Delivery":{"request":{"destination":"to","method":"GET","path":"?a=","headers":[["b",""]],"body":null,"secrets":[{"name":"s","part":{"Header":0},"offset":0},{"name":"s","part":"Query","offset":3}]},"then":null,"context":"1","retries":{"attempts_max":3,"on_give_up":"g","unknown":1,"conflicts":1,"pause_micros":5,"is_in_flight":true}}},"created_micros":1,"since_micros":2,"attempts":2}"#,
-        ];
-        for row in rows {
-            assert_eq!(serde_json::to_string(&serde_json::from_str::<Job>(row).unwrap()).unwrap(), row);
-        }
-    }
 }

@@ -54,13 +54,15 @@ impl Cancellation {
     }
 
     /// Notes that an attempt begins, so that no commit is in flight.
-    pub(in crate::database) fn begin_attempt(&self) -> Result<(), ApiError> {
+    #[doc(hidden)]
+    pub fn begin_attempt(&self) -> Result<(), ApiError> {
         let state = self.0.fetch_and(!COMMITTING, SeqCst);
         if state & CANCELLED == 0 { Ok(()) } else { Err(failure(state, true)) }
     }
 
     /// Notes that the attempt is about to commit.
-    pub(super) fn begin_commit(&self, has_key: bool) -> Result<(), ApiError> {
+    #[doc(hidden)]
+    pub fn begin_commit(&self, has_key: bool) -> Result<(), ApiError> {
         let added = if has_key { COMMITTING | SUBMITTED_WITH_KEY } else { COMMITTING };
         let unless_cancelled = |state: u8| (state & CANCELLED == 0).then_some(state | added);
         self.0.fetch_update(SeqCst, SeqCst, unless_cancelled).map(drop).map_err(|state| failure(state, true))
@@ -91,38 +93,4 @@ fn failure(state: u8, is_mutation: bool) -> ApiError {
     }
     let effect = if is_mutation { " It wrote nothing." } else { "" };
     ApiError::new(Code::Cancelled, format!("The operation was cancelled {cause}.{effect}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn mutation() -> Request {
-        Request { query: "mutation { a }".to_owned(), ..Request::default() }
-    }
-
-    #[test]
-    fn a_cancelled_mutation_does_not_commit() {
-        let request = mutation();
-        request.cancellation.begin_attempt().unwrap();
-        assert!(request.cancelled().is_none());
-        request.cancellation.cancel();
-        assert_eq!(request.cancellation.begin_commit(false).unwrap_err().code, Code::Cancelled);
-        assert_eq!(request.cancelled().unwrap().refused, Some(Code::Cancelled));
-        assert!(request.clone().cancelled().is_none());
-    }
-
-    #[test]
-    fn a_commit_in_flight_is_awaited_and_not_retried() {
-        for (has_key, code, outcome) in [(false, Code::Cancelled, None), (true, Code::Unavailable, Some("UNKNOWN"))] {
-            let request = mutation();
-            request.cancellation.begin_commit(has_key).unwrap();
-            request.cancellation.cancel();
-            assert!(request.cancelled().is_none());
-            let failure = request.cancellation.begin_attempt().unwrap_err();
-            let reported = failure.extra.iter().find(|(name, _)| *name == "outcome");
-            assert_eq!((failure.code, reported.and_then(|(_, value)| value.as_str())), (code, outcome));
-            assert_eq!(request.cancelled().unwrap().refused, Some(code));
-        }
-    }
 }

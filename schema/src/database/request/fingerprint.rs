@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 pub(in crate::database) type Fingerprint = [u8; 32];
 
 /// The fingerprint over the canonical form of the variables.
-pub(in crate::database) fn of(request: &Request) -> Fingerprint {
+pub fn of(request: &Request) -> Fingerprint {
     let given = request.variables.as_deref().unwrap_or_default();
     let canonical = untrusted_json::from_str(given).map(|mut variables: Value| {
         variables.sort_all_objects();
@@ -27,7 +27,7 @@ pub(in crate::database) fn verbatim(request: &Request) -> Fingerprint {
 }
 
 /// Whether a stored fingerprint of either kind matches this request.
-pub(in crate::database) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
+pub fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
     *fingerprint == verbatim(request) || *fingerprint == of(request)
 }
 
@@ -60,36 +60,4 @@ pub(in crate::database) fn hash<'p>(parts: impl Iterator<Item = &'p [u8]>) -> Fi
         hasher.update(part);
     }
     hasher.finalize().into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn request(variables: &str) -> Request {
-        Request { query: "mutation { a }".to_owned(), variables: Some(variables.to_owned()), ..Request::default() }
-    }
-
-    #[test]
-    fn equal_values_have_one_fingerprint() {
-        let first = of(&request(r#"{"text":"é","card":{"no":8,"by":1e2},"list":[1.50,2]}"#));
-        assert_eq!(first, of(&request(r#"{"card": {"by": 100, "no": 8}, "list": [1.5, 2], "text": "\u00e9"}"#)));
-        for other in [r#"{"text":"é","card":{"no":8,"by":100},"list":[2,1.5]}"#, r#"{"text":"é"}"#, ""] {
-            assert_ne!(first, of(&request(other)), "{other}");
-        }
-    }
-
-    #[test]
-    fn fingerprints_of_the_first_release_still_count() {
-        let sent = request(r#"{"b": 1, "a": 2}"#);
-        // SHA-256 over the parts, each prefixed with its length in eight bytes.
-        let mut bytes = Vec::new();
-        for part in ["mutation { a }", "", r#"{"b": 1, "a": 2}"#] {
-            bytes.extend((part.len() as u64).to_be_bytes());
-            bytes.extend(part.as_bytes());
-        }
-        let remembered: Fingerprint = Sha256::digest(&bytes).into();
-        assert!(is_of(&remembered, &sent));
-        assert!(!is_of(&remembered, &request(r#"{"b": 1, "a": 3}"#)));
-    }
 }

@@ -5,7 +5,7 @@ pub(super) mod bound_mutation;
 mod cancellation;
 mod effects;
 pub(crate) mod execution;
-pub(super) mod fingerprint;
+pub(crate) mod fingerprint;
 mod freshness;
 pub(super) mod mutate;
 pub(super) mod operation;

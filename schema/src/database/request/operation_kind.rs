@@ -81,33 +81,3 @@ fn leading_name(text: &str) -> (&str, &str) {
     let text = text.trim_ascii_start();
     text.split_at(text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::OperationKind::{self, Mutation, Query, Subscription};
-
-    #[test]
-    fn the_kind_is_that_of_the_operation_that_runs() {
-        for (document, name, kind) in [
-            ("{ permutation __schema { mutationType { name } } }", None, Some(Query)),
-            ("# mutation\nquery { mutation(a: \"mutation\") }", None, Some(Query)),
-            ("mutation{a}", None, Some(Mutation)),
-            ("mutation M{a}", Some(""), Some(Mutation)),
-            ("\u{feff}mutation M{a}", None, Some(Mutation)),
-            ("#x\r,mutation($a:Int){a}", None, Some(Mutation)),
-            ("\"query\" mutation{a}", None, Some(Mutation)),
-            ("fragment query on T @d(a: {b: 1}) {a{b}} mutation{a}", None, Some(Mutation)),
-            ("query Q{mutations}mutation M@b{a}", Some("M"), Some(Mutation)),
-            ("query Q{mutations}mutation M@b{a}", Some("Q"), Some(Query)),
-            ("query Q($a:I={b:\"}\"}){query M{a}}mutation M{a}", Some("M"), Some(Mutation)),
-            ("query subscription{a} subscription query{a}", Some("query"), Some(Subscription)),
-            ("query subscription{a} subscription query{a}", Some("subscription"), Some(Query)),
-            ("{a}", Some("Q"), None),
-            ("fragment F on T{a}", None, None),
-            ("}{a}", None, None),
-            ("", None, None),
-        ] {
-            assert_eq!(OperationKind::of(document, name), kind, "{document}");
-        }
-    }
-}

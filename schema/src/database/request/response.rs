@@ -231,7 +231,7 @@ fn retry_after(failures: &[ApiError]) -> Option<Duration> {
 }
 
 /// As [`failure`], for a mutation: it also says that nothing was written, if the error might leave a doubt.
-pub(in crate::database) fn write_failure(abort: TransactionError) -> ApiError {
+pub fn write_failure(abort: TransactionError) -> ApiError {
     let is_unwritten = matches!(
         abort,
         TransactionError::Consensus(
@@ -252,7 +252,7 @@ pub(in crate::database) fn write_failure(abort: TransactionError) -> ApiError {
 }
 
 /// The client's error for an aborted operation, which may be a read.
-pub(crate) fn failure(abort: TransactionError) -> ApiError {
+pub fn failure(abort: TransactionError) -> ApiError {
     let error = match abort {
         TransactionError::Failed(failure) => return *failure,
         TransactionError::Consensus(error) => error,
@@ -340,22 +340,5 @@ pub(crate) fn failure(abort: TransactionError) -> ApiError {
         error @ (Error::Storage(_) | Error::Listen { .. } | Error::Peer { .. }) => {
             ApiError::new(Code::InternalServerError, error.to_string())
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_write_that_cannot_have_committed_is_told_that_nothing_was_written() {
-        let unavailable = || Error::Unavailable { retry_after: Duration::ZERO };
-        let errors: [fn() -> Error; 4] =
-            [unavailable, || Error::Conflict, || Error::Reopened, || Error::DeadlineExceeded];
-        for error in errors {
-            assert!(!failure(error().into()).message.contains("written"));
-            assert!(write_failure(error().into()).message.ends_with(". Nothing was written."));
-        }
-        assert!(!write_failure(Error::UnknownOutcome.into()).message.contains("written"));
     }
 }

@@ -77,21 +77,3 @@ impl<'a> Visitor<'a> for Members {
         Ok(members)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_version_is_split_from_the_fields() {
-        let body = r#"{"data":{"a":{"b":{"_version":{"version":"0000000000000007"},"id":"x","n":1.50,"o":{"id":"y"}}},"c":null}}"#;
-        let json = r#"{"id":"x","n":1.50,"o":{"id":"y"}}"#.to_owned();
-        assert_eq!(
-            record(body, &["a", "b"]),
-            Some(VersionedRecord { version: Version(7), id: Some("x".into()), json })
-        );
-        for path in [&["a"][..], &["c"], &["c", "b"], &["d"]] {
-            assert_eq!(record(body, path), None);
-        }
-    }
-}

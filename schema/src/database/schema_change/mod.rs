@@ -26,7 +26,7 @@ mod runner;
 mod sealing;
 mod stage;
 mod throttle;
-mod transition;
+pub(crate) mod transition;
 mod validate;
 
 pub(super) use apply::{begin_reseal, reseal};

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
 
 /// The collections whose existing documents may be invalid under the target, or need rewriting.
-pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
+pub fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     let mut embedded = BTreeMap::new();
     let login = |catalog: &Catalog, collection: &Collection| catalog.encrypted_login(collection).map(|field| field.id);
     let is_tighter = |collection: &&Collection| {
@@ -158,7 +158,7 @@ pub(crate) fn index_ids(collection: &Collection) -> impl Iterator<Item = IndexId
 }
 
 /// The catalog served during the backfill: the previous one, with the target attached.
-pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
+pub fn transitional(migration: Migration<'_>) -> Catalog {
     let pending = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy, closed: Vec::new() };
     Catalog { pending: Some(Box::new(pending)), ..with_sealed_writes(migration.previous.clone(), migration.target) }
 }
@@ -219,44 +219,4 @@ pub(super) fn restoration(previous: &Catalog, target: &Catalog) -> Catalog {
         *index = renumbered.get(index).copied().unwrap_or(*index);
     }
     catalog
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use super::*;
-    use crate::{api, sdl};
-
-    const BEFORE: &str = "type A @collection { id: ID! a: Int v: V vs: [V!] b: B @relation(inverse: \"a\") } \
-        type V { x: Int } type B @collection { id: ID! a: A @relation(inverse: \"b\") n: Int }";
-
-    #[test]
-    fn the_previous_api_is_served_during_the_backfill() {
-        let previous = sdl::declare(BEFORE, None).unwrap();
-        let target = sdl::declare(&BEFORE.replace("a: Int ", "a: String c: Int! @default(value: 2) "), Some(&previous));
-        let target = target.unwrap();
-        let served = transitional(Migration { previous: &previous, target: &target, lossy: false });
-        assert_eq!(api::generate(&served), api::generate(&previous));
-        assert_eq!(served.pending.unwrap().target, target);
-        assert!(!target.conversions.is_empty());
-    }
-
-    #[test]
-    fn only_tightened_collections_are_validated() {
-        let previous = sdl::declare(BEFORE, None).unwrap();
-        let names = |after: String| {
-            let target = sdl::declare(&after, Some(&previous)).unwrap();
-            let ids = tightened(&previous, &target).into_iter();
-            ids.map(|id| target.collection(id).unwrap().name.clone()).collect::<Vec<_>>().concat()
-        };
-        assert_eq!(names(BEFORE.replace("a: Int ", "a: Int z: Int ")), "");
-        assert_eq!(names(BEFORE.replace("a: Int ", "a: Int @index ")), "");
-        assert_eq!(names(BEFORE.replace("a: Int ", "a: BigInt ")), "");
-        assert_eq!(names(BEFORE.replace("a: Int ", "a: Float ")), "A");
-        assert_eq!(names(BEFORE.replace("n: Int", "n: Int!")), "B");
-        assert_eq!(names(BEFORE.replace("x: Int", "x: Int!")), "A");
-        assert_eq!(names(BEFORE.replace("x: Int", "x: String")), "A");
-        assert_eq!(names(BEFORE.replace("x: Int", "x: Int @check(expr: { gt: 1 })")), "A");
-        assert_eq!(names(BEFORE.replace("vs: [V!]", "vs: [V!]!")), "A");
-    }
 }

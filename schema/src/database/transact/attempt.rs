@@ -13,29 +13,29 @@ use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// One attempt of [`Database::transact`].
-pub(crate) struct Attempt<'a> {
-    pub database: &'a Database,
+pub struct Attempt<'a> {
+    pub(crate) database: &'a Database,
     pub transaction: OpenTransaction,
     /// The schema of the transaction's snapshot.
-    pub schema: Arc<CompiledSchema>,
+    pub(crate) schema: Arc<CompiledSchema>,
     /// The catalog of `schema`.
-    pub catalog: Arc<Catalog>,
+    pub(crate) catalog: Arc<Catalog>,
     /// When the attempt began, in microseconds.
-    pub now: u64,
+    pub(crate) now: u64,
     /// Why the previous attempt failed; `None` in the first.
     pub retry_cause: Option<RetryCause>,
     /// Whether a refusal by the dual write gives its reason, which may quote hidden records. Default false.
-    pub has_diagnostics: bool,
+    pub(crate) has_diagnostics: bool,
     /// If present, is set when the dual write refuses the writes.
-    pub dual_write_refused: Option<&'a AtomicBool>,
+    pub(crate) dual_write_refused: Option<&'a AtomicBool>,
     /// The owner of the keys and the audit log that a control call is about.
-    pub owner: DatabaseId,
+    pub(crate) owner: DatabaseId,
     /// The caller's name in the audit log.
-    pub actor: String,
+    pub(crate) actor: String,
     /// The records whose erasure removes the stored answer. Default none.
-    pub quoted: Quoted,
+    pub(crate) quoted: Quoted,
     /// The writer, for triggers. By default they run as for a caller without a credential.
-    pub execution: Option<Box<Execution<'a>>>,
+    pub(crate) execution: Option<Box<Execution<'a>>>,
     pub(super) commit: CommitOptions,
     pub(super) earlier: Option<CommitOutcome>,
 }
@@ -45,7 +45,10 @@ impl<'a> Attempt<'a> {
     ///
     /// # Errors
     /// `NOT_FOUND` in a dropped database; those of the node.
-    pub fn begin(database: &'a Database, deadline: Instant) -> BoxFuture<'a, Result<Attempt<'a>, TransactionError>> {
+    pub(crate) fn begin(
+        database: &'a Database,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Attempt<'a>, TransactionError>> {
         Attempt::begin_at(database, Consistency::Strong, deadline)
     }
 
@@ -62,7 +65,11 @@ impl<'a> Attempt<'a> {
     }
 
     /// An attempt in a transaction that has begun, and through which `schema` was loaded.
-    pub fn new(database: &'a Database, transaction: OpenTransaction, schema: Arc<CompiledSchema>) -> Attempt<'a> {
+    pub(crate) fn new(
+        database: &'a Database,
+        transaction: OpenTransaction,
+        schema: Arc<CompiledSchema>,
+    ) -> Attempt<'a> {
         Attempt {
             database,
             transaction,

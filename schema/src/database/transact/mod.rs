@@ -7,8 +7,6 @@ mod answer;
 mod attempt;
 mod checks;
 mod control;
-#[cfg(test)]
-pub(super) mod tests;
 
 pub(crate) use attempt::Attempt;
 pub(crate) use checks::WriteChecks;
@@ -20,7 +18,7 @@ use vivarium_consensus::CommitOutcome;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// How a client's request ended.
-pub(super) enum Committed<T> {
+pub enum Committed<T> {
     /// The body's value, and the outcome of its commit. With an idempotency key, the outcome is that of the first
     /// commit under the key, which may be a concurrent duplicate's.
     Now(T, CommitOutcome),
@@ -34,7 +32,8 @@ impl Database {
     ///
     /// # Errors
     /// Those of `body` and of [`Database::commit`]; `NOT_FOUND` in a dropped database.
-    pub(crate) async fn transact<'a, T>(
+    #[doc(hidden)]
+    pub async fn transact<'a, T>(
         &'a self,
         options: TransactOptions,
         body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, TransactionError>>,
@@ -50,7 +49,8 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::transact`].
-    pub(super) async fn transact_request<'a, T>(
+    #[doc(hidden)]
+    pub async fn transact_request<'a, T>(
         &'a self,
         options: TransactOptions,
         mut first: Option<Attempt<'a>>,

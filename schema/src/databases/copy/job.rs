@@ -25,19 +25,19 @@ const RESTARTS_MAX: u32 = 3;
 
 /// The cell `[09][copy][0 u32][04]`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Job {
-    pub source: DatabaseId,
+pub struct Job {
+    pub(super) source: DatabaseId,
     /// The moment of the records. Unless the caller has chosen it, it moves on in [`Stage::Moment`].
-    pub version: Version,
-    pub is_chosen: bool,
-    pub is_schema_only: bool,
-    pub actor: String,
-    pub restarts: u32,
+    pub(super) version: Version,
+    pub(super) is_chosen: bool,
+    pub(super) is_schema_only: bool,
+    pub(super) actor: String,
+    pub(super) restarts: u32,
     /// Counts the changes of this cell.
-    pub step: u64,
-    pub stage: Stage,
-    pub copied_bytes: u64,
-    pub total_bytes: u64,
+    pub(super) step: u64,
+    pub(super) stage: Stage,
+    pub(super) copied_bytes: u64,
+    pub(super) total_bytes: u64,
 }
 
 /// What a copy does next.
@@ -70,23 +70,23 @@ pub(super) struct Copier<'a> {
 }
 
 impl Job {
-    pub fn read(transaction: &mut Transaction, copy: DatabaseId) -> Result<Option<Job>, Error> {
+    pub(super) fn read(transaction: &mut Transaction, copy: DatabaseId) -> Result<Option<Job>, Error> {
         meta::get(transaction, &key(copy))
     }
 
     /// Stores it at its first stage.
-    pub fn start(self, transaction: &mut Transaction, copy: DatabaseId) {
+    pub(super) fn start(self, transaction: &mut Transaction, copy: DatabaseId) {
         let stage = if self.is_schema_only { Stage::Finish } else { Stage::Pairs { next: Key::default() } };
         self.hold_history(transaction, copy);
         meta::put(transaction, key(copy), &Job { stage, copied_bytes: 0, ..self });
     }
 
-    pub fn hold_history(&self, transaction: &mut Transaction, copy: DatabaseId) {
+    pub(super) fn hold_history(&self, transaction: &mut Transaction, copy: DatabaseId) {
         let hold = HistoryHold { database: copy, version: self.version };
         transaction.put(Space::Meta, HistoryHold::key(copy), hold.encode());
     }
 
-    pub fn delete(transaction: &mut Transaction, copy: DatabaseId) {
+    pub(super) fn delete(transaction: &mut Transaction, copy: DatabaseId) {
         transaction.delete(Space::Meta, key(copy));
         transaction.delete(Space::Meta, HistoryHold::key(copy));
     }
@@ -227,24 +227,6 @@ async fn begin(node: &Node) -> Result<OpenTransaction, Error> {
 }
 
 /// It follows the cells of a restore.
-fn key(copy: DatabaseId) -> Key {
+pub fn key(copy: DatabaseId) -> Key {
     meta::key(MetaKind::UnfinishedImport, copy, &[0, 0, 0, 0, 4])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_format_of_a_job_is_stable() {
-        assert_eq!(*key(DatabaseId(2)), [9, 0, 0, 0, 2, 0, 0, 0, 0, 4]);
-        assert_eq!(*HistoryHold::key(DatabaseId(2)), [0x11, 0, 0, 0, 2]);
-        for stage in [r#"{"Pairs":{"next":[1]}}"#, r#""Moment""#, r#"{"Records":{"part":1,"next":[]}}"#, r#""Finish""#]
-        {
-            let cell = format!(
-                r#"{{"source":1,"version":2,"is_chosen":true,"is_schema_only":false,"actor":"a","restarts":0,"step":3,"stage":{stage},"copied_bytes":4,"total_bytes":5}}"#
-            );
-            assert_eq!(serde_json::to_string(&serde_json::from_str::<Job>(&cell).unwrap()).unwrap(), cell);
-        }
-    }
 }

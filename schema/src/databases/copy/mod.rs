@@ -4,7 +4,7 @@
 
 mod begin;
 mod finish;
-mod job;
+pub(crate) mod job;
 mod moment;
 mod pace;
 mod records;

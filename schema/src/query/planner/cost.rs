@@ -131,7 +131,7 @@ pub(super) fn listed_keys(bound: &ElementBound) -> Option<f64> {
 }
 
 /// The rows of a sampled list of values, at most the `default` estimate. Values with long ranges keep their share of that.
-pub(super) fn sampled_rows(default: f64, sample: Sample, records: f64) -> f64 {
+pub fn sampled_rows(default: f64, sample: Sample, records: f64) -> f64 {
     let assumed = (sample.entries + default * sample.long_share).min(records * LIST_SELECTIVITY_MAX);
     assumed.max(sample.entries).min(default)
 }
@@ -150,22 +150,4 @@ pub(super) fn selectivity(bound: &ElementBound, first: bool) -> f64 {
         ElementBound::Intervals(_) => equal,
     };
     selectivity.min(1.0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_sampled_list_is_capped_unless_more_was_counted() {
-        // 64 values, at 1 % each by default.
-        let rows = |records: f64, entries, long_share| {
-            sampled_rows(0.64 * records, Sample { entries, long_share }, records).round() as u64
-        };
-        assert_eq!(rows(1e6, 2_560.0, 0.0), 2_560, "all were counted");
-        assert_eq!(rows(1e6, 2_108.0, 1.0 / 16.0), 42_108, "four are common");
-        assert_eq!(rows(1e6, 32_768.0, 1.0), 300_000, "all are common");
-        assert_eq!(rows(60_000.0, 32_768.0, 1.0), 32_768, "more than the cap was counted");
-        assert_eq!(rows(40_000.0, 32_768.0, 1.0), 25_600, "a sample only lowers the estimate");
-    }
 }

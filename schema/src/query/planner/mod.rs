@@ -8,7 +8,7 @@ pub(crate) mod access_path;
 pub(crate) mod aggregate;
 mod candidate;
 mod combine;
-mod cost;
+pub(crate) mod cost;
 mod fallback;
 mod filter_to_index_range;
 pub(crate) mod index_advice;

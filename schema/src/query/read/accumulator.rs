@@ -93,7 +93,7 @@ impl Accumulator {
         // Index keys do not keep the type of a number.
         let sum = plan.wants.sum.then(|| match plan.aggregation {
             Aggregation::Decimal => Sum::Scaled(0, 0),
-            Aggregation::Float => Sum::Float(FloatSum::new()),
+            Aggregation::Float => Sum::Float(FloatSum::default()),
             Aggregation::Duration => Sum::Micros(0),
             _ => Sum::Whole(0),
         });

@@ -8,13 +8,14 @@ const SHARED_MIN: usize = 1 << 20;
 
 /// Bytes in use, and their limit.
 #[derive(Clone, Debug)]
-pub(crate) struct MemoryBudget {
+pub struct MemoryBudget {
     kept: usize,
     bytes_max: usize,
 }
 
 impl MemoryBudget {
-    pub(crate) fn new(bytes_max: usize) -> MemoryBudget {
+    /// A budget of which nothing is in use.
+    pub fn new(bytes_max: usize) -> MemoryBudget {
         MemoryBudget { kept: 0, bytes_max }
     }
 
@@ -22,7 +23,7 @@ impl MemoryBudget {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not fit.
-    pub(crate) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), ApiError> {
+    pub fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), ApiError> {
         let keys: usize = keys.iter().map(|key| size_of_val(key) + key.len()).sum();
         self.keep_bytes(bytes_of(records) + keys)
     }
@@ -37,7 +38,7 @@ impl MemoryBudget {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not.
-    pub(crate) fn check(&self, bytes: usize) -> Result<(), ApiError> {
+    pub fn check(&self, bytes: usize) -> Result<(), ApiError> {
         let limit = self.bytes_max;
         if self.kept.saturating_add(bytes) <= limit {
             return Ok(());
@@ -62,26 +63,4 @@ pub(super) fn bytes_of(records: &[Record]) -> usize {
     places.sort_unstable();
     places.dedup();
     own + places.iter().map(|(_, bytes)| bytes).sum::<usize>()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use vivarium_storage::engine::Bytes;
-
-    fn records(value: &Bytes, count: usize) -> Vec<Record> {
-        vec![Record::with_bytes(value.clone()); count]
-    }
-
-    #[test]
-    fn a_document_that_records_share_counts_once() {
-        let value = Bytes::from(&[7; 600_000][..]);
-        let mut memory = MemoryBudget::new(1_700_000);
-        memory.keep(&records(&value, 100), &[]).unwrap();
-        memory.keep(&records(&value, 2), &[]).unwrap();
-        assert!(memory.check(600_000).is_err());
-        let failure = memory.keep(&records(&Bytes::from(&[8; 600_000][..]), 1), &[]).unwrap_err();
-        assert_eq!(failure.code, Code::QueryTooComplex);
-        assert!(failure.message.contains("limits.memory_bytes_max"), "{}", failure.message);
-    }
 }

@@ -1,21 +1,23 @@
 //! Retries, limits, idempotency keys and checks, on a single node.
 
-use super::*;
-use crate::commit::{OnUnknownOutcome, RetryCause, transact_internal};
-use crate::database::{ApplyOptions, Quotas};
-use crate::databases::Databases;
-use crate::plan::Limits;
-use crate::{ApiError, Code, Session};
+use crate::fixtures::node::deadline;
+use crate::fixtures::server::{request, run};
+use serde_json::json;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use vivarium_consensus::{Error, IdempotencyKey, Node, NodeOptions, Transaction};
+use vivarium_consensus::{Consistency, Error, IdempotencyKey, Node, NodeOptions, Transaction};
+use vivarium_schema::database::{ApplyOptions, Quotas};
+use vivarium_schema::internals::{Committed, OnUnknownOutcome, RetryCause, TransactOptions, transact_internal};
+use vivarium_schema::plan::Limits;
+use vivarium_schema::{ApiError, Code, Database, Databases, Session, TransactionError};
 use vivarium_storage::runtime::{self, Runtime};
 use vivarium_storage::{Key, Space, StoreOptions, WalOptions};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(in crate::database) fn run(test: impl AsyncFnOnce(&Databases, &Database)) {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+/// Runs a test on the main database of a new node.
+pub fn with_database(test: impl AsyncFnOnce(&Databases, &Database)) {
+    run(async {
         let dir = tempfile::tempdir().unwrap();
         let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
         let store = StoreOptions { workers: 0, ..StoreOptions::default() };
@@ -27,7 +29,7 @@ pub(in crate::database) fn run(test: impl AsyncFnOnce(&Databases, &Database)) {
 }
 
 fn options() -> TransactOptions {
-    TransactOptions::until(runtime::now() + TIMEOUT)
+    TransactOptions::until(deadline())
 }
 
 fn counter() -> Key {
@@ -45,7 +47,7 @@ async fn increment(transaction: &mut Transaction) -> Result<u8, TransactionError
 }
 
 async fn stored(database: &Database) -> u8 {
-    read(&mut database.begin_read().await.unwrap().transaction).await.unwrap()
+    read(&mut database.node().begin(Consistency::Strong, deadline()).await.unwrap()).await.unwrap()
 }
 
 /// How often a body runs that always fails with `error`.
@@ -61,7 +63,7 @@ async fn runs(database: &Database, options: TransactOptions, error: fn() -> Erro
 
 #[test]
 fn a_conflict_runs_the_body_again_at_a_new_snapshot() {
-    run(async |_, database| {
+    with_database(async |_, database| {
         let result = database.transact(options(), |attempt| {
             Box::pin(async move {
                 let value = increment(&mut attempt.transaction).await?;
@@ -80,7 +82,7 @@ fn a_conflict_runs_the_body_again_at_a_new_snapshot() {
 
 #[test]
 fn a_failed_body_and_a_dry_run_write_nothing() {
-    run(async |_, database| {
+    with_database(async |_, database| {
         let failed = database.transact::<()>(options(), |attempt| {
             Box::pin(async move {
                 increment(&mut attempt.transaction).await?;
@@ -96,7 +98,7 @@ fn a_failed_body_and_a_dry_run_write_nothing() {
 
 #[test]
 fn only_what_is_safe_is_retried_and_only_up_to_the_limit() {
-    run(async |_, database| {
+    with_database(async |_, database| {
         let thrice = TransactOptions::attempts(3, TIMEOUT);
         assert_eq!(runs(database, thrice, || Error::Conflict).await, 3);
         assert_eq!(runs(database, thrice, || Error::Reopened).await, 3);
@@ -113,7 +115,7 @@ fn only_what_is_safe_is_retried_and_only_up_to_the_limit() {
 
 #[test]
 fn a_second_request_under_a_key_returns_the_first_outcome() {
-    run(async |_, database| {
+    with_database(async |_, database| {
         let request = || {
             database.transact_request(options(), None, |attempt| {
                 Box::pin(async move {
@@ -133,11 +135,13 @@ fn a_second_request_under_a_key_returns_the_first_outcome() {
 
 #[test]
 fn the_quota_holds_unless_a_transaction_is_exempt() {
-    run(async |databases, database| {
+    with_database(async |databases, database| {
         database.apply_schema("type Tag @collection { id: ID! name: String }", ApplyOptions::default()).await.unwrap();
+        let create = request(r#"mutation { createTag(data: { name: "a" }) { tag { id } } }"#, json!({}));
+        assert_eq!(database.execute(create.into(), &Session::admin()).await.errors, []);
         let full = |quotas| Quotas { bytes: Some(1), ..quotas };
         databases.set_quotas(&Session::admin(), "main", full).await.unwrap();
-        database.inner.lasting.measured_bytes.store(1, Ordering::Relaxed);
+        assert!(database.measure().await.unwrap() >= 1);
         for options in [options(), options().dry_run()] {
             let refused = database.transact(options, |attempt| Box::pin(increment(&mut attempt.transaction)));
             assert_eq!(refused.await.unwrap_err().into_failure().code, Code::Forbidden);

@@ -1,0 +1,33 @@
+//! The order of an import, and the keys of its sources.
+
+use crate::fixtures::node::{TestNode, deadline, run};
+use vivarium_consensus::Consistency;
+use vivarium_schema::bulk::in_import_order;
+use vivarium_schema::internals::SourceKeys;
+use vivarium_schema::sdl;
+use vivarium_storage::{CollectionId, DatabaseId};
+
+#[test]
+fn what_is_referred_to_comes_first() {
+    let sdl = r#"
+        type Line @collection { id: ID! order: Order! @relation(inverse: "lines") product: Product! @relation }
+        type Order @collection { id: ID! lines: [Line!]! @relation(inverse: "order") next: Order @relation buyer: Buyer @relation }
+        type Product @collection { id: ID! name: String! }
+        type Buyer @collection { id: ID! home: Town! @relation favourite: Order @relation }
+        type Town @collection { id: ID! name: String! }
+    "#;
+    let catalog = sdl::declare(sdl, None).unwrap();
+    let names: Vec<&str> = in_import_order(&catalog).iter().map(|collection| collection.name.as_str()).collect();
+    assert_eq!(names, ["Product", "Town", "Order", "Line", "Buyer"]);
+}
+
+#[test]
+fn the_key_is_on_record() {
+    let key = run(async {
+        let fixture = TestNode::open("type Tag @collection { id: ID! name: String }").await;
+        let transaction = fixture.node.begin(Consistency::Strong, deadline()).await.unwrap();
+        SourceKeys::new(&transaction, DatabaseId(1), CollectionId(7)).unwrap().key("monday.csv 1")
+    });
+    let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+    insta::assert_snapshot!(hex, @"080000000100000007d9724df2fdff1f7988fad471491b63ac");
+}
