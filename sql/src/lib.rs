@@ -3,6 +3,8 @@
 pub mod catalog;
 pub mod ddl;
 pub mod dump;
+#[doc(hidden)]
+pub mod internals;
 pub mod port;
 mod scan;
 mod session;

@@ -9,7 +9,7 @@ mod constraints;
 pub mod copy;
 mod decoding;
 mod extend;
-mod ids;
+pub(crate) mod ids;
 mod lacking;
 mod mapping;
 mod net_changes;
@@ -19,12 +19,10 @@ mod reader;
 mod remark;
 mod selection;
 mod source;
-mod split;
-#[cfg(test)]
-mod tests;
-mod tokens;
+pub(crate) mod split;
+pub(crate) mod tokens;
 mod translate;
-mod value;
+pub(crate) mod value;
 
 pub use decoding::{Datum, Lsn, Message};
 pub use extend::extend;

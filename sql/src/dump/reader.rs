@@ -67,7 +67,7 @@ impl<R: BufRead> Reader<R> {
         loop {
             let values = match self.inserted.pop_front() {
                 Some(values) => values,
-                None => match self.splitter.next()? {
+                None => match self.splitter.next_item()? {
                     None if self.source.tables.is_empty() && self.source.selection.is_all() => {
                         return Err(Error::NoTables);
                     }

@@ -134,22 +134,3 @@ fn fits(part: &[Piece], name: &str) -> bool {
     }
     reached[letters.len()]
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_are_read_as_names_in_sql_with_wildcards() {
-        let name = Name { schema: "audit".to_owned(), name: "Page \"v.1\" log".to_owned() };
-        for pattern in ["*", "AUDIT.*", "a?dit.*l*g", r#""Page ""v.1"" log""#, r#"*."Page"*"#] {
-            assert!(matches_table(pattern, &name), "{pattern}");
-        }
-        for pattern in ["audit", "Page*", "public.*", "audi.*", r#""*""#, "*lo", "*log?"] {
-            assert!(!matches_table(pattern, &name), "{pattern}");
-        }
-        for pattern in ["", "a.", "a.b.c", "\"a"] {
-            assert!(Selection::new(&[], &[pattern.to_owned()], &[]).is_err(), "{pattern}");
-        }
-    }
-}

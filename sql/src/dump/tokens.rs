@@ -23,26 +23,28 @@ impl std::fmt::Display for Name {
 
 /// A position in a statement.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Cursor<'s> {
+pub struct Cursor<'s> {
     rest: &'s str,
 }
 
 impl<'s> Cursor<'s> {
-    pub(super) fn new(text: &'s str) -> Cursor<'s> {
+    /// The position before the first token.
+    pub fn new(text: &'s str) -> Cursor<'s> {
         Cursor { rest: text.trim_ascii() }
     }
 
     /// The unread text.
-    pub(super) fn rest(self) -> &'s str {
+    pub fn rest(self) -> &'s str {
         self.rest
     }
 
-    pub(super) fn is_empty(self) -> bool {
+    /// Whether all tokens are taken.
+    pub fn is_empty(self) -> bool {
         self.rest.is_empty()
     }
 
     /// Takes the next token.
-    pub(super) fn token(&mut self) -> Option<&'s str> {
+    pub fn token(&mut self) -> Option<&'s str> {
         let bytes = self.rest.as_bytes();
         let (mut length, mut depth) = (0, 0_usize);
         while length < bytes.len() && (length == 0 || depth > 0) {
@@ -59,7 +61,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Consumes these space-separated keywords or symbols, if all of them come next.
-    pub(super) fn eat(&mut self, words: &str) -> bool {
+    pub fn eat(&mut self, words: &str) -> bool {
         let mut ahead = *self;
         let found = words.split(' ').all(|word| {
             let begins = ahead.rest.as_bytes().get(..word.len());
@@ -89,7 +91,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Whether these keywords occur anywhere.
-    pub(super) fn has(mut self, words: &str) -> bool {
+    pub fn has(mut self, words: &str) -> bool {
         self.seek(words)
     }
 
@@ -101,7 +103,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Takes an identifier, folded to lower case unless it is quoted.
-    pub(super) fn identifier(&mut self) -> Option<String> {
+    pub fn identifier(&mut self) -> Option<String> {
         let first = *self.rest.as_bytes().first()?;
         if first == b'"' {
             return Some(self.token()?[1..].strip_suffix('"')?.replace("\"\"", "\""));
@@ -110,7 +112,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Takes a name with or without a schema.
-    pub(super) fn name(&mut self) -> Option<Name> {
+    pub fn name(&mut self) -> Option<Name> {
         let first = self.identifier()?;
         if self.eat(".") {
             return Some(Name { schema: first, name: self.identifier()? });
@@ -119,7 +121,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Takes a string constant and returns its value.
-    pub(super) fn text(&mut self) -> Option<String> {
+    pub fn text(&mut self) -> Option<String> {
         let mut ahead = *self;
         let token = ahead.token()?;
         let text = match token.as_bytes() {
@@ -134,7 +136,7 @@ impl<'s> Cursor<'s> {
     }
 
     /// Consumes a parenthesised list and returns its comma-separated parts.
-    pub(super) fn list(&mut self) -> Option<Vec<Cursor<'s>>> {
+    pub fn list(&mut self) -> Option<Vec<Cursor<'s>>> {
         let token = self.rest.starts_with('(').then(|| self.token())??;
         let mut inner = Cursor::new(token[1..].strip_suffix(')')?);
         let mut parts = Vec::new();
@@ -152,7 +154,7 @@ impl<'s> Cursor<'s> {
 }
 
 /// A statement without the quotes that only `--quote-all-identifiers` writes.
-pub(super) fn with_needed_quotes(mut statement: &str) -> String {
+pub fn with_needed_quotes(mut statement: &str) -> String {
     let mut plain = String::with_capacity(statement.len());
     while !statement.is_empty() {
         let piece;
@@ -201,48 +203,4 @@ fn quoted(rest: &[u8], escape: Option<u8>) -> usize {
         }
     }
     rest.len()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tables::names::literal;
-    use proptest::prelude::*;
-
-    #[test]
-    fn groups_are_one_token() {
-        let mut cursor = Cursor::new(r#"Create TABLE a."B ""c" (x int DEFAULT f(')', 1), y text[]) E'\'' $$ ) $$"#);
-        assert!(!cursor.eat("CREATE TAB") && cursor.eat("CREATE TABLE"));
-        assert_eq!(cursor.name(), Some(Name { schema: "a".into(), name: "B \"c".into() }));
-        assert!(!cursor.has("DEFAULT"));
-        let parts: Vec<&str> = cursor.list().unwrap().into_iter().map(Cursor::rest).collect();
-        assert_eq!(parts, ["x int DEFAULT f(')', 1)", "y text[]"]);
-        assert_eq!((cursor.text().as_deref(), cursor.token(), cursor.token()), (Some("'"), Some("$$ ) $$"), None));
-    }
-
-    #[test]
-    fn only_needed_quotes_stay() {
-        let quoted = r#"ON "public"."order" USING "btree" ("lower"("Name"), '"a"'::"text", "a""b")"#;
-        assert_eq!(with_needed_quotes(quoted), r#"ON public."order" USING btree (lower("Name"), '"a"'::text, "a""b")"#);
-    }
-
-    proptest! {
-        #[test]
-        fn what_is_quoted_is_read_back(text in "['\"(,ü \\\\a]{0,8}") {
-            let written = format!("({}, {})", quote(&text), literal(&text));
-            let mut parts = Cursor::new(&written).list().unwrap();
-            prop_assert_eq!((parts[0].identifier(), parts[1].text()), (Some(text.clone()), Some(text)));
-        }
-
-        #[test]
-        fn tokens_cover_any_text(text in "['\"()\\[\\]$Eü \\\\,.]{0,12}") {
-            let mut cursor = Cursor::new(&text);
-            let mut tokens = String::new();
-            while !cursor.is_empty() {
-                let _ = ({ cursor }.name(), { cursor }.text(), { cursor }.list());
-                tokens += cursor.token().unwrap();
-            }
-            prop_assert_eq!(tokens.replace(' ', ""), text.replace(' ', ""));
-        }
-    }
 }

@@ -6,7 +6,7 @@ mod backend;
 pub(crate) mod encoding;
 mod guard;
 pub(crate) mod message;
-mod running;
+pub(crate) mod running;
 mod scram;
 mod script;
 pub(crate) mod startup;

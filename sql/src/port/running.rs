@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 /// Only this much of a client's text is kept to describe its statements.
-const KEPT_BYTES_MAX: usize = 64 << 10;
+pub const KEPT_BYTES_MAX: usize = 64 << 10;
 
 /// The text that a statement was parsed from. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct StatementText {
+pub struct StatementText {
     script: Arc<str>,
     /// Which of the script's statements, from 0.
     position: usize,
@@ -31,7 +31,7 @@ impl StatementText {
     }
 
     /// The beginning of its script.
-    pub fn script(&self) -> Arc<str> {
+    pub(crate) fn script(&self) -> Arc<str> {
         Arc::clone(&self.script)
     }
 
@@ -42,7 +42,8 @@ impl StatementText {
 }
 
 impl RunningStatement {
-    pub(crate) fn new(text: StatementText) -> RunningStatement {
+    #[doc(hidden)]
+    pub fn new(text: StatementText) -> RunningStatement {
         RunningStatement { text, is_cancelled: AtomicBool::new(false) }
     }
 
@@ -78,30 +79,5 @@ impl RunningStatement {
             });
         }
         text.trim_end().to_owned()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn described(script: &str, position: usize) -> String {
-        RunningStatement::new(StatementText::new(script).at(position)).without_literals()
-    }
-
-    #[test]
-    fn literals_and_comments_are_left_out() {
-        let script = "SELECT \"A b\", 'it''s;', E'a\\'b', $$!$$, $t$x$t$, X'1f', U&'x', -1.5e3 /* c */ -- d\n\
-                      FROM t WHERE a::text <> $1; ;\nCOMMIT;";
-        assert_eq!(described(script, 0), "SELECT \"A b\", ?, ?, ?, ?, ?, ?, -? FROM t WHERE a::text <> $1");
-        assert_eq!(described(script, 1), "COMMIT");
-    }
-
-    #[test]
-    fn a_text_that_is_cut_inside_a_literal_shows_none_of_it() {
-        for quote in ["'", "$$", "$t$"] {
-            let script = format!("SELECT {quote}{}{quote}; COMMIT", "secret ".repeat(KEPT_BYTES_MAX));
-            assert_eq!([described(&script, 0), described(&script, 1)], ["SELECT", ""]);
-        }
     }
 }

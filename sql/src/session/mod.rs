@@ -10,7 +10,7 @@ mod compiler;
 mod context;
 mod copy;
 mod copy_binary;
-mod copy_format;
+pub(crate) mod copy_format;
 mod databases;
 mod execute;
 mod extended;

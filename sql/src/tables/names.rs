@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 pub use vivarium_sql_engine::quote_identifier as quote;
 
 /// A text as a literal of SQL.
-pub(crate) fn literal(text: &str) -> String {
+pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

@@ -6,6 +6,7 @@ mod directives;
 mod laws;
 mod mapping;
 mod migrations;
+mod units;
 
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};

@@ -1,12 +1,12 @@
 //! Random transactions with deferred key checks, replayed on a model of the server that checks keys at each step.
 
-use super::{mapped, read, translated};
-use crate::dump::{Datum, Mapping, Message, Name, NetChanges, Plan, Shape};
+use super::dump::{mapped, read, translated};
 use proptest::prelude::*;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use vivarium_schema::bulk::{Action, Step};
+use vivarium_sql::dump::{Datum, Mapping, Message, Name, NetChanges, Plan, Shape};
 
 /// A cycle, a tree, links, and a table without a key.
 const DUMP: &str = "

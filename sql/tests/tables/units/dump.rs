@@ -1,30 +1,30 @@
 //! From the text of a dump to its SDL and its records.
 
-mod replay;
-
-use super::*;
 use insta::assert_snapshot;
 use vivarium_schema::bulk::Action;
 use vivarium_schema::{Catalog, sdl};
+use vivarium_sql::dump::{
+    Datum, Error, Mapping, Message, NetChanges, Plan, Reader, Row, Selection, SourceSchema, Timestamps, translate,
+};
 use vivarium_sql_engine::TimeZone;
 
 /// Puts statements between pg_dump's first and last comment. They begin in line 4.
-pub(super) fn framed(body: &str) -> String {
+pub fn framed(body: &str) -> String {
     format!("--\n-- PostgreSQL database dump\n--\n{body}\n--\n-- PostgreSQL database dump complete\n--\n")
 }
 
-fn read(body: &str) -> Result<(SourceSchema, Vec<Row>), Error> {
+pub fn read(body: &str) -> Result<(SourceSchema, Vec<Row>), Error> {
     let dump = framed(body);
     let mut reader = Reader::new(dump.as_bytes(), SourceSchema::default(), TimeZone::UTC);
     let rows = std::iter::from_fn(|| reader.next_row().transpose()).collect::<Result<_, _>>()?;
     Ok((reader.finish(), rows))
 }
 
-fn translated(source: &SourceSchema) -> String {
+pub fn translated(source: &SourceSchema) -> String {
     translate(source, &Catalog::default(), Timestamps::Unzoned).unwrap().sdl
 }
 
-fn mapped(source: &SourceSchema, sdl: &str) -> Result<Mapping, String> {
+pub fn mapped(source: &SourceSchema, sdl: &str) -> Result<Mapping, String> {
     Mapping::new(source, &sdl::declare(sdl, None).unwrap(), TimeZone::UTC)
 }
 
