@@ -10,6 +10,8 @@ mod error;
 mod execute;
 mod function;
 pub mod hint;
+#[doc(hidden)]
+pub mod internals;
 mod nearest;
 mod parse;
 mod plan;

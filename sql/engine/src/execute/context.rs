@@ -23,15 +23,16 @@ const GRANT_BYTES: usize = 64 << 10;
 /// Smaller computed values are not counted in the host's budget.
 const LARGE_VALUE_BYTES: usize = 1 << 20;
 
-pub(crate) struct Context {
-    pub source: Arc<dyn DataSource>,
-    pub parameters: Row,
+/// The state of one execution of a statement.
+pub struct Context {
+    pub(crate) source: Arc<dyn DataSource>,
+    pub(crate) parameters: Row,
     /// `EXPLAIN` computes the values of filters, but runs no subquery for them.
-    pub explaining: bool,
+    pub(crate) explaining: bool,
     pub(super) answers: Mutex<BTreeMap<usize, Answers>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
     pub(super) searches: Mutex<BTreeMap<usize, Arc<Searches>>>,
-    pub patterns: Mutex<BTreeMap<String, Arc<Pattern>>>,
+    pub(crate) patterns: Mutex<BTreeMap<String, Arc<Pattern>>>,
     memory: Arc<Memory>,
     /// The size of the largest value that was computed, and the account with room for it.
     largest: Mutex<(usize, Option<Box<dyn MemoryAccount>>)>,
@@ -54,12 +55,13 @@ struct Memory {
 }
 
 /// A share of the statement's memory, released on drop.
-pub(crate) struct Reservation {
+pub struct Reservation {
     memory: Arc<Memory>,
     bytes: usize,
 }
 
 impl Context {
+    /// Begins a statement that may hold `bytes_max` bytes.
     pub fn new(source: Arc<dyn DataSource>, parameters: Row, bytes_max: usize) -> Self {
         let (bytes, granted) = (AtomicUsize::new(0), AtomicUsize::new(GRANT_BYTES));
         let memory = Arc::new(Memory { bytes, bytes_max, granted, account: Mutex::new(source.memory()) });
@@ -78,19 +80,19 @@ impl Context {
     }
 
     /// Counts one step of work, and fails if the statement has been cancelled.
-    pub fn step(&self) -> Result<()> {
+    pub(crate) fn step(&self) -> Result<()> {
         // One thread at a time runs a statement, so the count needs no atomic addition.
         let steps = self.steps.load(Relaxed);
         self.steps.store(steps.wrapping_add(1), Relaxed);
         if steps.is_multiple_of(STEPS_PER_CHECK) { self.source.check() } else { Ok(()) }
     }
 
-    pub fn bytes_left(&self) -> usize {
+    pub(crate) fn bytes_left(&self) -> usize {
         self.memory.bytes_max.saturating_sub(self.memory.bytes.load(Relaxed))
     }
 
     /// Checks the size of a computed value. The host keeps room for the largest one, and for a copy of it.
-    pub fn make_room(&self, bytes: usize) -> Result<()> {
+    pub(crate) fn make_room(&self, bytes: usize) -> Result<()> {
         if bytes < LARGE_VALUE_BYTES {
             return Ok(());
         }
@@ -104,12 +106,13 @@ impl Context {
         Ok(())
     }
 
+    /// Returns an empty share of its memory.
     pub fn reserve(&self) -> Reservation {
         Reservation { memory: self.memory.clone(), bytes: 0 }
     }
 
     /// Drops unfinished `WITH` queries, which refer back to the context and would keep it alive.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         drop(std::mem::take(&mut *lock(&self.spools)));
     }
 }

@@ -3,7 +3,7 @@
 mod aggregate;
 mod columnar;
 mod common;
-mod context;
+pub(crate) mod context;
 mod distance;
 mod evaluate;
 mod explain;

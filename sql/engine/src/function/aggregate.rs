@@ -51,7 +51,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
 ];
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Fold {
+pub enum Fold {
     Count,
     Sum,
     Average,
@@ -65,7 +65,7 @@ pub(crate) enum Fold {
 
 /// The state of one aggregate in one group.
 #[derive(Default)]
-pub(crate) struct Accumulator {
+pub struct Accumulator {
     count: i64,
     /// The sum of integer operands. Other sums are in `value`.
     integers: i128,
@@ -75,6 +75,7 @@ pub(crate) struct Accumulator {
 }
 
 impl Accumulator {
+    /// Adds the operands of one row.
     pub fn add(&mut self, callee: &Callee, operands: &[Value], memory: &mut Reservation) -> Result<()> {
         match (fold(callee)?, operands.first()) {
             (Fold::Rows(_), _) => {
@@ -104,7 +105,7 @@ impl Accumulator {
     }
 
     /// Adds `count` operands by their sum or extreme.
-    pub fn add_summary(
+    pub(crate) fn add_summary(
         &mut self,
         callee: &Callee,
         (count, value): &(i64, Value),
@@ -117,24 +118,24 @@ impl Accumulator {
     }
 
     /// Adds `count` integers by their sum.
-    pub fn add_integers(&mut self, count: i64, sum: i128) {
+    pub(crate) fn add_integers(&mut self, count: i64, sum: i128) {
         self.count += count;
         self.integers += sum;
     }
 
     /// Returns the sum of its floats. Adding to -0 changes no number.
-    pub fn float_sum(&self) -> f64 {
+    pub(crate) fn float_sum(&self) -> f64 {
         if let Value::Float(sum) = self.value { sum } else { -0.0 }
     }
 
     /// Adds `count` floats, with which [`Accumulator::float_sum`] has become `sum`.
-    pub fn add_floats(&mut self, count: i64, sum: f64) {
+    pub(crate) fn add_floats(&mut self, count: i64, sum: f64) {
         self.count += count;
         self.value = Value::Float(sum);
     }
 
     /// Returns its state for [`Accumulator::add_summary`]; `None` if a sum of integers is too large for that.
-    pub fn summary(&self, callee: &Callee) -> Option<(i64, Value)> {
+    pub(crate) fn summary(&self, callee: &Callee) -> Option<(i64, Value)> {
         let sums_integers = self.count > 0 && matches!(fold(callee), Ok(Fold::Sum | Fold::Average));
         Some(match &self.value {
             Value::Null if sums_integers => (self.count, Value::Int(self.integers.try_into().ok()?)),
@@ -143,7 +144,7 @@ impl Accumulator {
     }
 
     /// Whether [`Accumulator::merged`] equals adding the rows one by one. Sums of floats depend on their order.
-    pub fn can_merge(callee: &Callee) -> bool {
+    pub(crate) fn can_merge(callee: &Callee) -> bool {
         match fold(callee) {
             Ok(Fold::Count | Fold::Least | Fold::Greatest | Fold::Bits) => true,
             Ok(Fold::Sum | Fold::Average | Fold::Spread) => !matches!(callee.result, Type::Float4 | Type::Float8),
@@ -152,7 +153,7 @@ impl Accumulator {
     }
 
     /// Returns the state after its own rows and then those of `later`.
-    pub fn merged(&self, later: &Self, callee: &Callee) -> Result<Self> {
+    pub(crate) fn merged(&self, later: &Self, callee: &Callee) -> Result<Self> {
         let value = match (fold(callee)?, &self.value, &later.value) {
             (_, value, Value::Null) | (_, Value::Null, value) => value.clone(),
             (Fold::Sum | Fold::Average, first, second) => sum(first, second, callee.result)?,
@@ -169,6 +170,7 @@ impl Accumulator {
         Ok(Self { count, integers, value, rows: Vec::new(), spread })
     }
 
+    /// Returns the value of the aggregate over the rows so far.
     pub fn finish(&self, callee: &Callee, context: &Context) -> Result<Value> {
         let total = || if self.value.is_null() { Ok(Numeric::scaled(self.integers, 0)) } else { numeric(&self.value) };
         Ok(match (fold(callee)?, &self.value) {

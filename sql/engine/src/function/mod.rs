@@ -1,7 +1,7 @@
 //! Functions, and operators under their symbols. Each file has a table of signatures and bodies.
 //! A signature reads `name(type, ...) result`; see [`overload`] for what it may hold.
 
-mod aggregate;
+pub(crate) mod aggregate;
 mod array;
 mod datetime;
 mod format;
@@ -11,7 +11,7 @@ mod json_text;
 mod lacking;
 mod network;
 mod number;
-mod overload;
+pub(crate) mod overload;
 mod pattern;
 mod spatial;
 mod spread;
@@ -51,27 +51,34 @@ static TABLES: &[&[Definition]] = &[
     network::FUNCTIONS,
 ];
 
+/// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Body {
+pub enum Body {
     /// Not called if an argument is null; the result is then null.
     Strict(fn(&Call) -> Result<Value>),
     /// Called even with null arguments.
     Lax(fn(&Call) -> Result<Value>),
+    /// As `Lax`, but two calls with the same arguments may differ.
     Volatile(fn(&Call) -> Result<Value>),
     /// Not called if an argument is null; there are then no rows.
     Set(fn(&Call) -> Result<Rows>),
+    /// Folds the rows of a group into one value.
     Aggregate(Fold),
+    /// Reads the rows of a window.
     Window(WindowFunction),
+    /// The data source computes its value.
     Host {
+        /// Whether two calls with the same arguments may differ.
         volatile: bool,
     },
+    /// The data source computes its rows.
     HostSet,
     /// [`DataSource::search`](crate::DataSource::search) with its three arguments. A null text has no rows.
     Search,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum WindowFunction {
+pub enum WindowFunction {
     RowNumber,
     Rank,
     DenseRank,
@@ -87,7 +94,7 @@ pub(crate) enum WindowFunction {
 
 /// A function with the types resolved for one call.
 #[derive(Debug)]
-pub(crate) struct Callee {
+pub struct Callee {
     pub name: String,
     pub body: Body,
     pub types: Vec<Type>,
@@ -97,14 +104,14 @@ pub(crate) struct Callee {
 }
 
 /// The arguments and context passed to a function body.
-pub(crate) struct Call<'a> {
+pub struct Call<'a> {
     args: &'a [Value],
     callee: &'a Callee,
     context: &'a Context,
 }
 
 impl Callee {
-    pub fn call(&self, args: &[Value], context: &Context) -> Result<Value> {
+    pub(crate) fn call(&self, args: &[Value], context: &Context) -> Result<Value> {
         let value = match self.body {
             Body::Strict(_) if args.iter().any(Value::is_null) => Value::Null,
             Body::Strict(body) | Body::Lax(body) | Body::Volatile(body) => body(&Call { args, callee: self, context })?,
@@ -129,16 +136,16 @@ impl Callee {
         })
     }
 
-    pub fn is_volatile(&self) -> bool {
+    pub(crate) fn is_volatile(&self) -> bool {
         matches!(self.body, Body::Volatile(_) | Body::Host { volatile: true })
     }
 
-    pub fn returns_rows(&self) -> bool {
+    pub(crate) fn returns_rows(&self) -> bool {
         matches!(self.body, Body::Set(_) | Body::HostSet | Body::Search)
     }
 
     /// Whether its rows come in this order.
-    pub fn has_order(&self, order: &[Order]) -> bool {
+    pub(crate) fn has_order(&self, order: &[Order]) -> bool {
         let is_score = |column: usize| matches!(self.body, Body::Search) && column + 1 == self.columns.len();
         matches!(order, [Order { column, descending: true, .. }] if is_score(*column))
     }

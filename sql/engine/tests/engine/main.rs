@@ -8,4 +8,5 @@ mod memory;
 mod plans;
 mod postgres;
 mod pushdown;
+mod units;
 mod writes;
