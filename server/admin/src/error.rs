@@ -3,6 +3,7 @@
 use async_graphql::{Error, ErrorExtensions};
 use vivarium_schema::{ApiError, Code, TransactionError, database};
 
+/// Converts the error of a transaction, and keeps its code.
 pub fn refused(abort: TransactionError) -> Error {
     match abort {
         TransactionError::Failed(failure) if failure.extra.iter().any(|(name, _)| *name == "outcome") => {
@@ -69,25 +70,4 @@ pub fn coded(message: String, code: Code) -> Error {
 /// Marks the error of a request that may have committed, as the data plane does.
 fn with_unknown_outcome(error: Error) -> Error {
     error.extend_with(|_, extensions| extensions.set("outcome", "UNKNOWN"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::{Value, json};
-    use vivarium_consensus::Error as Node;
-
-    fn extensions(error: Error) -> Value {
-        json!(error.extensions)
-    }
-
-    #[test]
-    fn an_unknown_outcome_is_reported_however_it_arrives() {
-        let unknown = || TransactionError::from(Node::UnknownOutcome);
-        let of_schema_change = unexpected(&database::Error::Consensus(Node::UnknownOutcome));
-        for error in [refused(unknown()), refused(unknown().into_failure().into()), of_schema_change] {
-            assert_eq!(extensions(error), json!({ "code": "UNAVAILABLE", "outcome": "UNKNOWN" }));
-        }
-        assert_eq!(extensions(refused(Node::Reopened.into())), json!({ "code": "UNAVAILABLE" }));
-    }
 }

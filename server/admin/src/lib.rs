@@ -19,6 +19,8 @@ mod error;
 mod expiry;
 mod grants;
 mod handler;
+#[doc(hidden)]
+pub mod internals;
 mod jobs;
 mod keys;
 mod leftovers;

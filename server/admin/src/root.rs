@@ -79,14 +79,3 @@ pub fn schema(state: AppState, metrics: &Metrics, services: &OutsideServices) ->
         .limit_recursive_depth(RECURSION_MAX)
         .finish()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_schema_is_as_recorded() {
-        let schema = Schema::build(Query::default(), Mutation::default(), EmptySubscription).finish();
-        insta::assert_snapshot!("admin", schema.sdl());
-    }
-}
