@@ -630,6 +630,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
+    #[ignore = "make planted"]
     fn planted_bugs_are_detected() {
         let test = "progress::tests::a_client_is_refused_while_a_checkpoint_is_long_in_coming";
         vivarium_storage::runtime::mutation_testing::assert_killed("clients-wait-for-checkpoint", test);

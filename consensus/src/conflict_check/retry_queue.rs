@@ -303,6 +303,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
+    #[ignore = "make planted"]
     fn the_planted_bug_is_detected() {
         let test = "conflict_check::retry_queue::tests::nodes_take_turns_however_many_operations_each_has";
         vivarium_storage::runtime::mutation_testing::assert_killed("leader-takes-most-turns", test);

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+    #[ignore = "make planted"]
     fn the_planted_bug_is_detected() {
         vivarium_storage::runtime::mutation_testing::assert_killed(
             "pause-counts-as-stall",

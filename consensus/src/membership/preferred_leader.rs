@@ -142,6 +142,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
+    #[ignore = "make planted"]
     fn the_planted_bug_is_detected() {
         let test = "membership::preferred_leader::tests::leadership_stays_without_a_better_region";
         vivarium_storage::runtime::mutation_testing::assert_killed("leadership-bounces", test);

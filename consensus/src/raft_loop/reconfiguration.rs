@@ -293,6 +293,7 @@ mod tests {
 
     #[test]
     #[cfg(all(not(madsim), debug_assertions))]
+    #[ignore = "make planted"]
     fn the_planted_bug_is_detected() {
         let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_zones";
         vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-zones", test);

@@ -108,6 +108,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
+    #[ignore = "make planted"]
     fn planted_bugs_are_detected() {
         let test = "raft_loop::renewal::tests::freshness_counts_from_the_request_once_its_index_is_applied";
         for bug in ["freshness-counts-from-answer", "freshness-counts-before-apply"] {

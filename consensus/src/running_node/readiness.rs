@@ -274,6 +274,7 @@ mod tests {
 
     #[test]
     #[cfg(all(not(madsim), debug_assertions))]
+    #[ignore = "make planted"]
     fn planted_bugs_are_detected() {
         for (bug, test) in [
             ("ready-without-shards", "paused_moves_hold_up_a_replacement_but_not_a_further_node"),

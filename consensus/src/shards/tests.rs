@@ -197,6 +197,7 @@ fn every_step_is_safe_and_the_steps_end_in_balance() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in ["replica-released-before-copy-ends", "placement-ignores-zones", "cover-assigns-shard-twice"] {
         let test = "shards::tests::every_step_is_safe_and_the_steps_end_in_balance";
@@ -269,6 +270,7 @@ fn a_survey_names_each_loss_that_the_cluster_does_not_survive() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn planted_bugs_of_regions_are_detected() {
     for (bug, test) in [
         ("placement-ignores-regions", "each_region_holds_all_data_and_no_read_leaves_it"),

@@ -212,6 +212,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
+    #[ignore = "make planted"]
     fn planted_bugs_are_detected() {
         let test = "state_machine::prepare_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
         vivarium_storage::runtime::mutation_testing::assert_killed("prepared-writes-deleted-early", test);

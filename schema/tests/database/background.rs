@@ -101,7 +101,7 @@ async fn a_failing_task_is_counted_until_it_recovers() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_silent_failure_is_detected() {
     assert_killed("background-failure-is-silent", "background::a_failing_task_is_counted_until_it_recovers");
 }

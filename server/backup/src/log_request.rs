@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+    #[ignore = "make planted"]
     fn the_planted_bug_of_an_ignored_clock_step_is_detected() {
         let test = "log_request::tests::a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions";
         runtime::mutation_testing::assert_killed("backup-ignores-clock-step", test);

@@ -308,7 +308,7 @@ fn the_links_of_a_model_of_prisma_to_itself_keep_their_direction() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_foreign_exports_are_killed() {
     let deleted = "foreign_exports::amplify_arrives_without_its_bookkeeping_and_its_deleted_items";
     assert_killed("import-revives-deleted-items", deleted);

@@ -38,7 +38,7 @@ fn a_response_is_counted_until_it_is_read() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_responses_is_detected() {
     assert_killed("unread-response-is-not-counted", "unread_responses::a_response_is_counted_until_it_is_read");
 }

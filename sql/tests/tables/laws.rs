@@ -200,7 +200,7 @@ fn the_first_statement_of_a_compiler_shares_the_unchanged_collections() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_killed() {
     assert_killed("changed-collection-keeps-its-json", "laws::kept_work_changes_no_result");
     assert_killed("draft-keeps-an-old-table", "laws::kept_work_changes_no_result");

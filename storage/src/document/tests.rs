@@ -408,7 +408,7 @@ fn long_new_values_end_a_patched_segment() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_of_patches_are_detected() {
     for bug in ["patch-shares-changed-column", "patch-keeps-replaced-values"] {
         assert_killed(bug, "document::tests::a_column_and_its_copies_have_exactly_the_stored_values");

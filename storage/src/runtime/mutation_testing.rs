@@ -26,11 +26,14 @@ pub fn ignore_planted_bug() {
 }
 
 /// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. The caller's full name
-/// must contain `planted_bug`, by which `make planted` selects it.
+/// must contain `planted_bug`, by which `make planted` selects it, and the caller must be marked `#[ignore]`.
 ///
 /// # Panics
-/// Unless that test exists and fails. Without debug assertions no bug can be planted, so callers are ignored there.
+/// Unless that test exists and fails. Only builds with debug assertions can plant a bug.
 pub fn assert_killed(id: &str, test: &str) {
+    let runs_ignored_tests =
+        std::env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
+    assert!(runs_ignored_tests, "a test that plants a bug needs the attribute #[ignore = \"make planted\"]");
     let output = Command::new(std::env::current_exe().expect("a test has an executable"))
         .args(["--exact", test, "--color", "never"])
         .env(VARIABLE, id)

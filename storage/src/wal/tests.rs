@@ -454,6 +454,7 @@ fn a_repeated_batch_may_purge_its_own_entries() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn the_planted_bug_is_detected() {
     let test = "wal::tests::a_repeated_batch_may_purge_its_own_entries";
     crate::runtime::mutation_testing::assert_killed("repeated-batch-applied-twice", test);

@@ -235,6 +235,7 @@ async fn entries_beyond_a_damaged_one_do_not_lead_to_a_newer_log() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     let test = "membership::forced_recovery::merge_tests::a_later_term_does_not_replace_committed_entries";
     for bug in ["recovery-prefers-replaced-entries", "recovery-forgets-replicas"] {

@@ -302,6 +302,7 @@ async fn a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn the_planted_bug_is_detected() {
     let test = "node::tests::a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_it_blocks";
     vivarium_storage::runtime::mutation_testing::assert_killed("callers-wait-for-blocked-reopening", test);

@@ -81,6 +81,7 @@ fn a_transfer_ends_a_batch_and_loses_none_of_it() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("batch-ends-with-its-first-append", "a_batch_of_several_appends_waits_only_for_flow_control"),

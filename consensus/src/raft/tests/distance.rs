@@ -157,6 +157,7 @@ fn a_large_probe_is_repeated_only_after_it_could_have_arrived() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("asker-confirms-other-reads", "a_delayed_request_confirms_no_read_of_a_deposed_leader"),

@@ -217,6 +217,7 @@ fn an_earlier_release_is_neither_fed_nor_a_source() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("page-includes-uncommitted", "a_page_has_only_committed_entries"),

@@ -125,6 +125,7 @@ async fn long_a_read_waits_for_a_live_replica_and_not_for_others() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     let test = "shard_rpc::router::tests::a_slow_replica_is_asked_once_and_its_answer_is_used";
     vivarium_storage::runtime::mutation_testing::assert_killed("slow-replica-is-taken-for-dead", test);

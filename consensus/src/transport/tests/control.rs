@@ -66,7 +66,7 @@ async fn a_long_frame_counts_as_a_ping_before_it_ends() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_is_detected() {
     assert_killed("long-frame-is-silence", "transport::tests::control::a_long_frame_counts_as_a_ping_before_it_ends");
 }

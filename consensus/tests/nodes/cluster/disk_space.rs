@@ -47,7 +47,7 @@ async fn a_node_refuses_writes_while_the_disk_of_another_is_full() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_are_detected() {
     for bug in ["reserve-not-kept", "disk-alarm-not-sent"] {
         let test = "cluster::disk_space::a_node_refuses_writes_while_the_disk_of_another_is_full";

@@ -154,6 +154,7 @@ async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("prefetched-document-counts-as-newest", "a_unique_entry_and_its_document_take_one_call"),

@@ -275,6 +275,7 @@ async fn long_voters_are_exchanged_until_a_zone_can_fail() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("last-shard-copy-removed-with-node", "the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed"),

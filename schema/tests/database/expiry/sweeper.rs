@@ -73,6 +73,7 @@ async fn a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn the_planted_bug_of_the_lag_is_found() {
     let test = "expiry::sweeper::a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other";
     vivarium_storage::runtime::mutation_testing::assert_killed("lag-omits-undeletable-record", test);

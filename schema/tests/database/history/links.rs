@@ -52,7 +52,7 @@ async fn a_link_to_a_hidden_record_is_no_change() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_reported_hidden_link_is_found() {
     assert_killed("changed-links-include-hidden", "history::links::a_link_to_a_hidden_record_is_no_change");
 }

@@ -355,7 +355,7 @@ fn a_rule_over_several_relations_reads_few_records_of_others() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in [
         "selected-streams-are-not-merged",

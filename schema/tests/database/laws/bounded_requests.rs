@@ -449,7 +449,7 @@ fn a_request_that_has_waited_for_memory_is_not_overtaken() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "planted bugs need debug assertions")]
+#[ignore = "make planted"]
 fn planted_bugs_are_killed() {
     for (bug, test) in [
         ("highlights-are-not-metered", "work_ends_at_the_deadline"),

@@ -186,7 +186,7 @@ fn a_nested_list_follows_its_variables_and_its_schema() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in
         ["columns-ignore-rules", "segment-lacks-own-writes", "column-null-compares-false", "column-sort-drops-ties"]

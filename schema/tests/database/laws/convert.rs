@@ -116,7 +116,7 @@ fn a_converted_schema_compiles_and_opens_nothing() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_that_opens_an_embedded_value_is_killed() {
     assert_killed("converted-embedded-value-is-open", "laws::convert::a_converted_schema_compiles_and_opens_nothing");
 }

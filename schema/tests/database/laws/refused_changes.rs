@@ -90,7 +90,7 @@ async fn a_refused_change_leaves_nothing() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_backfill_in_place_is_found() {
     assert_killed("backfill-overwrites-served-values", "laws::refused_changes::a_refused_change_leaves_nothing");
 }

@@ -104,25 +104,25 @@ async fn a_copy_equals_the_database_or_its_stream_ends() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_an_ignored_schema_change_is_found() {
     assert_killed("stream-ignores-schema-change", LAW);
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_ignored_rights_is_found() {
     assert_killed("stream-outlives-its-rights", LAW);
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_ignored_claims_is_found() {
     assert_killed("stream-resumes-under-other-claims", LAW);
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_ignored_relations_is_found() {
     assert_killed("stream-ignores-relations-of-rules", LAW);
 }

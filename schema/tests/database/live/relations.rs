@@ -112,7 +112,7 @@ async fn long_a_commit_that_moves_too_many_records_ends_the_stream() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_ignored_links_and_horizons_are_found() {
     assert_killed(
         "stream-ignores-links",

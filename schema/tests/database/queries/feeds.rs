@@ -88,7 +88,7 @@ async fn an_index_for_a_part_of_the_order_is_not_chosen_where_scans_are_refused(
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     assert_killed("only-first-relatives-are-tested", "queries::feeds::the_last_of_many_relatives_counts");
 }

@@ -10,7 +10,7 @@ mod trigrams;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_killed() {
     for (bug, test) in [
         ("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds"),

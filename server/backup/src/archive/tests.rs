@@ -81,7 +81,7 @@ fn a_clock_that_was_ahead_hides_no_gap() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_hidden_gap_is_detected() {
     let test = "archive::tests::a_clock_that_was_ahead_hides_no_gap";
     vivarium_storage::runtime::mutation_testing::assert_killed("backup-trusts-clock-across-gap", test);

@@ -216,7 +216,7 @@ fn an_upload_is_whole_or_absent_whichever_request_fails() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_a_store_are_detected() {
     for (bug, test) in [
         ("backup-frame-assumed-stored", "a_log_has_each_commit_once_whichever_request_fails"),

@@ -201,6 +201,7 @@ fn explicit_budgets_stay_on_any_machine() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn the_budgets_kill_their_planted_bug() {
     let test = "config::tests::the_default_budgets_add_up_to_less_than_the_memory";
     vivarium_storage::runtime::mutation_testing::assert_killed("memory-defaults-do-not-shrink", test);

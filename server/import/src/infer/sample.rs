@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+    #[ignore = "make planted"]
     fn the_planted_bug_is_detected() {
         let test = "infer::sample::tests::a_start_gives_the_schema_of_its_whole_records_wherever_it_ends";
         assert_killed("infer-reads-a-cut-record", test);

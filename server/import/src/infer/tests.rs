@@ -203,6 +203,7 @@ fn addresses_versions_and_phone_numbers_are_text() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn inference_kills_its_planted_bugs() {
     assert_killed("infer-proposes-the-first-wide-line", "infer::tests::the_proposed_skip_leads_to_the_header");
     assert_killed("infer-takes-codes-for-numbers", "infer::tests::addresses_versions_and_phone_numbers_are_text");

@@ -123,7 +123,7 @@ fn a_socket_whose_large_message_does_not_arrive_is_closed() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_bodies_are_detected() {
     for (bug, test) in [
         ("bodies-are-not-counted", "a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does"),

@@ -87,7 +87,7 @@ fn a_passkey_signs_in_only_at_its_site_with_its_key_and_once_for_a_challenge() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_an_unchecked_origin_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "passkey-origin-is-not-checked",

@@ -244,7 +244,7 @@ fn unsafe_settings_stop_the_start() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_providers_are_detected() {
     assert_killed(
         "state-is-not-checked",

@@ -57,6 +57,7 @@ fn links_stay_under_the_path_prefix() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
     assert_killed("links-leave-the-path-prefix", "auth::proxies::links_stay_under_the_path_prefix");

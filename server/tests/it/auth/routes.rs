@@ -56,7 +56,7 @@ fn a_stranger_with_only_the_url_gets_nothing() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_an_open_export_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "export-needs-no-privilege",

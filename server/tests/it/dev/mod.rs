@@ -71,6 +71,7 @@ fn texts(server: &Server) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn planted_bugs_are_found() {
     for (bug, test) in [
         ("program-of-a-project-is-admin", "dev::files::rules_bind_every_caller_without_the_key"),

@@ -156,7 +156,7 @@ fn no_uploaded_page_runs_in_the_origin_of_the_server() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_downloads_are_detected() {
     assert_killed(
         "download-skips-field-rule",

@@ -68,7 +68,7 @@ fn long_endless_writes_do_not_starve_an_upload() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_the_pace_are_detected() {
     for bug in ["uploads-are-not-paced", "lone-uploads-are-paced"] {
         assert_killed(bug, "files::pace::an_upload_waits_only_after_another_write");

@@ -39,6 +39,7 @@ fn many(files: &[Sample]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs curl: make test-curl"]
 fn curl_uploads_a_file_whose_members_filter_and_add_up() {
     let instance = docs();
     let Instance { server, dir } = &instance;
@@ -124,7 +125,7 @@ fn a_form_of_another_site_cannot_upload() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_uploads_is_detected() {
     assert_killed("upload-needs-no-preflight", "files::uploads::a_form_of_another_site_cannot_upload");
 }

@@ -106,7 +106,7 @@ fn long_ten_times_the_rows_need_no_more_reads() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_of_plans_are_found() {
     for bug in ["sql-sorts-ties-by-id", "selected-streams-are-not-merged", "join-reads-only-its-limit"] {
         assert_killed(bug, "laws::bounded_plans::a_statement_that_an_index_serves_reads_few_rows");

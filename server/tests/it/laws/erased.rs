@@ -135,6 +135,7 @@ fn what_must_be_gone_is_in_no_file_no_new_backup_and_no_log() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn erasure_law_kills_its_planted_bugs() {
     for bug in [
         "erasure-ignores-deleted-holders",

@@ -103,6 +103,7 @@ fn an_import_stores_what_the_file_says() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn import_law_kills_its_planted_bugs() {
     for bug in [
         "import-takes-first-similar-label",

@@ -71,6 +71,7 @@ fn an_import_is_honest_about_lost_answers() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn import_proxy_law_kills_its_planted_bugs() {
     for bug in ["import-gives-up-at-a-proxy", "import-denies-lost-batch"] {
         assert_killed(bug, "laws::import_proxy::an_import_is_honest_about_lost_answers");
@@ -102,6 +103,7 @@ fn a_place_is_used_once() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn a_reused_place_is_a_planted_bug_that_is_killed() {
     assert_killed("import-reuses-taken-place", "laws::import_proxy::a_place_is_used_once");
 }

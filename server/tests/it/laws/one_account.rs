@@ -371,7 +371,7 @@ fn one_person_has_one_account_and_none_inherits() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_law_kills_its_planted_bugs() {
     for bug in ["updated-login-keeps-capitals", "login-with-capitals-is-free", "user-chooses-account-id"] {
         assert_killed(bug, "laws::one_account::one_person_has_one_account_and_none_inherits");

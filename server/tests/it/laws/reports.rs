@@ -134,7 +134,7 @@ fn a_report_from_columns_equals_that_from_rows() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in ["packed-column-loses-nulls", "columns-ignore-spellings"] {
         assert_killed(bug, "laws::reports::a_report_from_columns_equals_that_from_rows");

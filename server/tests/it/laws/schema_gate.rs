@@ -181,7 +181,7 @@ async fn every_door_has_the_same_checks_and_a_change_is_whole() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_of_the_gate_are_found() {
     for bug in [
         "ddl-drops-protections",

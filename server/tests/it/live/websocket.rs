@@ -69,6 +69,7 @@ fn a_change_stream_resumes_after_the_token_in_its_extensions() {
 }
 
 #[test]
+#[ignore = "make planted"]
 fn the_planted_bug_of_resuming_is_found() {
     assert_killed("socket-ignores-after", "live::websocket::a_change_stream_resumes_after_the_token_in_its_extensions");
 }

@@ -10,7 +10,7 @@ pub mod slow_log;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bugs_are_detected() {
     for (bug, test) in [
         ("slow-log-keeps-literals", "observe::slow_log::a_line_names_its_operation_and_no_value"),

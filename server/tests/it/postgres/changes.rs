@@ -32,7 +32,7 @@ fn a_batch_is_applied_once_and_whole_or_not_at_all() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_repeated_batch_is_detected() {
     let test = "postgres::changes::a_batch_is_applied_once_and_whole_or_not_at_all";
     vivarium_storage::runtime::mutation_testing::assert_killed("import-position-not-checked", test);
@@ -60,7 +60,7 @@ fn clearing_and_sweeping_run_no_delete_rule() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_cascading_sweep_is_detected() {
     let test = "postgres::changes::clearing_and_sweeping_run_no_delete_rule";
     vivarium_storage::runtime::mutation_testing::assert_killed("restart-runs-delete-rules", test);

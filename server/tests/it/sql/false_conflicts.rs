@@ -206,7 +206,7 @@ fn a_role_goes_on_after_ddl_on_another_table() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("reference-not-in-read-set", "a_foreign_key_depends_on_the_existence_and_the_key_of_its_row"),

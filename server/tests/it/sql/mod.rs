@@ -41,7 +41,7 @@ mod write_statements;
 mod writes;
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("sql-block-forgets-earlier-reads", "sql::transactions::write_skew_aborts_the_second_commit"),

@@ -248,7 +248,7 @@ fn no_default_fills_the_fields_of_a_key_by_value() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("cascade-skips-checks-of-keys", "a_check_compares_a_foreign_key_with_constants"),

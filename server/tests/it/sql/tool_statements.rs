@@ -296,7 +296,7 @@ fn disabled_triggers_hold_for_all_sessions_once_they_are_committed() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn the_planted_bug_of_disabled_triggers_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "disabled-triggers-end-at-commit",

@@ -171,7 +171,7 @@ fn large_commits_keep_the_history_of_every_key() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in [
         "old-view-reads-later-files",

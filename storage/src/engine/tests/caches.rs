@@ -167,7 +167,7 @@ fn the_first_chunk_of_a_file_does_not_make_its_record_new() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for bug in [
         "row-cached-after-its-eviction",

@@ -239,7 +239,7 @@ fn a_folder_that_takes_no_file_only_costs_time() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("column-file-is-not-checked", "files_change_no_answer_whatever_happens_to_them"),

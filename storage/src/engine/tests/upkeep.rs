@@ -397,6 +397,7 @@ fn no_block_is_too_large_for_a_small_cache_also_in_an_earlier_folder() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn the_planted_bugs_of_upkeep_are_detected() {
     for (bug, test) in [
         ("gap-hides-new-rows", "scans_seek_past_the_deleted_rows_of_a_queue"),

@@ -167,6 +167,7 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn the_planted_bugs_are_detected() {
     for (bug, test) in [
         ("check-ignores-lag", "the_check_names_each_reason_not_to_stop_a_node"),

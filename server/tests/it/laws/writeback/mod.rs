@@ -64,7 +64,7 @@ fn a_write_changes_only_what_it_means_to() {
 }
 
 #[test]
-#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+#[ignore = "make planted"]
 fn its_planted_bugs_are_detected() {
     for bug in [
         "null-erases-hidden-value",

@@ -100,6 +100,7 @@ fn an_entry_that_is_rewritten_during_its_chunk_keeps_its_version() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     use crate::runtime::mutation_testing::assert_killed;
     assert_killed("stale-chunk-accepted", "engine::shards::tests::chunks::a_chunk_that_outlives_a_restart_is_stale");

@@ -161,6 +161,7 @@ fn a_set_of_shards_reads_as_ranges() {
 
 #[test]
 #[cfg(debug_assertions)]
+#[ignore = "make planted"]
 fn planted_bugs_are_detected() {
     let test = "engine::shards::tests::past::pairs_are_read_as_of_an_earlier_version_until_the_store_reopens";
     crate::runtime::mutation_testing::assert_killed("replica-returns-newest-pairs", test);
