@@ -50,8 +50,9 @@ const LOADING_KEYS: &str = "This node is waiting for its master keys. Its key co
 /// The exit code after a second signal: the shell's code for an interrupted program.
 pub const EXIT_AT_ONCE: i32 = 130;
 
-/// A hook that runs once the server answers, before its address is printed. `demo` and `dev` load their data here.
-pub type AfterStart = Box<dyn FnOnce(SocketAddr, Database) -> Result<(), CliError> + Send>;
+/// A hook that runs once the server answers, and before it says that it is ready. `demo` and `dev` load their data
+/// here. The hook may return a greeting, which is printed below the server's address.
+pub type AfterStart = Box<dyn FnOnce(SocketAddr, Database) -> Result<Option<String>, CliError> + Send>;
 
 /// Serves until a signal arrives or the node stops.
 ///
@@ -215,15 +216,16 @@ async fn serve_node(
     let server = tokio::spawn(vivarium_http::serve(listener, service, shutdown_requested, settings.http.drain_max()));
 
     // A cluster node announces itself now, even if it still waits for peers. A standalone node first completes the
-    // steps that can fail.
-    if settings.cluster.is_some() && settings.join_token.is_none() {
+    // steps that can fail, and so does a node that has data to load.
+    let announces_early = settings.cluster.is_some() && after_start.is_none();
+    if announces_early && settings.join_token.is_none() {
         announce(address, settings)?;
     }
     let mut stopped = stopping.clone();
     let watched = SchemaPaths::of(settings).filter(|_| settings.dev).zip(schema.clone());
     let started = tokio::select! {
         started = start(settings, schema, after_start, address, &state) => started,
-        _ = stopped.wait_for(Option::is_some) => Ok(()),
+        _ = stopped.wait_for(Option::is_some) => Ok(None),
     };
     // If the node stopped, report that rather than the resulting startup error.
     if started.is_err() && state.node().status().stopped.is_some() {
@@ -231,22 +233,25 @@ async fn serve_node(
         let _ = stopped.wait_for(Option::is_some).await;
     }
     // A signal interrupts the start hook; that is not a failure.
-    let started = if stopping.borrow().is_some() { Ok(()) } else { started };
+    let started = if stopping.borrow().is_some() { Ok(None) } else { started };
     match (&started, state.database()) {
-        (Ok(()), Some(database)) => {
+        (Ok(greeting), Some(database)) => {
             tasks.spawn(warnings.clone().log(state.clone()));
             if let Some((paths, applied)) = watched {
                 tasks.spawn(schema_file::watch(paths, applied, database.clone(), warnings));
             }
-            if settings.cluster.is_none() {
+            if !announces_early && settings.join_token.is_none() {
                 announce(address, settings)?;
+            }
+            if let Some(greeting) = greeting {
+                output::print_info(greeting);
             }
             // Skip the hints when another program started the server.
             if !settings.until_input_ends {
                 explain_empty(&url(address, settings), database).await;
             }
         }
-        (Ok(()), None) => {}
+        (Ok(_), None) => {}
         (Err(_), _) => {
             stop.send_replace(Some(StopReason::Signal("a failed start")));
         }
@@ -264,14 +269,17 @@ async fn serve_node(
     }
 }
 
-/// Opens the database, applies the schema and runs the start hook.
+/// Opens the database, applies the schema and runs the start hook. Returns the hook's greeting.
 async fn start(
     settings: &Settings,
     schema: Option<SchemaFile>,
     after_start: Option<AfterStart>,
     address: SocketAddr,
     state: &AppState,
-) -> Result<(), CliError> {
+) -> Result<Option<String>, CliError> {
+    if after_start.is_some() {
+        state.begin_seeding();
+    }
     if settings.join_token.is_some() {
         wait_until_replicated(state.node()).await;
     }
@@ -295,15 +303,12 @@ async fn start(
         let status = state.node().status();
         tracing::info!(node = status.node, leader = status.leader, "caught up with the cluster");
     }
-    match after_start {
-        Some(after_start) => {
-            let database = state.databases().main().clone();
-            tokio::task::spawn_blocking(move || after_start(address, database))
-                .await
-                .expect("the start hook does not panic")
-        }
-        None => Ok(()),
-    }
+    let Some(after_start) = after_start else { return Ok(None) };
+    let database = state.databases().main().clone();
+    let hook = tokio::task::spawn_blocking(move || after_start(address, database));
+    let greeting = hook.await.expect("the start hook does not panic")?;
+    state.end_seeding();
+    Ok(greeting)
 }
 
 /// Keeps the database closed while its cluster has a single voter.

@@ -4,6 +4,7 @@
 
 use crate::master_keys::KeyLoader;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node};
@@ -24,13 +25,21 @@ pub struct AppState {
     data_dir: Arc<Path>,
     keys: Arc<KeyLoader>,
     database: Arc<OnceLock<Database>>,
+    is_seeding: Arc<AtomicBool>,
 }
 
 impl AppState {
     /// A node whose database is not open yet.
     pub fn new(node: Node, limits: Limits, data_dir: &Path, keys: Arc<KeyLoader>) -> AppState {
         let databases = Databases::new(node.clone(), limits);
-        AppState { node, databases, data_dir: data_dir.into(), keys, database: Arc::default() }
+        AppState {
+            node,
+            databases,
+            data_dir: data_dir.into(),
+            keys,
+            database: Arc::default(),
+            is_seeding: Arc::default(),
+        }
     }
 
     /// All databases of the cluster.
@@ -62,6 +71,21 @@ impl AppState {
     pub fn open(&self, database: Database) {
         // A repeated call passes an equivalent database.
         let _ = self.database.set(database);
+    }
+
+    /// Marks that the server loads its first data. It answers requests meanwhile, since the data arrives through them.
+    pub fn begin_seeding(&self) {
+        self.is_seeding.store(true, Ordering::Release);
+    }
+
+    /// Marks that the first data is there.
+    pub fn end_seeding(&self) {
+        self.is_seeding.store(false, Ordering::Release);
+    }
+
+    /// Whether the server still loads its first data.
+    pub fn is_seeding(&self) -> bool {
+        self.is_seeding.load(Ordering::Acquire)
     }
 
     /// Why the next node may not be stopped although this one serves, as a sentence fragment. `None` too while the

@@ -1,9 +1,10 @@
 //! Every command against a real server: its output streams and its exit code.
 
-use crate::harness::cluster::until;
-use crate::harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
+use crate::harness::cluster::{free_address, until};
+use crate::harness::{NOTES, Reply, Server, TestDir, fail, request, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::Write;
+use std::net::TcpStream;
 use std::process::Stdio;
 
 /// Runs a command with text on its standard input.
@@ -296,6 +297,34 @@ fn the_demo_fills_its_shop_once() {
     assert!(server.stop().0.success());
     let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
     assert_eq!(server.data(count, json!({}))["reviews"]["totalCount"], 63, "what the user deleted stays deleted");
+}
+
+#[test]
+fn the_demo_is_ready_with_its_data_and_suggests_a_query_that_works() {
+    let test_dir = TestDir::new();
+    let address = free_address();
+    let arguments = ["--data", &test_dir.text("demo"), "--listen", &address];
+    let get = |path: &str| {
+        let mut stream = TcpStream::connect(&address)?;
+        stream.write_all(&request("GET", path, &[], b""))?;
+        Reply::read(stream)
+    };
+    let server = std::thread::scope(|scope| {
+        let starting = scope.spawn(|| Server::try_start("demo", &arguments).unwrap());
+        until("the demo is ready", || get("/health/ready").ok().filter(|reply| reply.status == 200));
+        assert_eq!(get("/db/todos/rest/todos").unwrap().status, 200, "this database is the last to be created");
+        starting.join().unwrap()
+    });
+
+    let lines = std::iter::repeat_with(|| server.await_log(""));
+    let said: Vec<String> = lines.take_while(|line| !line.contains("To start afresh")).collect();
+    let is_log = |line: &&String| line.starts_with(|first: char| first.is_ascii_digit());
+    for line in said.iter().filter(is_log) {
+        assert!(line.contains("this build is unoptimised") || line.contains("this is a test build"), "{said:#?}");
+    }
+    let body = said.iter().find_map(|line| line.trim().strip_prefix("-d '")?.strip_suffix('\'')).unwrap();
+    let answer = server.post("/graphql", None, &serde_json::from_str(body).unwrap()).json();
+    assert_eq!(answer["data"]["products"]["nodes"][0]["title"], "Bird of paradise", "{answer}");
 }
 
 #[test]

@@ -36,6 +36,9 @@ pub struct ServeFlags {
     /// Grant the access of --dev without a schema file; used by the nodes of a demo
     #[arg(long, hide = true)]
     pub dev_access: bool,
+    /// Set by `vivarium demo`
+    #[arg(skip)]
+    pub is_demo: bool,
     /// Set by `demo --with-key`
     #[arg(skip)]
     pub is_keyed_demo: bool,

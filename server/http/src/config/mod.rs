@@ -58,6 +58,10 @@ const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
 /// `vivarium dev` shares its terminal with the app, so it leaves out the steps of a start and a stop.
 const PROJECT_LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn,vivarium_consensus=warn,\
                                           vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn";
+/// `vivarium demo` also leaves out the steps that create its sample data.
+const DEMO_LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn,vivarium_consensus=warn,\
+                                       vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn,\
+                                       vivarium::schema_file=warn,audit=warn";
 
 /// How the log is written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]

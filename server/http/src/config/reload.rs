@@ -1,7 +1,9 @@
 //! The settings that a running server reads again. Options and the environment override the file, as they do at a start.
 
 use super::file::ConfigFile;
-use super::{LOG_FILTER_DEFAULT, PROJECT_LOG_FILTER_DEFAULT, PeerTlsFiles, ServeFlags, SettingsError};
+use super::{
+    DEMO_LOG_FILTER_DEFAULT, LOG_FILTER_DEFAULT, PROJECT_LOG_FILTER_DEFAULT, PeerTlsFiles, ServeFlags, SettingsError,
+};
 use crate::functions::FunctionServices;
 use std::path::PathBuf;
 use vivarium_consensus::PeerTls;
@@ -12,7 +14,7 @@ pub struct ReloadSource {
     config: Option<PathBuf>,
     log_filter: Option<String>,
     peer_tls: PeerTlsFiles,
-    is_project: bool,
+    log_filter_default: &'static str,
     /// A node without a cluster address reads no certificates.
     pub(super) has_cluster: bool,
 }
@@ -29,18 +31,24 @@ pub struct Reloaded {
 
 impl ReloadSource {
     pub(super) fn of(flags: &ServeFlags) -> ReloadSource {
+        let log_filter_default = if flags.is_project {
+            PROJECT_LOG_FILTER_DEFAULT
+        } else if flags.is_demo {
+            DEMO_LOG_FILTER_DEFAULT
+        } else {
+            LOG_FILTER_DEFAULT
+        };
         ReloadSource {
             config: flags.config.clone(),
             log_filter: flags.log_filter.clone(),
             peer_tls: flags.peer_tls.clone(),
-            is_project: flags.is_project,
+            log_filter_default,
             has_cluster: false,
         }
     }
 
     pub(super) fn log_filter(&self, in_file: Option<String>) -> String {
-        let default = if self.is_project { PROJECT_LOG_FILTER_DEFAULT } else { LOG_FILTER_DEFAULT };
-        self.log_filter.clone().or(in_file).unwrap_or_else(|| default.to_owned())
+        self.log_filter.clone().or(in_file).unwrap_or_else(|| self.log_filter_default.to_owned())
     }
 
     /// Reads the files. It blocks.

@@ -28,6 +28,7 @@ async fn not_ready_reason(service: &HttpService) -> Option<String> {
     let state = service.state();
     match state.not_ready_reason().or_else(|| state.shortfall()) {
         Some(reason) => Some(reason),
+        None if state.is_seeding() => Some("it is loading its first data".to_owned()),
         None => state.lag().await,
     }
 }

@@ -3,7 +3,7 @@
 use crate::client::{Client, ClientOptions, Credential};
 use crate::schema_file::SchemaFile;
 use crate::serve;
-use crate::terminal::{CliError, Exit, output};
+use crate::terminal::{CliError, Exit};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use vivarium_http::admin_key;
 use vivarium_http::config::Settings;
@@ -26,13 +26,12 @@ pub fn run(mut settings: Settings, schema: SchemaFile) -> Result<(), CliError> {
         let options = ClientOptions { credential: Credential::given(Some(&key_file))?, ..ClientOptions::default() };
         super::fill(&Client::with_options(&format!("http://{}", SocketAddr::new(loopback, port)), options)?)?;
         let key = admin_key::read(&key_file).map_err(|error| CliError::file("read", &key_file, &error))?;
-        output::print_info(&format!(
-            "Open this link in a browser to explore the shop. If you published another port, use that:\n\n    \
+        Ok(Some(format!(
+            "\nOpen this link in a browser to explore the shop. If you published another port, use that:\n\n    \
              http://localhost:{port}/#key={key}\n\nPrograms send the key as `Authorization: Bearer KEY`, and the \
              command line takes it from VIVARIUM_KEY.\nThe demo is not encrypted: publish its port on 127.0.0.1 only. \
              Ctrl-C stops it.\n"
-        ));
-        Ok(())
+        )))
     };
     serve::run(settings, Some(schema), Some(Box::new(after_start)))
 }

@@ -32,6 +32,9 @@ const MODULE: &str = include_str!("../../../demo/shop/app.js");
 const TODOS: &str = "todos";
 const TODOS_SCHEMA: &str = include_str!("../../../demo/todos.graphql");
 
+/// The query that the demo suggests.
+const FIRST_QUERY: &str = "{ products(first: 2, orderBy: { price: DESC }) { nodes { title price } } }";
+
 /// The shop's records, in the order in which they are imported.
 const RECORDS: &[(&str, &str)] = &[
     ("Category", include_str!("../../../demo/shop/Category.jsonl")),
@@ -91,7 +94,8 @@ impl Demo {
             }
             return cluster::run(&settings, nodes, self.regions);
         }
-        let mut settings = Settings::resolve(ServeFlags { is_keyed_demo: self.with_key, ..self.flags }, DATA_DEFAULT)?;
+        let flags = ServeFlags { is_demo: true, is_keyed_demo: self.with_key, ..self.flags };
+        let mut settings = Settings::resolve(flags, DATA_DEFAULT)?;
         let schema = shop_schema();
         if self.with_key {
             return keyed::run(settings, schema);
@@ -100,8 +104,7 @@ impl Demo {
         let data = settings.data.clone();
         let after_start = move |address: SocketAddr, _| {
             fill(&Client::new(&format!("http://{address}"))?)?;
-            output::print_info(&next_steps(address, &data));
-            Ok(())
+            Ok(Some(greeting(address, &data)))
         };
         serve::run(settings, Some(schema), Some(Box::new(after_start)))
     }
@@ -124,13 +127,21 @@ fn fill(client: &Client) -> Result<(), CliError> {
     create_todos(client.clone())
 }
 
-/// How to open, stop and reset the demo.
+/// Invites the user to send a first query.
+fn greeting(address: SocketAddr, data: &Path) -> String {
+    format!(
+        "\nThe sample shop is ready. Try a query in another terminal:\n\n    \
+         curl -s {address}/graphql -H 'content-type: application/json' \\\n      \
+         -d '{{\"query\":\"{FIRST_QUERY}\"}}'\n\n{}",
+        next_steps(address, data)
+    )
+}
+
+/// How to go on, and how to stop and reset the demo.
 fn next_steps(address: SocketAddr, data: &Path) -> String {
     format!(
-        "Open http://{address} in a browser to explore the shop.\n\nThe database {TODOS} has user accounts and access rules. To \
-         start its app, run this in Vivarium's source folder:\n\n    cd examples/todos && npm install && \
-         VITE_VIVARIUM_URL=http://{address}/db/{TODOS} npm run dev\n\nCtrl-C stops the demo; its data stays in {}.\nTo start \
-         afresh, stop it and delete that folder.\n",
+        "Next, open http://{address} in a browser for a tour of the shop.\n\n\
+         Ctrl-C stops the demo; its data stays in {}.\nTo start afresh, stop it and delete that folder.\n",
         data.display()
     )
 }

@@ -40,7 +40,7 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
             state::commit_reset()?;
             output::print_info("The old data is deleted.");
         }
-        Ok(())
+        Ok(None)
     };
     let served = serve::run(settings, schema, Some(Box::new(after_start)));
     state.settle()?;

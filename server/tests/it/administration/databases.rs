@@ -55,7 +55,6 @@ fn a_database_admin_manages_only_that_database_and_check_covers_all() {
 fn the_demo_lets_a_local_page_sign_up_for_todos() {
     let dir = TestDir::new();
     let server = Server::try_start("demo", &["--data", &dir.text("demo")]).unwrap();
-    assert!(server.await_log("npm run dev").contains(&format!("{}/db/todos", server.url)));
     let headers = [("origin", "http://localhost:5173"), ("content-type", "application/json")];
     let body = br#"{"email":"ada@example.org","password":"a long password"}"#;
     let reply = server.request("POST", "/db/todos/auth/sign-up", &headers, body);
