@@ -3,6 +3,7 @@
 use super::certificates::Authority;
 use super::disk::SmallDisk;
 use super::network::{Endpoint, Network};
+use super::share::Share;
 use super::slow::{FsyncDelay, SlowDisks};
 use super::{BINARY, NOTES, Reply, Server, TestDir, request, succeed, vivarium, with_file_limit, without_settings};
 use serde_json::{Value, json};
@@ -78,6 +79,7 @@ pub struct Deployment {
 
 impl Deployment {
     pub fn new(nodes: usize, schema: &'static str) -> Deployment {
+        Share::Cluster.take();
         Deployment {
             disks: Vec::new(),
             test_dir: TestDir::new(),

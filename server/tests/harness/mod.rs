@@ -8,10 +8,13 @@ pub mod certificates;
 pub mod cluster;
 pub mod disk;
 pub mod network;
+pub mod process;
+pub mod share;
 pub mod slow;
 
 use network::Endpoint;
 use serde_json::{Value, json};
+use share::Share;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -26,6 +29,9 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The path of the binary under test.
 pub const BINARY: &str = env!("CARGO_BIN_EXE_vivarium");
+
+/// Tells the server's allocator whether to ask for huge pages.
+const HUGE_PAGES_VARIABLE: &str = "MIMALLOC_ALLOW_THP";
 
 /// The schema that most tests use.
 pub const NOTES: &str = r#"
@@ -62,6 +68,8 @@ pub fn without_settings(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(name.as_encoded_bytes())) {
         command.env_remove(name);
     }
+    // The tests start thousands of short-lived processes, and the kernel would zero huge pages for each.
+    command.env(HUGE_PAGES_VARIABLE, "0");
     command
 }
 
@@ -71,7 +79,7 @@ fn use_small_log(command: &mut Command) -> &mut Command {
     let config = command.get_args().skip_while(|argument| *argument != "--config").nth(1);
     let has_settings = config
         .is_some_and(|file| std::fs::read_to_string(file).map_or(true, |text| text.contains("storage")))
-        || command.get_envs().any(|(_, value)| value.is_some());
+        || command.get_envs().any(|(name, value)| name != HUGE_PAGES_VARIABLE && value.is_some());
     if command.get_program() == BINARY && creates_folder && !has_settings {
         command.env("VIVARIUM_STORAGE_SEGMENT_BYTES", (4 << 20).to_string());
     }
@@ -106,7 +114,9 @@ pub struct TestDir {
 }
 
 impl TestDir {
+    /// Every test that starts a server needs a folder, so this is where a test waits for its share of the machine.
     pub fn new() -> TestDir {
+        Share::Small.take();
         TestDir { dir: tempfile::tempdir().unwrap() }
     }
     pub fn path(&self, name: &str) -> PathBuf {
@@ -193,8 +203,7 @@ impl Server {
 
     /// Sends a signal by its name.
     pub fn signal(&self, name: &str) {
-        let sent = Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status().unwrap();
-        assert!(sent.success());
+        process::signal(self.child.id(), name);
     }
 
     /// Sends SIGTERM and waits for the exit.

@@ -3,6 +3,8 @@
 
 use crate::harness::cluster::{Cluster, Load, free_address, member, post, until};
 use crate::harness::network::Endpoint;
+use crate::harness::process::signal;
+use crate::harness::share::Share;
 use crate::harness::{Server, TestDir, fail, succeed};
 use crate::sql::client::Client;
 use serde_json::{Value, json};
@@ -17,6 +19,7 @@ const WRITERS: i64 = 4;
 
 #[test]
 fn killing_the_leader_loses_nothing_and_writes_resume() {
+    Share::Whole.take();
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     for (nth, number) in (1_000_000..1_000_009).enumerate() {
@@ -490,6 +493,7 @@ struct Demo {
 
 /// `options` gets the first node's port.
 fn start_demo(test_dir: &TestDir, options: impl Fn(u16) -> String) -> Demo {
+    Share::Cluster.take();
     let base = free_ports();
     let mut process = crate::harness::vivarium()
         .args(["demo", "--data", &test_dir.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
@@ -512,10 +516,6 @@ fn start_demo(test_dir: &TestDir, options: impl Fn(u16) -> String) -> Demo {
     Demo { process, words, nodes }
 }
 
-fn signal(name: &str, process: &str) {
-    assert!(Command::new("kill").args([name, process]).status().unwrap().success());
-}
-
 #[test]
 fn the_demo_of_regions_delays_its_links_and_prefers_the_first() {
     let test_dir = TestDir::new();
@@ -530,7 +530,7 @@ fn the_demo_of_regions_delays_its_links_and_prefers_the_first() {
         let survey: Value = serde_json::from_str(&succeed(&["cluster", "regions", "--json", "--url", &url])).unwrap();
         survey["regions"][0]["roundTripsSeconds"][2].is_number().then_some(survey)
     });
-    signal("-INT", &demo.id().to_string());
+    signal(demo.id(), "INT");
     assert!(demo.wait().unwrap().success());
     assert_eq!(survey["preferredRegions"], json!(["eu-central", "eu-west", "us-west"]));
     assert!(survey["regions"][0]["roundTripsSeconds"][2].as_f64().unwrap() >= 0.15, "{survey}");
@@ -541,7 +541,7 @@ fn the_demo_of_regions_delays_its_links_and_prefers_the_first() {
 fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     let test_dir = TestDir::new();
     let Demo { process: mut demo, words, nodes } = start_demo(&test_dir, |_| "--nodes 3".to_owned());
-    signal("-KILL", &nodes[0].1);
+    signal(&nodes[0].1, "KILL");
     let query = json!({ "query": "mutation { createCustomer(data: { name: \"Ada\", email: \"ada@example.org\" }) { customer { name } } }" });
     until("the others write", || {
         let reply = post(
@@ -567,7 +567,7 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
         let reply = post(&Endpoint::new(&nodes[2].0, None), "/graphql", &[], &query, Duration::from_secs(3)).ok()?;
         (reply.json()["data"]["placeOrder"]["total"] == "19.50").then_some(())
     });
-    signal("-INT", &demo.id().to_string());
+    signal(demo.id(), "INT");
     assert!(demo.wait().unwrap().success());
     let words = words.join().unwrap();
     for text in ["Any node accepts any request", "kill -9 ", "cluster status --url", "Node 1 exited"] {

@@ -1,7 +1,7 @@
 //! Encrypted fields with real processes: what reaches disks, peers and backups, and keys that change or go missing.
 
 use crate::harness::cluster::{free_address, until};
-use crate::harness::{Reply, Server, TestDir, request, stored_bytes, vivarium};
+use crate::harness::{Reply, Server, TestDir, process, request, stored_bytes, vivarium};
 use crate::instance::cli;
 use crate::sql::fixture::SqlServer;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use std::fs::Permissions;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use vivarium_backup::Decoder;
 
@@ -223,10 +223,7 @@ fn a_key_command_that_hangs_is_named_holds_up_no_status_and_ends_with_the_server
         std::fs::remove_file(&begun).unwrap();
         id.trim().to_owned()
     };
-    let await_end = |id: &str| {
-        let state = || Command::new("ps").args(["-o", "stat=", "-p", id]).output().unwrap().stdout;
-        until("the command has ended", || matches!(state().first(), None | Some(b'Z')).then_some(()));
-    };
+    let await_end = |id: &str| until("the command has ended", || process::has_ended(id).then_some(()));
     let arguments = ["--data", &dir.text("data"), "--encryption-key-command", &command];
     let starting = vivarium().args(["serve", "--listen", &address]).args(arguments).stderr(Stdio::null()).spawn();
     let (mut starting, id) = (starting.unwrap(), await_run());

@@ -2,6 +2,7 @@
 
 use crate::harness::certificates::Authority;
 use crate::harness::cluster::{free_address, until};
+use crate::harness::share::Share;
 use crate::harness::{NOTES, Server, TestDir, fail, request, succeed, vivarium};
 use serde_json::json;
 use std::process::ExitStatus;
@@ -18,6 +19,7 @@ struct Site {
 
 impl Site {
     fn new(places: usize) -> Site {
+        Share::Cluster.take();
         let dir = TestDir::new();
         dir.write("token", &succeed(&["cluster", "token", "--new"]));
         dir.write("schema.graphql", NOTES);

@@ -1,5 +1,6 @@
 //! Every endpoint over real sockets: bodies, statuses and headers for valid and invalid input.
 
+use crate::harness::share::Share;
 use crate::harness::{Server, TestDir, request};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -531,6 +532,7 @@ fn one_connection_serves_many_requests_and_survives_a_wrong_one() {
 
 #[test]
 fn long_reads_hold_up_neither_a_short_one_nor_health() {
+    Share::Whole.take();
     let test_dir = TestDir::new();
     // There are more long readers than slots of any kind.
     let config =

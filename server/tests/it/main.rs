@@ -42,3 +42,4 @@ mod simulation;
 mod slow_disks;
 mod sql;
 mod unread_responses;
+mod workspace;

@@ -1,7 +1,7 @@
 //! `/admin/simulation`: who may start the simulator, what it is given, and when it ends. A script stands in for it.
 
 use crate::harness::cluster::until;
-use crate::harness::{BINARY, Reply, Server, TestDir, request, without_settings};
+use crate::harness::{BINARY, Reply, Server, TestDir, process, request, without_settings};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -77,10 +77,6 @@ fn events(reply: &Reply) -> Vec<Value> {
     reply.text().lines().filter(|line| line.starts_with('{')).map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-fn is_alive(pid: &str) -> bool {
-    Command::new("kill").args(["-0", pid]).output().unwrap().status.success()
-}
-
 #[test]
 fn the_simulator_gets_the_schema_and_the_text_and_its_events_are_relayed() {
     let at = Installation::serve(&["--dev"]);
@@ -105,7 +101,7 @@ fn the_simulator_gets_the_schema_and_the_text_and_its_events_are_relayed() {
     for (workload, reason) in [("crash", "out of memory"), ("flood", "too large")] {
         let last = events(&at.run(workload)).pop().unwrap();
         assert!(last["event"] == "aborted" && last["message"].as_str().unwrap().contains(reason), "{last}");
-        assert!(!is_alive(&at.noted("pid")));
+        assert!(!process::exists(&at.noted("pid")));
     }
 }
 
@@ -159,9 +155,9 @@ fn one_simulator_runs_until_its_client_leaves_or_the_server_stops() {
     let first = at.noted("pid");
     let second = at.run("");
     assert_eq!((second.status, second.code().as_str()), (429, "RATE_LIMITED"));
-    assert!(at.noted("pid") == first && is_alive(&first));
+    assert!(at.noted("pid") == first && process::exists(&first));
     drop(client);
-    until("the simulator has ended", || (!is_alive(&first)).then_some(()));
+    until("the simulator has ended", || (!process::exists(&first)).then_some(()));
     assert_eq!(at.noted("signal"), "TERM");
 
     let signal = at.dir.text("signal");
@@ -169,6 +165,6 @@ fn one_simulator_runs_until_its_client_leaves_or_the_server_stops() {
     let client = at.linger();
     let next = at.noted("pid");
     assert!(at.server.stop().0.success());
-    assert!(!is_alive(&next) && Path::new(&signal).exists());
+    assert!(!process::exists(&next) && Path::new(&signal).exists());
     assert!(client.lines().any(|line| line.unwrap().contains("The server is stopping.")));
 }

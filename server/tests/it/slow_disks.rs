@@ -2,6 +2,7 @@
 //! election; a leader whose disk stays stalled hands over and exits.
 
 use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
+use crate::harness::share::Share;
 use crate::harness::slow::{FsyncDelay, SlowDisks};
 use crate::harness::{NOTES, pause, succeed};
 use crate::sql::client::Client;
@@ -16,6 +17,7 @@ const TEXT_BYTES: usize = 900 << 10;
 
 /// A cluster whose disks can be slowed down, and the node that leads. Its store flushes often.
 fn cluster(stall_ms_max: u64) -> (Cluster, usize) {
+    Share::Whole.take();
     let mut deployment = Deployment::new(3, NOTES);
     let configuration = format!("[storage]\nmemtable_bytes = 262144\nstall_ms_max = {stall_ms_max}\n");
     let configuration = deployment.test_dir.write("vivarium.toml", &configuration);

@@ -407,8 +407,7 @@ fn a_signal_leaves_no_unfinished_backup() {
         let mut copying = copying.unwrap();
         answered.recv_timeout(std::time::Duration::from_secs(120)).unwrap();
         until("it is being written", || test_dir.path("whole.backup.unfinished").exists().then_some(()));
-        let sent = std::process::Command::new("kill").args([&format!("-{signal}"), &copying.id().to_string()]).status();
-        assert!(sent.unwrap().success());
+        crate::harness::process::signal(copying.id(), signal);
         assert_eq!(copying.wait().unwrap().code(), Some(code));
         serving.join().unwrap();
         assert!(!test_dir.path("whole.backup.unfinished").exists());
@@ -428,8 +427,7 @@ fn a_signal_leaves_no_unpacked_backup() {
         // It waits for its backup while this is open.
         let _input = restoring.stdin.take();
         std::fs::write(until("it has a temporary folder", folder).join("records"), "secret").unwrap();
-        let sent = std::process::Command::new("kill").args([format!("-{signal}"), restoring.id().to_string()]).status();
-        assert!(sent.unwrap().success());
+        crate::harness::process::signal(restoring.id(), signal);
         assert_eq!((restoring.wait().unwrap().code(), folder()), (Some(code), None));
     }
 }

@@ -4,6 +4,7 @@
 //! option still exists. A bug may be fixed: the same commit then updates the fixture and explains why.
 
 use crate::harness::cluster::{free_address, until};
+use crate::harness::share::Share;
 use crate::harness::{Server, TestDir, run, succeed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,7 @@ fn serve_cluster(test_dir: &TestDir) -> Vec<Server> {
 
 #[test]
 fn the_data_folders_of_a_cluster_open_whole_and_are_spread_over_four_nodes() {
+    Share::Cluster.take();
     let test_dir = TestDir::new();
     unpack("cluster.tar.zst", &test_dir);
     let check = |nodes| {
@@ -80,6 +82,7 @@ fn the_data_folders_of_a_cluster_open_whole_and_are_spread_over_four_nodes() {
 
 #[test]
 fn a_released_data_folder_is_spread_over_four_nodes() {
+    Share::Cluster.take();
     let test_dir = TestDir::new();
     unpack("one.tar.zst", &test_dir);
     let (data, address) = (test_dir.text("one"), free_address());
