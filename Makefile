@@ -20,19 +20,19 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 	$(NEXTEST) --workspace --filterset 'not ($(SLOW))'
 
 check: ## Everything that CI runs: the four parts below, side by side. LIST=1 prints their steps, filters and seeds
-	@./.ci/check
+	@./.ci/run
 
-check-rust: ## Format, clippy, licences and the Rust tests. Needs only Rust and a C compiler
-	@./.ci/check rust
+check-rust: ## cargo test --workspace, format, clippy and licences. Needs only Rust and a C compiler
+	@./.ci/run rust
 
 check-sim: ## The simulation on fixed seeds, and its examples. Also needs strace and Python
-	@./.ci/check sim
+	@./.ci/run sim
 
 check-web: ## The playground, the TypeScript client, the audits and the example apps. Needs Node and Chromium
-	@./.ci/check web
+	@./.ci/run web
 
 check-outside: ## As root: the manual, earlier releases, the Python client, PostgreSQL, instructions, real disks and networks
-	@./.ci/check outside
+	@./.ci/run outside
 
 planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected. Also requires the simulator's marks
 	@./.ci/long planted
@@ -49,7 +49,7 @@ long: ## Before a release, for hours, in parts of at most 45 minutes. PARTS='rus
 
 # Lints
 
-SIM_ENV = RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim}
+SIM_ENV = RUSTFLAGS="--cfg madsim" RUSTC_WORKSPACE_WRAPPER= CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim}
 
 format: ## Format the code
 	cargo fmt --all
@@ -83,7 +83,7 @@ advisories: ## Known vulnerabilities of all crates. It fetches RustSec's databas
 NEXTEST = cargo nextest run --locked
 # The simulator's crate plants no bug in its own tests.
 PLANTED = (test(/planted_bug/) & not package(=vivarium-simtests))
-SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | $(PLANTED) | \
+SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | \
 	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
 	package(=vivarium-consensus) & test(/state_transfer::/)
 LONG = test(/(^|::)long_[^:]*$$/)
@@ -104,8 +104,8 @@ binary:
 test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=database builds only that executable
 	$(NEXTEST) $(SELECTION) $(T)
 
-test-product: nextest
-	$(NEXTEST) --workspace --filterset 'not $(PLANTED)'
+heaviest-tests: nextest ## Run the Rust tests, and name the 30 that take the most CPU time. T, CRATE and EXE select as above
+	@./.ci/heaviest-tests $(SELECTION) $(T)
 
 test-planted: nextest
 	$(NEXTEST) --workspace --run-ignored all --filterset '$(PLANTED)'
@@ -116,11 +116,14 @@ test-long: nextest ## The Rust tests named long_...
 test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
 	$(NEXTEST) --workspace --run-ignored only privileged_
 
+test-curl:
+	cargo test --workspace --locked --test it -- --ignored files::uploads::curl_
+
 test-postgres: test-postgres-server binary ## With PostgreSQL 15: imports from it, answers compared with it, SQL clients
 	sql/tests/clients/run.sh $(VIVARIUM_BINARY)
 
 test-postgres-server: nextest
-	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/) & not $(LONG)'
+	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/) & not $(LONG) & not $(PLANTED)'
 	sql/engine/tests/postgres.sh compare
 
 test-tools: binary ## ORMs, migration tools and pg_dump on the SQL port. TOOLS='django prisma' selects some
@@ -185,7 +188,7 @@ tpch: ## TPC-H's queries beside PostgreSQL: equal answers, CPU time, and growth
 	cargo build --release --locked
 	PYTHONPATH=server/benches python3 -B -m suite $(or $(CARGO_TARGET_DIR),target)/release/vivarium --parts tpch
 
-budgets: ## In a new clone: the time of make quick, that from an edit to its test, and the CPU time of a release build
+budgets: ## In a new clone: the times of the README's commands, of make quick, from an edit to its test, and of a release build
 	@./.ci/budgets
 
 # Benchmarks: server/benches/README.md has their options

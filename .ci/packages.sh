@@ -1,4 +1,4 @@
-# Installs missing programs from Debian's packages, for check and the benchmark.
+# Installs missing programs from Debian's packages, for the gate and the benchmark.
 # shellcheck shell=bash
 
 # Not `command -v`, which also finds the shell's own `kill`.

@@ -1,16 +1,19 @@
-# Timed steps, and the verdict of each part that they belong to; for check, long and budgets.
+# Timed steps, and the verdict of each part that they belong to; for run, long and budgets.
 # The caller sets `parts`. A part has passed only if all its steps have run and passed.
 # shellcheck shell=bash
 
-# Seconds on two quiet cores, from a clean clone.
+# Seconds on two quiet cores at 2 GHz, from a clean clone.
 declare -A BUDGET_S=(
-    ["first command"]=300
+    ["cargo test --workspace"]=1500
     ["edit and test a library"]=20
     ["edit and test the binary"]=60
     ["make quick"]=180
-    ["make check"]=2700
-    ["make check-rust"]=1500
+    ["make check"]=4320
+    ["make check with a cache"]=3480
     ["a part of make long"]=2700
+)
+declare -A BUDGET_CPU_S=(
+    ["first command"]=1100
 )
 parts=()
 declare -A cannot_run=() running=()
@@ -110,9 +113,10 @@ await() { # await FUNCTION: waits for it, and prints what its steps have printed
 has_failed() { grep -q $'\tFAILED\t' "$results"; }
 
 print_row() { # print_row PART NAME START WALL CPU NOTE [BUDGET-NAME]
-    local note=$6 budget=${BUDGET_S[${7:-$2}]:-}
-    [ -z "$budget" ] || note+="${note:+, }budget $budget s"
-    [ -z "$budget" ] || [ "$4" -le "$budget" ] || note+=", WARNING: over budget"
+    local note=$6 budget=${BUDGET_S[${7:-$2}]:-} spent=$4 unit=s
+    if [ -n "${BUDGET_CPU_S[$2]:-}" ]; then budget=${BUDGET_CPU_S[$2]} spent=$5 unit="s of CPU"; fi
+    [ -z "$budget" ] || note+="${note:+, }budget $budget $unit"
+    [ -z "$budget" ] || [ "$spent" -le "$budget" ] || note+=", WARNING: over budget"
     printf '%-14s %-32s %6s %6s %6s  %s\n' "${@:1:5}" "$note"
 }
 

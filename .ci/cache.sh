@@ -1,0 +1,26 @@
+# Keeps the gate's compiled dependencies between runs, in the folder that GATE_CACHE names. Where CI is set, the folder
+# has a default. The gate takes no result and no crate of this repository from the folder.
+# shellcheck shell=bash disable=SC2034
+is_warm=""
+cache_state="The gate ran without a cache."
+
+open_cache() {
+    local folder=${GATE_CACHE-${CI:+${XDG_CACHE_HOME:-$HOME/.cache}/vivarium-gate}}
+    [ -n "$folder" ] || return 0
+    # A second gate would delete the crates of the first. The lock ends with the gate's processes.
+    if ! { mkdir -p "$folder" && exec 7> "$folder/lock" && flock --nonblock 7; }; then
+        cache_state="The gate ran without a cache: $folder is in use, or cannot be written."
+        return
+    fi
+    CARGO_BUILD_BUILD_DIR=$(realpath "$folder")
+    export CARGO_BUILD_BUILD_DIR
+    # Cargo judges our crates by the times of their files, so it could take those of another checkout for these.
+    cargo clean --quiet --workspace --profile dev
+    cargo clean --quiet --workspace --profile sim
+    if [ -d "$folder/debug/deps" ] && [ -d "$folder/sim/deps" ]; then
+        is_warm=yes
+        cache_state="The cache in $folder was warm."
+    else
+        cache_state="The cache in $folder was cold."
+    fi
+}
