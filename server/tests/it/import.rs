@@ -4,7 +4,12 @@ use crate::harness::{Server, TestDir, fail, succeed, vivarium};
 use serde_json::{Value, json};
 use std::process::Stdio;
 
-const ROWS: usize = 2_600;
+/// The rows that `vivarium import` sends in one request.
+const BATCH_ROWS: usize = 500;
+/// A first, a middle and a short last batch.
+const ROWS: usize = 2 * BATCH_ROWS + 100;
+/// More batches than the command keeps in flight.
+const MANY_ROWS: usize = 5 * BATCH_ROWS + 100;
 
 /// Collections that the API exposes only partly: no key, hidden and read-only fields, no list, no create.
 const KEPT: &str = r#"
@@ -35,10 +40,10 @@ fn counts(summary: &Value) -> [u64; 3] {
 }
 
 /// Writers, tags and notes as files; notes refer to both.
-fn files(test_dir: &TestDir) -> [String; 3] {
+fn files(test_dir: &TestDir, note_count: usize) -> [String; 3] {
     let writers: String = (0..10).map(|n| format!("{{\"name\":\"Writer {n}\"}}\n")).collect();
     let tags: String = (0..5).map(|n| format!("{{\"slug\":\"tag-{n}\"}}\n")).collect();
-    let notes: String = (0..ROWS)
+    let notes: String = (0..note_count)
         .map(|n| {
             let writer = if n % 3 == 0 { "null".to_owned() } else { format!("{{\"name\":\"Writer {}\"}}", n % 10) };
             format!("{{\"number\":{n},\"text\":\"Note {n}\",\"writer\":{writer},\"tags\":[{{\"slug\":\"tag-{}\"}}],\"price\":\"{n}.10\"}}\n", n % 5)
@@ -55,13 +60,13 @@ fn count(server: &Server) -> u64 {
 fn files_arrive_whole_and_a_second_run_adds_nothing() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    let [writers, tags, notes] = files(&test_dir);
+    let [writers, tags, notes] = files(&test_dir, MANY_ROWS);
     for _ in 0..2 {
         let said = succeed(&["import", "--url", &server.url, "--json", &writers, &tags, &notes]);
         let summaries: Vec<Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let of_notes = summaries.iter().find(|summary| summary["collection"] == "Note").unwrap();
-        assert_eq!(of_notes["records"], json!(ROWS));
-        assert_eq!(count(&server), ROWS as u64);
+        assert_eq!(of_notes["records"], json!(MANY_ROWS));
+        assert_eq!(count(&server), MANY_ROWS as u64);
     }
     let note =
         server.data("{ note(by: { number: 7 }) { text price writer { name } tags { nodes { slug } } } }", json!({}));
@@ -73,7 +78,7 @@ fn files_arrive_whole_and_a_second_run_adds_nothing() {
 fn an_import_that_was_killed_is_finished_by_the_next_run() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    let [writers, tags, notes] = files(&test_dir);
+    let [writers, tags, notes] = files(&test_dir, MANY_ROWS);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let mut child = vivarium()
         .args(["import", "--url", &server.url, &notes])
@@ -86,25 +91,26 @@ fn an_import_that_was_killed_is_finished_by_the_next_run() {
     let _ = child.kill();
     child.wait().unwrap();
     succeed(&["import", "--url", &server.url, &notes]);
-    assert_eq!(count(&server), ROWS as u64);
+    assert_eq!(count(&server), MANY_ROWS as u64);
 }
 
 #[test]
 fn a_line_that_does_not_fit_is_named_and_the_corrected_file_goes_on() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    let [writers, tags, notes] = files(&test_dir);
+    let [writers, tags, notes] = files(&test_dir, ROWS);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let good = std::fs::read_to_string(&notes).unwrap();
     let mut lines: Vec<String> = good.lines().map(str::to_owned).collect();
+    // The line is in the middle batch, and the number 5 is in the first.
     let cases = [
-        (1_234, r#"{"number":"x","text":"a"}"#, "number"),
-        (1_234, r#"{"number":1233,"txt":"a"}"#, "txt"),
-        (1_234, r#"{"number":1233}"#, "text"),
-        (1_234, r#"{"number":1233,"text":"a","writer":{"name":"Nobody"}}"#, "writer"),
-        (1_234, r#"{"number":1233,"text":"a","tags":[{"slug":"nothing"}]}"#, "tags"),
-        (1_234, r#"{"number":5,"text":"a"}"#, "number"),
-        (1_234, "not JSON", ""),
+        (734, r#"{"number":"x","text":"a"}"#, "number"),
+        (734, r#"{"number":733,"txt":"a"}"#, "txt"),
+        (734, r#"{"number":733}"#, "text"),
+        (734, r#"{"number":733,"text":"a","writer":{"name":"Nobody"}}"#, "writer"),
+        (734, r#"{"number":733,"text":"a","tags":[{"slug":"nothing"}]}"#, "tags"),
+        (734, r#"{"number":5,"text":"a"}"#, "number"),
+        (734, "not JSON", ""),
     ];
     for (line, text, field) in cases {
         lines[line - 1] = text.to_owned();
@@ -121,13 +127,13 @@ fn a_line_that_does_not_fit_is_named_and_the_corrected_file_goes_on() {
 fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_same() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    let [writers, tags, notes] = files(&test_dir);
+    let [writers, tags, notes] = files(&test_dir, ROWS);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let mut lines: Vec<String> = std::fs::read_to_string(&notes).unwrap().lines().map(str::to_owned).collect();
     lines[2] = r#"{"number":2,"text":7}"#.to_owned();
     lines[9] = "{".to_owned();
     lines[10] = r#"{"number":10,"text":"a","nope":1}"#.to_owned();
-    lines[2_000] = r#"{"number":1,"text":"twice"}"#.to_owned();
+    lines[2 * BATCH_ROWS] = r#"{"number":1,"text":"twice"}"#.to_owned();
     test_dir.write("Note.jsonl", &(lines.join("\n") + "\n"));
     for _ in 0..2 {
         let words = fail(4, &["import", "--url", &server.url, "--keep-going", &notes]);
@@ -139,7 +145,7 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
             .map(|line| serde_json::from_str::<Value>(line).unwrap()["line"].as_u64().unwrap())
             .collect();
         rejected.sort_unstable();
-        assert_eq!(rejected, [3, 10, 11, 2_001]);
+        assert_eq!(rejected, [3, 10, 11, 1_001]);
         assert_eq!(count(&server), ROWS as u64 - 4);
     }
 }
@@ -150,10 +156,13 @@ fn batches_shrink_to_the_server_limit() {
     let config = test_dir.write("vivarium.toml", "[http]\nbody_bytes_max = 8192\n[limits]\npage_max = 100\n");
     let schema = test_dir.write("schema.graphql", crate::harness::NOTES);
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
-    let [writers, tags, notes] = files(&test_dir);
+    // One batch that is above both limits, and that the command has to halve twice.
+    let note_count = 260;
+    let [writers, tags, notes] = files(&test_dir, note_count);
+    assert!(std::fs::read(&notes).unwrap().len() > 2 * 8_192);
     for _ in 0..2 {
         succeed(&["import", "--url", &server.url, &writers, &tags, &notes]);
-        assert_eq!(count(&server), ROWS as u64);
+        assert_eq!(count(&server), note_count as u64);
     }
     test_dir.write("Tag.jsonl", &format!("{{\"slug\":\"{}\"}}\n", "x".repeat(9_000)));
     assert!(fail(4, &["import", "--url", &server.url, &tags]).contains("line 1"));
@@ -190,7 +199,7 @@ fn a_record_is_matched_by_its_unique_relation() {
 fn comma_separated_values_are_imported() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    let [writers, tags, _] = files(&test_dir);
+    let [writers, tags, _] = files(&test_dir, 0);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let csv =
         "number,text,writer.name,tags,price\n1,\"A, b\",Writer 3,\"[{\"\"slug\"\":\"\"tag-1\"\"}]\",1.50\n2,B,,,\n";
@@ -216,7 +225,8 @@ fn comma_separated_values_are_imported() {
 fn what_is_exported_can_be_imported_elsewhere() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
-    succeed(&["import", "--url", &server.url, &files(&test_dir)[0], &files(&test_dir)[1], &files(&test_dir)[2]]);
+    let [writers, tags, notes] = files(&test_dir, ROWS);
+    succeed(&["import", "--url", &server.url, &writers, &tags, &notes]);
     let words = succeed(&["export", "--url", &server.url, "--all", "--out", &test_dir.text("first")]);
     assert_eq!(words, "", "data goes to files");
 
