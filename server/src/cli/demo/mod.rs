@@ -50,6 +50,8 @@ const RECORDS: &[(&str, &str)] = &[
 #[command(
     mut_arg("data", |data| data.help("The data folder; created if missing [default: ./vivarium-demo, with --nodes \
                                       ./vivarium-demo-cluster]")),
+    mut_arg("log_filter", |filter| filter.help("Log levels, such as \"info,vivarium_consensus=debug\" [default: info, \
+                                                without the steps of a start and a stop]")),
     mut_arg("schema", |schema| schema.hide(true)),
     mut_arg("accept", |accept| accept.hide(true))
 )]
@@ -131,7 +133,7 @@ fn fill(client: &Client) -> Result<(), CliError> {
 fn greeting(address: SocketAddr, data: &Path) -> String {
     format!(
         "\nThe sample shop is ready. Try a query in another terminal:\n\n    \
-         curl -s {address}/graphql -H 'content-type: application/json' \\\n      \
+         curl -s 'http://{address}/graphql' -H 'content-type: application/json' \\\n      \
          -d '{{\"query\":\"{FIRST_QUERY}\"}}'\n\n{}",
         next_steps(address, data)
     )
