@@ -25,15 +25,16 @@ pub fn ignore_planted_bug() {
     PLANTED.set(None).expect("a program decides this before it runs other code");
 }
 
-/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. The caller's full name
-/// must contain `planted_bug`, by which `make planted` selects it, and the caller must be marked `#[ignore]`.
+/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. `make planted` selects
+/// the callers whose full names contain `planted_bug`, and those callers must be marked `#[ignore]`.
 ///
 /// # Panics
 /// Unless that test exists and fails. Only builds with debug assertions can plant a bug.
 pub fn assert_killed(id: &str, test: &str) {
-    let runs_ignored_tests =
-        std::env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
-    assert!(runs_ignored_tests, "a test that plants a bug needs the attribute #[ignore = \"make planted\"]");
+    if std::thread::current().name().is_some_and(|caller| caller.contains("planted_bug")) {
+        let is_ignored = std::env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
+        assert!(is_ignored, "a test of a planted bug needs the attribute #[ignore = \"make planted\"]");
+    }
     let output = Command::new(std::env::current_exe().expect("a test has an executable"))
         .args(["--exact", test, "--color", "never"])
         .env(VARIABLE, id)

@@ -150,7 +150,7 @@ fn a_catalog_that_another_release_may_have_made_is_compiled_whole() {
 }
 
 killed_by! {
-    in "api::compiler::";
+    quickly in "api::compiler::";
     edit_forgets_its_referrers: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
     edit_keeps_old_neighbours: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
     edit_misses_a_distant_key: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",

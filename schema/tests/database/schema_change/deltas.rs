@@ -183,7 +183,7 @@ async fn a_chain_is_kept_until_its_last_delta_is_obsolete() {
 }
 
 killed_by! {
-    in "schema_change::deltas::";
+    quickly in "schema_change::deltas::";
     delta_keeps_a_dropped_table: "every_reader_follows_a_chain_of_deltas",
     pruning_breaks_a_chain: "a_chain_is_kept_until_its_last_delta_is_obsolete",
 }

@@ -35,6 +35,6 @@ fn a_node_serves_its_own_catalog_only_while_that_is_the_stored_one() {
 }
 
 killed_by! {
-    in "schema_change::expected_catalog::";
+    quickly in "schema_change::expected_catalog::";
     last_encoded_catalog_is_served: "a_node_serves_its_own_catalog_only_while_that_is_the_stored_one",
 }

@@ -51,6 +51,6 @@ fn a_change_whose_transaction_is_gone_is_rolled_back() {
 }
 
 killed_by! {
-    in "schema_change::held_writes::";
+    quickly in "schema_change::held_writes::";
     change_ends_without_its_writes: "a_change_whose_transaction_is_gone_is_rolled_back",
 }
