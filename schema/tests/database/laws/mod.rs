@@ -7,6 +7,7 @@ mod caches;
 mod changing_schema;
 mod clocks;
 mod convert;
+mod costs;
 mod cron;
 mod data_and_guards;
 mod engine_turns;

@@ -1,6 +1,7 @@
 //! Validation of requests, and the errors that clients receive.
 
 mod changes;
+mod cost;
 mod errors;
 mod kv;
 mod specification;
