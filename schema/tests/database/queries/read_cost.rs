@@ -1,5 +1,6 @@
 //! An operation reads no more than it needs, and no more than its limits allow.
 
+use crate::access::fixture::leaves;
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
 use vivarium_schema::plan::Limits;
@@ -151,6 +152,37 @@ fn an_existing_index_is_not_suggested() {
                 format!("{{ rows(first: 1000, offset: 1000000, orderBy: {order}) {{ totalCount nodes {{ id }} }} }}");
             let answer = server.ask(&query, json!({})).await;
             assert!(answer["extensions"]["warnings"].is_null(), "{answer}");
+        }
+    });
+}
+
+#[test]
+fn a_page_or_a_count_is_not_refused_for_the_size_of_records_that_it_passes() {
+    run(async {
+        let schema = r#"type Shelf @collection(plural: "shelves") { id: ID! n: Int! @unique
+                docs: [Doc!]! @relation(inverse: "shelf") }
+            type Doc @collection { id: ID! n: Int! @unique team: Int! @index rank: Int! body: String!
+                shelf: Shelf! @relation(inverse: "docs") }"#;
+        // Without columns, every filter reads the records.
+        let server = Server::with_cache(schema, Limits { memory_bytes_max: 3 << 20, ..Limits::default() }, 0).await;
+        server.data("mutation { createShelf(data: { n: 0 }) { shelf { n } } }", json!({})).await;
+        let body = "x".repeat(70_000);
+        let doc = |n| json!({ "n": n, "team": 1, "rank": n, "body": body, "shelf": { "connect": { "n": 0 } } });
+        let create = "mutation($docs: [DocCreate!]!) { createDocs(data: $docs) { affectedCount } }";
+        for first in (0..100).step_by(5) {
+            server.data(create, json!({ "docs": Vec::from_iter((first..first + 5).map(doc)) })).await;
+        }
+        for (query, expected) in [
+            ("docs(first: 2, where: { team: { eq: 1 } }, orderBy: { rank: DESC }) { nodes { n } }", "99 98"),
+            ("docs(first: 2, offset: 70, orderBy: { rank: ASC }) { nodes { n } }", "70 71"),
+            ("docs(first: 40, where: { rank: { in: [3, 70, 99] } }, orderBy: { n: DESC }) { nodes { n } }", "99 70 3"),
+            ("docs(first: 100, where: { team: { eq: 1 }, rank: { gte: 1 } }) { totalCount }", "99"),
+            ("docs(where: { team: { eq: 1 }, rank: { gte: 98 } }) { aggregate { rank { sum } } }", "197"),
+            ("shelf(by: { n: 0 }) { docs(first: 2, orderBy: { rank: DESC }) { nodes { n } } }", "99 98"),
+            ("shelf(by: { n: 0 }) { docs { aggregate { rank { sum } } } }", "4950"),
+            ("shelves(where: { docs: { some: { team: { eq: 1 }, rank: { gte: 1 } } } }) { totalCount }", "1"),
+        ] {
+            assert_eq!(leaves(&server.data(&format!("{{ {query} }}"), json!({})).await).join(" "), expected, "{query}");
         }
     });
 }
