@@ -11,6 +11,7 @@ mod costs;
 mod cron;
 mod data_and_guards;
 mod engine_turns;
+mod optional_paths;
 mod previews;
 mod refused_changes;
 mod reused_engines;
