@@ -20,6 +20,7 @@ type User @collection @account(login: "email", verified: "verifiedAt", methods: 
   verifiedAt: DateTime @access(to: [READ])
 }"#;
 pub const PAGE: &str = "https://app.example.com";
+pub const DISCOVERY: &str = "/.well-known/openid-configuration";
 pub const CLIENT_SECRET: &str = "marked-client-secret-0123456789abcdef";
 
 pub struct Outside {
@@ -29,8 +30,8 @@ pub struct Outside {
 
 #[derive(Default)]
 struct State {
-    /// The status and the body, by path.
-    answers: BTreeMap<String, (u16, String)>,
+    /// The status, further lines of the head, and the body, by path.
+    answers: BTreeMap<String, (u16, String, String)>,
     /// The path, the head and the body of each request that no test has taken.
     requests: Vec<(String, String, String)>,
 }
@@ -39,21 +40,25 @@ impl Outside {
     pub fn start() -> Outside {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let outside = Outside { url: format!("http://{}", listener.local_addr().unwrap()), state: Arc::default() };
-        let (url, state) = (&outside.url, outside.state.clone());
+        let state = outside.state.clone();
         std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| serve(&stream, &state)));
-        let document = json!({
+        outside.answer(DISCOVERY, 200, &outside.discovery_document());
+        let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "x": BASE64.encode(key(1).public_key()) });
+        outside.answer("/keys", 200, &json!({ "keys": [jwk] }));
+        outside.answer("/mail", 200, &json!({}));
+        outside
+    }
+
+    pub fn discovery_document(&self) -> Value {
+        let url = &self.url;
+        json!({
             "issuer": url,
             "jwks_uri": format!("{url}/keys"),
             "authorization_endpoint": format!("{url}/authorize?tenant=1"),
             "token_endpoint": format!("{url}/token"),
             "userinfo_endpoint": format!("{url}/userinfo"),
             "authorization_response_iss_parameter_supported": true,
-        });
-        outside.answer("/.well-known/openid-configuration", 200, &document);
-        let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "x": BASE64.encode(key(1).public_key()) });
-        outside.answer("/keys", 200, &json!({ "keys": [jwk] }));
-        outside.answer("/mail", 200, &json!({}));
-        outside
+        })
     }
 
     /// Settings in which every address is the stub's. `trusted` is `sso` with both of the options for addresses.
@@ -75,8 +80,10 @@ impl Outside {
             client_id = "web"
             trust_email = true
             link_by_email = true
+            redirects = ["{PAGE}/back/trusted", "{PAGE}/back/github/"]
             [auth.providers.github]
             kind = "github"
+            trust_email = true
             url = "{url}"
             client_id = "web"
             client_secret_file = {secret:?}
@@ -92,7 +99,12 @@ impl Outside {
     }
 
     pub fn answer(&self, path: &str, status: u16, body: &Value) {
-        self.state.lock().unwrap().answers.insert(path.to_owned(), (status, body.to_string()));
+        self.answer_with_headers(path, status, "", body);
+    }
+
+    /// Each line of `headers` has its line end.
+    pub fn answer_with_headers(&self, path: &str, status: u16, headers: &str, body: &Value) {
+        self.state.lock().unwrap().answers.insert(path.to_owned(), (status, headers.to_owned(), body.to_string()));
     }
 
     /// The head and the body of the oldest request for a path.
@@ -135,8 +147,11 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) {
     reader.take(length.unwrap_or(0)).read_to_string(&mut body).unwrap();
     let mut state = state.lock().unwrap();
     state.requests.push((path.to_owned(), lines.join("\n"), body));
-    let (status, answer) = state.answers.get(path).cloned().unwrap_or((404, String::new()));
+    let (status, headers, answer) = state.answers.get(path).cloned().unwrap_or((404, String::new(), String::new()));
     // The server hangs up on an answer that is too large.
-    let _ =
-        write!(stream, "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{answer}", answer.len());
+    let _ = write!(
+        stream,
+        "HTTP/1.1 {status} X\r\n{headers}connection: close\r\ncontent-length: {}\r\n\r\n{answer}",
+        answer.len()
+    );
 }

@@ -2,6 +2,7 @@
 
 use super::outside::*;
 use crate::app::*;
+use crate::instance::{cli, column};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING as ES256, EcdsaKeyPair};
@@ -49,6 +50,117 @@ fn respond(key: &rcgen::KeyPair, started: &Value, user: &Value, counter: u32, li
         "userHandle": user,
     });
     json!({ "flow": started["flow"], "credential": { "id": "AQID", "type": "public-key", "response": response } })
+}
+
+/// Turns the answer of [`respond`] into that of an iOS app for a new passkey, whose id is `id`.
+fn as_attestation(mut body: Value, key: &rcgen::KeyPair, id: &[u8]) -> Value {
+    let response = body["credential"]["response"].take();
+    let mut data = BASE64.decode(response["authenticatorData"].as_str().unwrap()).unwrap();
+    data[32] |= 0x40;
+    data.extend([0; 16]);
+    data.extend([0, id.len() as u8]);
+    data.extend(id);
+    let (x, y) = key.public_key_raw()[1..].split_at(32);
+    data.extend([&b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20"[..], x, b"\x22\x58\x20", y].concat());
+    let object = [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat();
+    let members = json!({ "clientDataJSON": response["clientDataJSON"], "attestationObject": BASE64.encode(object) });
+    body["credential"] = json!({ "id": BASE64.encode(id), "response": members });
+    body
+}
+
+/// A new session of a user who signs in through the provider `sso`.
+fn enter(app: &App, outside: &Outside) -> String {
+    let started = app.post("/auth/start", None, &json!({ "provider": "sso" })).json();
+    let id_token = outside.id_token(1, started["nonce"].as_str().unwrap(), &json!({}));
+    token(&app.post("/auth/finish", None, &json!({ "flow": started["flow"], "idToken": id_token })))
+}
+
+#[test]
+fn a_passkey_is_made_from_its_attestation_object_and_has_a_name_and_a_last_use() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let session = enter(&app, &outside);
+    let key = rcgen::KeyPair::generate().unwrap();
+    let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
+    let user = &creation["options"]["user"]["id"];
+    let add = |body: &Value| app.post("/auth/finish", Some(&session), body);
+    let attested = |lie: Lie| as_attestation(respond(&key, &creation, user, 1, lie), &key, &[1, 2, 3]);
+    for lie in LIES {
+        unauthenticated(&add(&attested(lie)));
+    }
+    let mut body = attested(|_| ());
+    body["credential"]["id"] = json!("BAUG");
+    unauthenticated(&add(&body));
+    body["credential"]["response"]["attestationObject"] = Value::Null;
+    assert!(refused(&add(&body), 400, "BAD_USER_INPUT").contains("attestationObject"));
+
+    let mut body = attested(|_| ());
+    for name in ["é".repeat(101), "a\nb".to_owned()] {
+        body["name"] = json!(name);
+        assert!(refused(&add(&body), 400, "BAD_USER_INPUT").contains("100 characters"));
+    }
+    body["name"] = json!("é".repeat(100));
+    // A password manager may answer `getPublicKey()` with nothing.
+    body["credential"]["response"]["publicKey"] = json!("");
+    assert_eq!(add(&body).status, 200);
+    let listed = || app.get("/auth/methods", Some(&session)).json()["passkeys"][0].take();
+    assert_eq!(listed()["name"], body["name"]);
+    assert_eq!(listed().get("lastUsedAt"), Some(&Value::Null));
+
+    let request = app.post("/auth/start", None, &json!({ "passkey": "GET" })).json();
+    let mut signed = respond(&key, &request, user, 2, |_| ());
+    token(&app.post("/auth/finish", None, &signed));
+    let used = listed();
+    assert!(used["lastUsedAt"].as_str() >= used["createdAt"].as_str() && used["name"] == body["name"], "{used}");
+    signed["flow"] = app.post("/auth/start", None, &json!({ "passkey": "GET" })).json()["flow"].take();
+    signed["name"] = json!("Phone");
+    refused(&app.post("/auth/finish", None, &signed), 400, "BAD_USER_INPUT");
+}
+
+#[test]
+fn an_admin_lists_and_removes_the_identities_and_passkeys_of_a_user() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let session = enter(&app, &outside);
+    let key = rcgen::KeyPair::generate().unwrap();
+    let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
+    let user = &creation["options"]["user"]["id"];
+    // In base64url this id begins with a hyphen.
+    let mut body = as_attestation(respond(&key, &creation, user, 0, |_| ()), &key, &[0xf8, 2, 3]);
+    body["name"] = json!("Phone");
+    assert_eq!(app.post("/auth/finish", Some(&session), &body).status, 200);
+    let by_passkey = || {
+        let request = app.post("/auth/start", None, &json!({ "passkey": "GET" })).json();
+        let mut signed = respond(&key, &request, user, 0, |_| ());
+        signed["credential"]["id"] = json!("-AID");
+        app.post("/auth/finish", None, &signed)
+    };
+    let intruder = token(&by_passkey());
+
+    let run = |line: &str| cli(&app.dir, line).env("VIVARIUM_URL", &app.url).key(&app.admin);
+    let listed = run("user credentials Ada@example.com").json();
+    assert_eq!(column(&listed["identities"], "provider"), ["sso"]);
+    assert_eq!(column(&listed["passkeys"], "name"), ["Phone"]);
+    assert!(listed["passkeys"][0]["lastUsedMicros"].is_string(), "{listed}");
+    let identity = column(&listed["identities"], "id")[0];
+    let table = run("user credentials ada@example.com").succeed();
+    assert!([identity, "sso", "-AID", "Phone"].iter().all(|part| table.contains(part)), "{table}");
+    run("user credentials nobody").fail(4, "nobody");
+    run("user unlink ada@example.com other").fail(4, "vivarium user credentials");
+    run("user unlink ada@example.com -AID").key(&session).fail(4, "admin");
+
+    run("user unlink ada@example.com -AID").succeed();
+    unauthenticated(&by_passkey());
+    unauthenticated(&app.get("/auth/session", Some(&intruder)));
+    let session = enter(&app, &outside);
+    // Unlike its owner, an admin may remove the last way into an account.
+    run(&format!("user unlink ada@example.com {identity}")).succeed();
+    unauthenticated(&app.get("/auth/session", Some(&session)));
+    let emptied = run("user credentials ada@example.com").json();
+    assert_eq!([&emptied["identities"], &emptied["passkeys"]], [&json!([]); 2]);
+    let audit = run("audit --limit 2").json();
+    assert_eq!(column(&audit, "action"), ["user.unlink-identity", "user.unlink-passkey"]);
+    assert_eq!(column(&audit, "detail"), [listed["id"].as_str().unwrap(); 2]);
 }
 
 #[test]

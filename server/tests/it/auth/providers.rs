@@ -31,6 +31,28 @@ fn finish(server: &Server, body: &Value) -> Reply {
     server.post("/auth/finish", None, body)
 }
 
+/// Signs in by a redirect to `page`, which a provider of OpenID Connect answers with an ID token that has `claims`.
+fn return_to(server: &Server, outside: &Outside, provider: &str, page: &str, claims: &Value) -> Reply {
+    let (flow, url) = start(server, provider);
+    let id_token = outside.id_token(1, parameter(&url, "nonce"), claims);
+    outside.answer("/token", 200, &json!({ "id_token": id_token, "access_token": "a" }));
+    let back = format!("{PAGE}{page}?code=c&state={}&iss={}", parameter(&url, "state"), outside.url);
+    finish(server, &json!({ "flow": flow, "url": back }))
+}
+
+fn return_from_github(server: &Server, page: &str) -> Reply {
+    let (flow, url) = start(server, "github");
+    finish(server, &json!({ "flow": flow, "url": format!("{PAGE}{page}?code=c&state={}", parameter(&url, "state")) }))
+}
+
+/// The address of the user that a reply signs in, or else its status.
+fn outcome(server: &Server, reply: &Reply) -> Value {
+    if reply.status != 200 {
+        return json!(reply.status);
+    }
+    data(&server.post("/graphql", Some(&token(reply)), &query("{ me { email } }")))["me"]["email"].take()
+}
+
 #[test]
 fn a_code_is_redeemed_only_for_its_own_flow_page_and_provider() {
     let outside = Outside::start();
@@ -130,6 +152,140 @@ fn an_id_token_counts_only_for_its_flow_and_app_and_links_no_unverified_address(
 }
 
 #[test]
+fn an_address_is_proved_by_the_answer_that_has_it_and_trust_overrides_no_denial() {
+    let outside = Outside::start();
+    let app = outside.app();
+    // The provider; the address and its proof in the ID token; those in userinfo; the new user's address, if any.
+    let cases = [
+        ("sso", json!(["a", null, "a", true]), Some("a")),
+        ("sso", json!(["a", null, "b", true]), Some("b")),
+        ("sso", json!(["a", true, "b", true]), Some("a")),
+        ("sso", json!(["a", null, null, true]), None),
+        ("sso", json!([null, true, "b", null]), None),
+        ("sso", json!(["a", null, "a", null]), None),
+        ("sso", json!(["a", false, "a", true]), None),
+        ("trusted", json!(["a", null, "a", null]), Some("a")),
+        ("trusted", json!(["a", null, null, null]), Some("a")),
+        ("trusted", json!([null, null, "b", null]), Some("b")),
+        ("trusted", json!(["a", false, "a", null]), None),
+        ("trusted", json!(["a", "false", "a", null]), None),
+        ("trusted", json!(["a", null, "a", false]), None),
+        ("trusted", json!(["a", null, null, false]), None),
+        ("trusted", json!([null, false, "b", null]), None),
+    ];
+    for (number, (provider, said, expected)) in cases.into_iter().enumerate() {
+        let address = |name: &str| json!(format!("{name}{number}@example.com"));
+        let claims = |at: usize, name: Option<&str>| {
+            let email = said[at].as_str().map(address);
+            json!({ "sub": number.to_string(), "email": email, "email_verified": said[at + 1], "name": name })
+        };
+        outside.answer("/userinfo", 200, &claims(2, Some("Ann")));
+        let reply = return_to(&app, &outside, provider, &format!("/back/{provider}"), &claims(0, None));
+        assert_eq!(outcome(&app, &reply), expected.map_or(json!(403), address), "{provider}: {said}");
+        assert!(expected.is_none() || reply.json()["profile"]["name"] == "Ann", "{}", reply.text());
+    }
+}
+
+#[test]
+fn a_failure_of_userinfo_refuses_only_a_user_who_needs_its_address() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let enter = |claims: Value| outcome(&app, &return_to(&app, &outside, "trusted", "/back/trusted", &claims));
+    assert_eq!(enter(json!({})), "ada@example.com");
+    assert_eq!(outside.take("/userinfo"), None, "the ID token has all that is needed");
+    for (status, refusal) in [(500, 503), (401, 401), (200, 401)] {
+        outside.answer("/userinfo", status, &json!({ "sub": "eve", "email": "e@example.com", "email_verified": true }));
+        assert_eq!(enter(json!({ "email": null })), "ada@example.com");
+        assert_eq!(enter(json!({ "sub": "bob", "email": "bob@example.com", "email_verified": null })), refusal);
+        let address = format!("{status}@example.com");
+        assert_eq!(enter(json!({ "sub": address, "email": address, "name": null })), address);
+    }
+}
+
+#[test]
+fn a_dialog_may_hash_the_nonce_and_an_id_token_may_last_long() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let hash = |text: &str| Digest::of(text.as_bytes()).to_string();
+    let started = app.post("/auth/start", None, &json!({ "provider": "sso" })).json();
+    let enter = |nonce: &str| {
+        let id_token = outside.id_token(1, nonce, &json!({ "exp": jiff::Timestamp::now().as_second() + 40 * 86_400 }));
+        finish(&app, &json!({ "flow": started["flow"], "idToken": id_token }))
+    };
+    unauthenticated(&enter(&hash("another")));
+    token(&enter(&hash(started["nonce"].as_str().unwrap())));
+}
+
+#[test]
+fn the_sign_in_after_a_failed_discovery_reads_the_document_again() {
+    let outside = Outside::start();
+    let app = outside.app();
+    outside.answer(DISCOVERY, 500, &json!({}));
+    let body = json!({ "provider": "sso", "redirect": format!("{PAGE}/back/sso") });
+    refused(&app.post("/auth/start", None, &body), 503, "UNAVAILABLE");
+    let early = dialog(&app, &outside, "trusted", None, &json!({}));
+    refused(&finish(&app, &early), 503, "UNAVAILABLE");
+    outside.answer(DISCOVERY, 200, &outside.discovery_document());
+    token(&return_to(&app, &outside, "sso", "/back/sso", &json!({})));
+    token(&finish(&app, &early));
+}
+
+#[test]
+fn a_prompt_and_a_hint_reach_the_provider_and_a_host_may_add_a_slash() {
+    let outside = Outside::start();
+    let app = outside.app();
+    for (provider, hint) in [("sso", "login_hint"), ("github", "login")] {
+        let redirect = format!("{PAGE}/back/{provider}");
+        let body =
+            json!({ "provider": provider, "redirect": redirect, "prompt": "select_account", "loginHint": "a&b" });
+        let started = app.post("/auth/start", None, &body).json();
+        let url = started["url"].as_str().unwrap();
+        assert_eq!([parameter(url, "prompt"), parameter(url, hint)], ["select_account", "a%26b"]);
+        let (_, plain) = start(&app, provider);
+        assert!(!plain.contains("prompt=") && !plain.contains(&format!("{hint}=")), "{plain}");
+    }
+    refused(&app.post("/auth/start", None, &json!({ "provider": "sso", "prompt": "login" })), 400, "BAD_USER_INPUT");
+
+    token(&return_to(&app, &outside, "sso", "/back/sso/", &json!({})));
+    unauthenticated(&return_to(&app, &outside, "sso", "/back/sso/other", &json!({})));
+    // That page is another provider's, whose code must not go to GitHub.
+    unauthenticated(&return_from_github(&app, "/back/github/"));
+    assert_eq!(outside.take("/login/oauth/access_token"), None);
+}
+
+#[test]
+fn a_failure_of_github_refuses_only_a_user_who_needs_its_answer() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let enter = |id: u32| {
+        outside.answer("/api/v3/user", 200, &json!({ "id": id }));
+        outcome(&app, &return_from_github(&app, "/back/github"))
+    };
+    outside.answer("/login/oauth/access_token", 200, &json!({ "access_token": "gho_1" }));
+    let addresses = json!([
+        { "email": "boss@example.com", "primary": true, "verified": false },
+        { "email": "7+ada@users.noreply.github.com", "primary": false, "verified": true },
+        { "email": "second@example.com", "primary": false, "verified": true },
+    ]);
+    outside.answer("/api/v3/user/emails", 200, &addresses);
+    assert_eq!(enter(7), "second@example.com");
+    for (status, headers, message, refusal) in [
+        (403, "x-ratelimit-remaining: 9\r\n", "Resource not accessible by integration", 401),
+        (404, "", "Not Found", 401),
+        (502, "", "", 503),
+        (403, "x-ratelimit-remaining: 0\r\n", "", 503),
+        (403, "retry-after: 60\r\n", "", 503),
+        (403, "", "You have exceeded a secondary rate limit.", 503),
+    ] {
+        let body = json!({ "message": message });
+        outside.answer_with_headers("/api/v3/user/emails", status, headers, &body);
+        assert_eq!([enter(7), enter(8)], [json!("second@example.com"), json!(refusal)], "{status} {headers}{message}");
+        outside.answer_with_headers("/api/v3/user", status, headers, &body);
+        assert_eq!(return_from_github(&app, "/back/github").status, refusal);
+    }
+}
+
+#[test]
 fn github_names_a_user_by_number_and_by_the_primary_verified_address() {
     let outside = Outside::start();
     let app = outside.app();
@@ -141,7 +297,7 @@ fn github_names_a_user_by_number_and_by_the_primary_verified_address() {
         finish(&app, &json!({ "flow": flow, "url": back }))
     };
     let addresses = |is_verified: bool| {
-        let other = json!({ "email": "other@example.com", "primary": false, "verified": true });
+        let other = json!({ "email": "other@example.com", "primary": false, "verified": is_verified });
         let all = json!([other, { "email": "ada@example.com", "primary": true, "verified": is_verified }]);
         outside.answer("/api/v3/user/emails", 200, &all);
     };
@@ -154,6 +310,7 @@ fn github_names_a_user_by_number_and_by_the_primary_verified_address() {
     addresses(true);
     let first = enter().json();
     assert_eq!(first["profile"], json!({ "name": "ada", "picture": "p" }));
+    assert_eq!(outcome(&app, &enter()), "ada@example.com");
     outside.answer("/api/v3/user", 200, &json!({ "id": 8, "login": "ada" }));
     refused(&enter(), 409, "UNIQUE_VIOLATION");
     outside.answer("/api/v3/user", 200, &json!({ "id": 7, "login": "renamed" }));
