@@ -6,6 +6,7 @@ mod bounded_requests;
 mod caches;
 mod changing_schema;
 mod clocks;
+mod conditions;
 mod convert;
 mod costs;
 mod cron;
