@@ -1,8 +1,10 @@
 //! Aggregates of relatives in filters and orders, and computed fields that read other records.
 
+mod cost;
 mod law;
 mod live;
 mod model;
+mod overflow;
 mod relations;
 mod rules;
 mod schemas;
