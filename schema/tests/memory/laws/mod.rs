@@ -1,0 +1,4 @@
+//! Seeded property tests.
+
+mod forum;
+mod real_memory;
