@@ -1,14 +1,17 @@
 //! Allocations of short operations with cached plans: some buffers, none per output field, and small futures.
+//! Also the peak memory of background jobs.
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "database/fixtures/server.rs"]
+mod background_jobs;
+mod held;
+#[path = "../database/fixtures/server.rs"]
 #[allow(dead_code, reason = "shared with the `database` tests")]
 mod server;
 
 use serde_json::json;
 use server::{Server, request, run};
-use std::alloc::{GlobalAlloc, Layout, System};
+use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
 /// Counts what this thread allocates.
@@ -33,21 +36,16 @@ fn note(size: usize) {
 }
 
 #[allow(unsafe_code, reason = "an allocator is one; it hands everything on")]
-// SAFETY: each call is the system allocator's, with the arguments unchanged.
+// SAFETY: `held` frees only the blocks that it has allocated. The default `realloc` calls these two methods.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         note(layout.size());
         // SAFETY: the caller upholds the same contract.
-        unsafe { System.alloc(layout) }
+        unsafe { held::alloc(layout) }
     }
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         // SAFETY: the caller upholds the same contract.
-        unsafe { System.dealloc(pointer, layout) }
-    }
-    unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
-        note(bytes);
-        // SAFETY: the caller upholds the same contract.
-        unsafe { System.realloc(pointer, layout, bytes) }
+        unsafe { held::dealloc(pointer, layout) }
     }
 }
 
