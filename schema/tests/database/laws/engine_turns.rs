@@ -4,6 +4,8 @@ use crate::fixtures::rng::Rng;
 use crate::fixtures::server::{Server, request};
 use crate::functions::fixture::*;
 use crate::functions::limits::limited;
+use crate::live::fixture::subscription;
+use std::time::Duration;
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::mutation_testing::law_seeds;
 use vivarium_storage::runtime::{self, Task, WorkMeter, mutant};
@@ -119,6 +121,48 @@ fn endless_calls_of_some_leave_engines_and_turns_to_others() {
         let jobs = "for (let n = 0; n < 9; n++) tx.later('write', { code: 'console.log(`job`); for (;;);' })";
         values(&call(db, &Session::admin(), jobs).await);
         check(&[("visitor", 2), ("job", 4)]).await;
+    });
+}
+
+#[test]
+fn the_live_queries_of_visitors_leave_evaluations_to_a_user() {
+    /// As many as a node has slots for long evaluations. A quarter of the slots is for visitors.
+    const VISITORS: u64 = 8;
+    run(async {
+        let limits = Limits { engines_max: 2, timeout_ms: 600_000, ..Limits::default() };
+        let server = limited(Limits { function_interrupts_max: u32::MAX, function_time_ms: 600_000, ..limits }).await;
+        let db = &server.database;
+        let subscribe = |session: Session, code: &str| {
+            let database = db.clone();
+            let request = subscription(&field("read", code));
+            tokio::spawn(async move { database.subscribe(request, &session).await.unwrap() })
+        };
+        let evaluations = || db.live_metrics().evaluations;
+
+        // The first evaluations wait for engines for so long that the next ones count as long.
+        let blockers = [start(db, "dan", "taken", "for (;;);"), start(db, "dan", "taken", "for (;;);")];
+        until("the engines are taken", async || lines(db, "taken").len() == 2).await;
+        let endless = "if ((await tx.admin('{ logs { totalCount } }')).logs.totalCount > 0) for (;;);";
+        let visitors = Vec::from_iter((0..VISITORS).map(|at| subscribe(public(), &format!("{endless} return {at}"))));
+        let user = subscribe(role("ann"), "return (await tx.admin('{ notes { totalCount } }')).notes.totalCount");
+        until("all evaluations have begun", async || evaluations() == VISITORS + 1).await;
+        runtime::sleep(Duration::from_millis(25)).await;
+        drop(blockers);
+        let mut user = user.await.unwrap();
+        let mut subscribed = Vec::new();
+        for visitor in visitors {
+            subscribed.push(visitor.await.unwrap());
+        }
+        user.next().await.unwrap();
+
+        write(db, r#"createLog(data: { text: "wakes the visitors" })"#).await;
+        until("visitors hold their slots", async || evaluations() >= VISITORS + 1 + 2).await;
+        for count in 1..=2 {
+            create(db, "Note", &format!("note {count}"), "").await;
+            let message = runtime::timeout(Duration::from_secs(60), user.next()).await.expect("the user has a turn");
+            assert_eq!(values(&serde_json::from_slice(&message.unwrap().body).unwrap()), count.to_string());
+            assert_eq!(evaluations(), VISITORS + 1 + 2 + count);
+        }
     });
 }
 

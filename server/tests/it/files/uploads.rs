@@ -7,8 +7,9 @@ use crate::harness::{Reply, Server, TestDir, request};
 use crate::instance::Instance;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
-use std::net::Shutdown;
+use std::net::{Shutdown, TcpStream};
 use std::process::Command;
+use std::sync::RwLock;
 use vivarium_schema::file::FILE_BYTES_MAX;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
@@ -23,6 +24,27 @@ const SET_AVATAR: &str = r#"mutation ($file: Upload!) {
 
 fn count(server: &Server) -> Value {
     server.data("{ docs { totalCount } }", json!({}))["docs"]["totalCount"].take()
+}
+
+/// Announces a form, and returns when the server begins to read it.
+fn begin(server: &Server, token: &str, form: &[u8]) -> TcpStream {
+    let bearer = format!("Bearer {token}");
+    let length = form.len().to_string();
+    let headers: &[(&str, &str)] =
+        &[MULTIPART, ("authorization", &bearer), ("content-length", &length), ("expect", "100-continue")];
+    let mut stream = server.connect();
+    stream.write_all(&request("POST", "/graphql", headers, b"")).unwrap();
+    let mut head = [0; 25];
+    stream.read_exact(&mut head).unwrap();
+    assert_eq!(&head, b"HTTP/1.1 100 Continue\r\n\r\n");
+    stream
+}
+
+/// What the bodies of requests hold in the node's budget.
+fn body_bytes(app: &App) -> usize {
+    let metrics = app.get("/metrics", Some(&app.admin));
+    let line = metrics.text().lines().find(|line| line.contains("=\"bodies\"")).unwrap();
+    line.rsplit(' ').next().unwrap().parse().unwrap()
 }
 
 /// A form that creates a `Doc` for each file.
@@ -193,7 +215,7 @@ fn the_files_of_one_mutation_are_limited_in_number_and_size() {
 
 #[test]
 fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
-    let app = App::start_in(TestDir::new(), PROFILES, &format!("{UNLIMITED}uploads_max = 1"));
+    let app = App::start_in(TestDir::new(), PROFILES, &format!("limits.timeout_ms = 3000\n{UNLIMITED}uploads_max = 1"));
     let [ada, bob] = ["ada@example.com", "bob@example.com"].map(|email| sign_up(&app, email));
     let set = |token: &str, file: &Sample| send_form(&app, Some(token), &form(SET_AVATAR, json!({}), file));
     data(&set(&ada, &Sample::picture()));
@@ -214,22 +236,54 @@ fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
         assert!(message.contains(words), "{message}");
     }
 
-    let (bearer, whole) = (format!("Bearer {ada}"), form(SET_AVATAR, json!({}), &Sample::picture()));
-    let sent = request("POST", "/graphql", &[MULTIPART, ("authorization", &bearer)], &whole);
-    let (begun, rest) = sent.split_at(sent.len() - 20);
-    let mut stream = until("an upload is in progress", || {
-        let mut stream = app.connect();
-        stream.write_all(begun).unwrap();
-        if set(&ada, &Sample::picture()).status == 429 {
-            return Some(stream);
-        }
-        // The second one came first.
-        let _ = stream.write_all(rest).and_then(|()| stream.read_to_end(&mut Vec::new()));
-        None
-    });
+    let whole = form(SET_AVATAR, json!({}), &Sample::picture());
+    let mut first = begin(&app, &ada, &whole);
+    assert!(refused(&set(&ada, &Sample::picture()), 429, "RATE_LIMITED").contains("uploads_max"));
+    let mut next = app.connect();
+    let bearer = format!("Bearer {ada}");
+    next.write_all(&request("POST", "/graphql", &[MULTIPART, ("authorization", &bearer)], &whole)).unwrap();
     data(&set(&bob, &Sample::picture()));
-    stream.write_all(rest).unwrap();
-    data(&Reply::read(stream).unwrap());
+    first.write_all(&whole).unwrap();
+    data(&Reply::read(first).unwrap());
+    data(&Reply::read(next).unwrap());
+}
+
+#[test]
+fn the_half_received_uploads_of_one_user_delay_no_other_user_and_all_end() {
+    // The bodies of users have room for 512 KiB, which is less than one of these files.
+    const ROOM_BYTES: usize = 512 << 10;
+    const FILE_BYTES: usize = 600_000;
+    const BEGUN_BYTES: usize = 400_000;
+    let papers = r#"type Paper @collection @access(to: [CREATE], role: "user") { id: ID! text: String file: File }"#;
+    let config = format!("limits.node_memory_bytes_max = 2097152\nlimits.upload_bytes_per_second = 0\n{UNLIMITED}");
+    let app = App::start_in(TestDir::new(), &format!("{PROFILES}\n{papers}"), &config);
+    let [ada, bob] = ["ada@example.com", "bob@example.com"].map(|email| sign_up(&app, email));
+    let add =
+        "mutation ($file: Upload, $text: String) { createPaper(data: { file: $file, text: $text }) { __typename } }";
+    let whole = form(add, json!({}), &Sample::of_size(FILE_BYTES));
+    let (begun, rest) = whole.split_at(BEGUN_BYTES);
+
+    let streams = [(); 4].map(|()| begin(&app, &ada, &whole));
+    assert!(body_bytes(&app) < FILE_BYTES, "bytes count before they have arrived");
+    let gate = &RwLock::new(());
+    std::thread::scope(|scope| {
+        let closed = gate.write().unwrap();
+        for mut stream in streams {
+            scope.spawn(move || {
+                stream.write_all(begun).unwrap();
+                drop(gate.read().unwrap());
+                stream.write_all(rest).unwrap();
+                data(&Reply::read(stream).unwrap());
+            });
+        }
+        until("the first bytes have arrived", || (body_bytes(&app) > BEGUN_BYTES + ROOM_BYTES / 3).then_some(()));
+        let note = json!({ "query": add, "variables": { "text": "x".repeat(20_000) } });
+        data(&app.post("/graphql", Some(&bob), &note));
+        data(&send_form(&app, Some(&bob), &form(add, json!({}), &Sample::text("abc"))));
+        assert!(body_bytes(&app) < FILE_BYTES + ROOM_BYTES);
+        drop(closed);
+    });
+    until("the memory is free", || (body_bytes(&app) == 0).then_some(()));
 }
 
 #[test]

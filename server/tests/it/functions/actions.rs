@@ -72,6 +72,23 @@ fn waiting_actions_hold_no_slot_and_no_thread() {
 }
 
 #[test]
+fn waiting_actions_count_only_what_they_keep_of_their_bodies() {
+    // While it is parsed, each body counts with almost half of the room for those of visitors.
+    let (server, provider, _dir) = start("limits.node_memory_bytes_max = 33554432");
+    let padded = format!("{{ look }} #{}", "x".repeat(120_000));
+    let mut socket = Socket::open(&server, None);
+    socket.subscribe("1", &padded);
+    let first = provider.receive();
+    let waiting = Vec::from_iter((0..3).map(|_| (send(&server, &padded, &[]), provider.receive())));
+    for (client, received) in waiting {
+        received.answer("200 OK", "seen");
+        assert_eq!(data(&Reply::read(client).unwrap())["look"], "seen");
+    }
+    first.answer("200 OK", "seen");
+    assert_eq!(socket.expect("next")["data"]["look"], "seen");
+}
+
+#[test]
 fn a_client_that_prefers_it_is_told_that_its_action_runs_and_asks_again() {
     let (server, provider, _dir) = start("");
     let accepted = Reply::read(send(&server, PAY, &ACCEPTING)).unwrap();
