@@ -1,5 +1,6 @@
 //! Laws: seeded property tests, each with a planted bug. `make explore` gives them fresh seeds.
 
+mod addresses;
 mod backups;
 mod bounded_plans;
 mod bounded_requests;
