@@ -60,6 +60,9 @@ pub enum Error {
         /// The limit in rows.
         limit: u64,
     },
+    /// The transaction's request really holds more than twice its memory limit, and the node is short of memory.
+    #[error("the operation holds too much memory")]
+    HoldsTooMuch,
     /// The version cannot be read: its history is gone, or it is in the future.
     #[error("version {version} cannot be read: the oldest that is kept is {oldest}")]
     VersionGone {

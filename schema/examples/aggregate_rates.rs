@@ -13,7 +13,7 @@ use server::{Server, request};
 
 /// The server's allocator.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: vivarium_allocator::CountingAllocator = vivarium_allocator::CountingAllocator;
 
 const SCHEMA: &str = "type Sale @collection @index(fields: [\"land\", \"amount\"]) @index(fields: [\"at\", \"points\"]) { \
     id: ID! land: String! points: Int! amount: Decimal! @precision(digits: 12, scale: 2) at: DateTime! text: String! }";

@@ -17,7 +17,7 @@ use vivarium_schema::Request;
 
 /// The server's allocator.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: vivarium_allocator::CountingAllocator = vivarium_allocator::CountingAllocator;
 
 /// Rounds; the median is reported.
 const ROUNDS: usize = 5;

@@ -34,6 +34,7 @@ impl From<Exceeded> for TransactionError {
     fn from(exceeded: Exceeded) -> TransactionError {
         match exceeded {
             Exceeded::Deadline => vivarium_consensus::Error::DeadlineExceeded.into(),
+            Exceeded::Allocations => vivarium_consensus::Error::HoldsTooMuch.into(),
             Exceeded::Threads => ApiError::new(Code::Unavailable, "The server is overloaded. Try again later.").into(),
             Exceeded::Memory => {
                 let message = "The arguments of the operation need more memory than limits.memory_bytes_max allows. \

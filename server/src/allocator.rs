@@ -4,9 +4,10 @@ use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
 use std::time::Duration;
 
-/// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
+/// Requests allocate many small buffers on many threads, which is what mimalloc is made for. The count
+/// lets the meter see what an operation really holds.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: vivarium_allocator::CountingAllocator = vivarium_allocator::CountingAllocator;
 
 /// Under a flood of large requests the allocator keeps some 600 MiB that are free. Smaller budgets than this have no room for them.
 const ROOMY_BYTES_MIN: u64 = 2 << 30;

@@ -3,7 +3,9 @@
 use super::Node;
 use crate::transport::Transport;
 use crate::{BatchSizes, Result, RowLockCounts};
+use std::sync::Arc;
 use vivarium_storage::engine::StoreMemory;
+use vivarium_storage::meter::ClaimSource;
 
 /// The bytes of a node's caches and buffers, as each of them counts for its own limit.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,6 +27,11 @@ pub struct NodeMemory {
 }
 
 impl Node {
+    /// Sets where its transactions claim memory while no request's claim is in scope.
+    pub fn set_claim_source(&self, source: ClaimSource) {
+        self.handle.claim_source.store(Some(Arc::new(source)));
+    }
+
     /// The row locks of the whole cluster if this node leads, and otherwise none.
     pub fn row_locks(&self) -> RowLockCounts {
         self.running().map(|running| running.leader.locks.granted.counts()).unwrap_or_default()

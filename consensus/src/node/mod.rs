@@ -39,11 +39,13 @@ use crate::state_machine::{CommitOutcome, FeatureLevel, IdempotencyKey, idempote
 use crate::transaction::{Consistency, Transaction};
 use crate::transport::{Transport, TransportOptions};
 use crate::{Error, Result, recovery};
+use arc_swap::ArcSwapOption;
 use lifecycle::NodeLifecycle;
 use rpc_server::RpcServer;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
+use vivarium_storage::meter::{ClaimSource, TransactionClaim};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, Runtime, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Version};
 
@@ -65,6 +67,7 @@ vivarium_storage::thread_safe!(Node: handle);
 struct Handle {
     lifecycle: Arc<NodeLifecycle>,
     tasks: Arc<BackgroundTasks>,
+    claim_source: ArcSwapOption<ClaimSource>,
 }
 
 /// The supervisor, the announcer, the comparison of clocks and the rebalancer. They end when the node closes, or with its last clone.
@@ -178,7 +181,7 @@ impl Node {
         let tasks = Arc::default();
         reachable(&Arc::downgrade(&lifecycle), &tasks);
         lock(&tasks).push(runtime::spawn("supervisor", lifecycle::supervise(Arc::downgrade(&lifecycle))));
-        let node = Node { handle: Arc::new(Handle { lifecycle, tasks }) };
+        let node = Node { handle: Arc::new(Handle { lifecycle, tasks, claim_source: ArcSwapOption::empty() }) };
         node.caught_up(runtime::now() + OPEN_TIME_MAX).await?;
         Ok(node)
     }
@@ -236,7 +239,15 @@ impl Node {
     }
 
     fn begin_at_once(&self, consistency: Consistency) -> Option<Transaction> {
-        if consistency == Consistency::Stale { Transaction::begin_stale(self.running().ok()?).ok() } else { None }
+        if consistency != Consistency::Stale {
+            return None;
+        }
+        Some(self.with_claim(Transaction::begin_stale(self.running().ok()?).ok()?))
+    }
+
+    fn with_claim(&self, mut transaction: Transaction) -> Transaction {
+        *transaction.claim() = TransactionClaim::new(self.handle.claim_source.load_full());
+        transaction
     }
 
     fn begin_waiting(&self, consistency: Consistency, deadline: Instant) -> BoxFuture<'_, Result<Transaction>> {
@@ -244,7 +255,7 @@ impl Node {
             loop {
                 match Transaction::begin(self.wait_running(deadline).await?, consistency, deadline).await {
                     Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
-                    begun => return begun,
+                    begun => return begun.map(|transaction| self.with_claim(transaction)),
                 }
             }
         })

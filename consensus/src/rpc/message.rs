@@ -362,6 +362,7 @@ impl From<Error> for RpcError {
             | Error::DiskFull { .. }
             | Error::KeyMissing(_)
             | Error::ReadsTooMuch { .. }
+            | Error::HoldsTooMuch
             | Error::NotRetained { .. }
             | Error::VersionLost { .. }) => RpcError::Broken(error.to_string()),
             Error::Storage(error) => RpcError::Broken(error.to_string()),

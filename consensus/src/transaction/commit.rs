@@ -12,6 +12,7 @@ use std::time::Duration;
 use vivarium_storage::Space;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::key::KEY_BYTES_MAX;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sleep, sometimes, spawn};
 
 /// Delays a conflict that no retry queue delays. Retries fail until the winner is applied, and would spin for as long as its fsync takes.
@@ -142,10 +143,15 @@ impl Transaction {
             reads_existence,
         };
         let holder = if locks.is_some() { &mut locks } else { place };
-        let mut outcome = match two_phase {
-            Some(two_phase) => two_phase.commit(&node, commit, holder, deadline).await?,
-            None => node.leader.commit(commit, holder, deadline).await?,
+        meter::begin_commit();
+        let submitted = match two_phase {
+            Some(two_phase) => two_phase.commit(&node, commit, holder, deadline).await,
+            None => node.leader.commit(commit, holder, deadline).await,
         };
+        if matches!(submitted, Err(Error::Conflict)) {
+            meter::abandon_commit();
+        }
+        let mut outcome = submitted?;
         Quoted::strip(&mut outcome.answer);
         // Without a key the answer is not stored, so return the caller's own.
         Ok(if keyed { outcome } else { CommitOutcome { answer, ..outcome } })

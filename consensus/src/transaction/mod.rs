@@ -42,7 +42,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::{ShardSet, catalog_key};
-use vivarium_storage::meter::Meter;
+use vivarium_storage::meter::{Meter, TransactionClaim};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, IndexId, Key, Snapshot, Space, Version, key};
 
@@ -95,6 +95,7 @@ impl Transaction {
 
     fn new(node: Arc<RunningNode>, snapshot: Arc<Snapshot>, version: Version, is_newest: bool) -> Transaction {
         Transaction {
+            budget: ReadBudget::new(node.clone()),
             node,
             snapshot,
             version,
@@ -103,7 +104,6 @@ impl Transaction {
             read_set: ReadSet::default(),
             recording: true,
             batches: 0,
-            budget: ReadBudget::new(),
             undo: None,
             tombstones: None,
             relinked: Vec::new(),
@@ -249,6 +249,11 @@ impl Transaction {
     /// The meter for the work on what it reads and writes. It has the deadline of its reads.
     pub fn meter(&mut self) -> &mut Meter {
         &mut self.budget.meter
+    }
+
+    /// Its claim on the memory of the node.
+    pub fn claim(&mut self) -> &mut TransactionClaim {
+        &mut self.budget.claim
     }
 
     /// Yields if its time slice is used up, as a read does.

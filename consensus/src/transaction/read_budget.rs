@@ -1,12 +1,13 @@
 //! Bounds a transaction's total reads, and makes it yield to other requests.
 //!
-//! Reads proceed in pieces; the limit and the clock are checked between pieces.
+//! Reads proceed in pieces; the limit and the clock are checked between pieces, and the memory whenever it yields.
 
+use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
-use vivarium_storage::meter::Meter;
+use vivarium_storage::meter::{self, Exceeded, Meter, TransactionClaim};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, buggify};
 
 /// Point reads per piece. An uncached one takes about 0.1 ms.
@@ -50,6 +51,7 @@ struct RowCounts {
 
 /// A transaction's read usage so far.
 pub(crate) struct ReadBudget {
+    node: Arc<RunningNode>,
     rows: RowCounts,
     /// Replaces `rows` once the transaction has been forked.
     shared_rows: OnceLock<Arc<Mutex<RowCounts>>>,
@@ -57,15 +59,23 @@ pub(crate) struct ReadBudget {
     slice_start: Instant,
     /// For the work on what is read.
     pub meter: Meter,
+    pub claim: TransactionClaim,
     /// Shared with forks. Allocated on first use, since most transactions never need it.
     remote_wait_micros: OnceLock<Arc<AtomicU64>>,
 }
 
 impl ReadBudget {
-    pub fn new() -> ReadBudget {
-        let (slice_start, remote_wait_micros) = (runtime::now(), OnceLock::new());
-        let (rows, meter) = (RowCounts::default(), Meter::default());
-        ReadBudget { rows, shared_rows: OnceLock::new(), limit: None, slice_start, meter, remote_wait_micros }
+    pub fn new(node: Arc<RunningNode>) -> ReadBudget {
+        ReadBudget {
+            node,
+            rows: RowCounts::default(),
+            shared_rows: OnceLock::new(),
+            limit: None,
+            slice_start: runtime::now(),
+            meter: Meter::default(),
+            claim: TransactionClaim::default(),
+            remote_wait_micros: OnceLock::new(),
+        }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
@@ -73,6 +83,8 @@ impl ReadBudget {
         self.shared_rows.get_or_init(|| Arc::new(Mutex::new(self.rows)));
         self.remote_wait_micros.get_or_init(Arc::default);
         ReadBudget {
+            node: self.node.clone(),
+            claim: self.claim.fork(),
             shared_rows: self.shared_rows.clone(),
             remote_wait_micros: self.remote_wait_micros.clone(),
             ..*self
@@ -126,10 +138,10 @@ impl ReadBudget {
     /// Charges rows against the limit, and yields if the time slice is used up.
     ///
     /// # Errors
-    /// `ReadsTooMuch`, `DeadlineExceeded`.
+    /// `ReadsTooMuch`, `HoldsTooMuch`, `DeadlineExceeded`.
     pub async fn charge(&mut self, rows: usize) -> Result<()> {
         if self.count(rows)? {
-            self.yield_turn().await;
+            self.yield_turn().await?;
         }
         Ok(())
     }
@@ -140,7 +152,7 @@ impl ReadBudget {
             return Ok(StartedRead::Done(result));
         }
         Ok(StartedRead::Waiting(Box::pin(async move {
-            self.yield_turn().await;
+            self.yield_turn().await?;
             Ok(result)
         })))
     }
@@ -164,8 +176,18 @@ impl ReadBudget {
         Ok(now - self.slice_start >= TIME_SLICE || buggify("buggify: a transaction lets others have their turn"))
     }
 
-    async fn yield_turn(&mut self) {
-        tokio::task::yield_now().await;
-        self.slice_start = runtime::now();
+    /// Lets other requests run, and claims the memory that this one has allocated in its time slice.
+    fn yield_turn(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            tokio::task::yield_now().await;
+            let store = &self.node.store;
+            match meter::hold_allocations(|| store.cached_bytes()).await {
+                Ok(()) => {}
+                Err(Exceeded::Allocations) => return Err(Error::HoldsTooMuch),
+                Err(_) => return Err(Error::DeadlineExceeded),
+            }
+            self.slice_start = runtime::now();
+            Ok(())
+        })
     }
 }

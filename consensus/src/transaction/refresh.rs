@@ -53,7 +53,7 @@ impl Transaction {
 
     /// A copy for a second attempt to commit, which shares the locks and has no savepoints.
     pub fn duplicate(&self) -> Transaction {
-        Transaction {
+        let mut copy = Transaction {
             writes: self.writes.clone(),
             read_set: self.read_set.clone(),
             relinked: self.relinked.clone(),
@@ -63,7 +63,9 @@ impl Transaction {
             lock_timeout: self.lock_timeout,
             reads_existence: self.reads_existence,
             ..Transaction::new(self.node.clone(), self.snapshot.clone(), self.version, self.is_newest)
-        }
+        };
+        copy.budget.claim = self.budget.claim.fork();
+        copy
     }
 
     /// As [`Transaction::take_reads`], for the reads of documents and index entries.

@@ -18,6 +18,7 @@ use crate::view::relation_prefix;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
 use crate::{ApiError, Code, Input, TransactionError, spelling};
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::engine::Scan;
@@ -40,7 +41,7 @@ impl<'f> Bulk<'f> {
                 attempt.dual_write_refused = Some(is_unfit);
                 Box::pin(self.try_bulk_write(attempt, batch))
             });
-            let written = self.database.claim_memory(deadline).scope(written).await;
+            let written = self.database.claim_memory(deadline).scope(pin!(written)).await;
             match written {
                 Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
                     self.bisect_batch(batch, &failure).await

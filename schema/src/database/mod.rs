@@ -56,7 +56,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::meter::{Claim, RequestMemory};
+use vivarium_storage::meter::{Claim, ClaimSource, RequestMemory};
 use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{Cell, DatabaseId, Space, Version, runtime};
 
@@ -305,6 +305,7 @@ impl Database {
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
         };
+        node.set_claim_source(ClaimSource { memory: shared.requests.clone(), bytes_max: limits.memory_bytes_max });
         let lasting = Lasting::new(&node, id);
         Database::new(node, lasting, if id == MAIN { MAIN_NAME } else { "" }, limits, Arc::new(shared))
     }
@@ -357,6 +358,11 @@ impl Database {
     /// An empty claim on the memory of the node's requests.
     pub(crate) fn claim_memory(&self, deadline: runtime::Instant) -> Claim {
         self.inner.shared.requests.claim(deadline, self.inner.limits.memory_bytes_max)
+    }
+
+    /// An empty claim on the memory of the node's requests, for work whose caller keeps track of the time.
+    pub fn untimed_claim(&self) -> Claim {
+        self.inner.shared.requests.untimed_claim(self.inner.limits.memory_bytes_max)
     }
 
     pub(crate) fn default_deadline(&self) -> runtime::Instant {

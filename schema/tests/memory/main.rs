@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+mod backstop;
 mod laws;
 mod peak;
 #[path = "../worlds/rng.rs"]

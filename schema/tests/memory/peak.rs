@@ -1,9 +1,9 @@
 //! The most memory that the process holds while some work runs, on any thread. It knows nothing of the meter.
 
-use mimalloc::MiMalloc as Inner;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
+use vivarium_allocator::CountingAllocator;
 
 struct Watching;
 
@@ -28,18 +28,18 @@ pub async fn peak_during<T>(work: impl Future<Output = T>) -> (T, usize) {
 }
 
 #[allow(unsafe_code, reason = "an allocator implements an unsafe trait")]
-// SAFETY: each method passes its arguments on to another allocator unchanged.
+// SAFETY: each method passes its arguments on to the server's allocator unchanged.
 unsafe impl GlobalAlloc for Watching {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let bytes = BYTES.fetch_add(layout.size(), Relaxed) + layout.size();
         PEAK_BYTES.fetch_max(bytes, Relaxed);
         // SAFETY: the caller upholds the same contract.
-        unsafe { Inner.alloc(layout) }
+        unsafe { CountingAllocator.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         BYTES.fetch_sub(layout.size(), Relaxed);
         // SAFETY: the caller upholds the same contract.
-        unsafe { Inner.dealloc(pointer, layout) }
+        unsafe { CountingAllocator.dealloc(pointer, layout) }
     }
 }

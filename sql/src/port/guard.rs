@@ -102,6 +102,9 @@ pub trait Guard: Send + Sync {
     /// The session's share of the node's memory budget.
     fn memory(&self) -> MemoryBudget;
 
+    /// The percentage of the memory of requests that visitors get, if the caller is one.
+    fn visitor_percent(&self) -> Option<usize>;
+
     /// The limits of the caller's next statement.
     fn allowance(&self) -> Allowance;
 

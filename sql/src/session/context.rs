@@ -6,6 +6,7 @@ use crate::catalog::{Cursor, SessionUser, SystemCatalog};
 use crate::port::{Backend, Departure, Guard, Permit, Port, RunningStatement, StatementText, lock};
 use crate::scan::{LastSchema, Schema, SessionNumbers};
 use crate::tables::SearchPath;
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::AtomicBool;
@@ -17,6 +18,7 @@ use vivarium_schema::interactive::Interactive;
 use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{Database, TransactionError};
 use vivarium_sql_engine::{Error, Result, Session, SqlState, TextStyle, TimeZone};
+use vivarium_storage::meter::{self, Claim};
 use vivarium_storage::runtime::{self, Instant};
 
 /// After this long a statement needs a long-query slot.
@@ -37,6 +39,8 @@ pub(crate) struct Context {
     pub(super) guard: Arc<dyn Guard>,
     /// The session's share of the node's memory budget.
     pub(super) memory: MemoryBudget,
+    /// The share of the memory of requests that visitors get, if the caller is one.
+    pub(super) visitor_percent: Option<usize>,
     pub(super) has_left: Departure,
     pub(super) settings: Mutex<Settings>,
     pub(super) turn: Mutex<Turn>,
@@ -51,8 +55,8 @@ pub(crate) struct Context {
 }
 
 vivarium_storage::thread_safe! {
-    Context: port, database, database_name, user, numbers, backend, guard, memory, has_left, settings, turn, locks,
-    cursors, is_speculative, schema, system,
+    Context: port, database, database_name, user, numbers, backend, guard, memory, visitor_percent, has_left, settings,
+    turn, locks, cursors, is_speculative, schema, system,
 }
 
 /// The deadline and admission state of the current statement.
@@ -267,19 +271,38 @@ impl Context {
         if lock(&self.turn).is_cancelled(&self.backend) { Err(cancelled_by_admin()) } else { Ok(()) }
     }
 
-    /// Waits for a call that may be abandoned, and checks the statement whenever the call yields.
+    /// Waits for a call that may be abandoned, and checks the statement whenever the call yields. The call runs under
+    /// a memory claim.
     pub fn wait<T>(&self, call: impl Future<Output = Result<T, TransactionError>>) -> Result<T> {
         let mut call = pin!(call);
+        let has_claimed = Cell::new(false);
+        let watched = poll_fn(|waker| {
+            let polled = call.as_mut().poll(waker);
+            has_claimed.set(meter::has_claimed());
+            polled
+        });
+        let mut call = pin!(self.claim_memory().scope(watched));
         loop {
             self.check()?;
             let step = poll_fn(|waker| match call.as_mut().poll(waker) {
+                Poll::Ready(result) => Poll::Ready(Some(result.map_err(of_abort))),
+                // The holders of the slots may be waiting for this call's memory, so the call must not wait for a slot.
+                Poll::Pending if has_claimed.get() => match self.check_interrupts() {
+                    Ok(()) => Poll::Pending,
+                    Err(interruption) => Poll::Ready(Some(Err(interruption))),
+                },
                 Poll::Pending if self.is_due() => Poll::Ready(None),
-                polled => polled.map(Some),
+                Poll::Pending => Poll::Pending,
             });
             if let Some(result) = self.port.handle.block_on(step) {
-                return result.map_err(of_abort);
+                return result;
             }
         }
+    }
+
+    /// An empty memory claim for one call. No claim outlasts its call, because the session may then wait for its client.
+    pub(super) fn claim_memory(&self) -> Claim {
+        self.database.untimed_claim().of_visitor(self.visitor_percent)
     }
 
     /// Counts the statement against the rate limits, and takes its slots.

@@ -123,6 +123,7 @@ impl<'w> Session<'w> {
             backend: backend.clone(),
             has_left: wire.has_left.clone(),
             memory: guard.memory(),
+            visitor_percent: guard.visitor_percent(),
             guard,
         });
         backend.report().user.clone_from(&context.user);

@@ -151,7 +151,8 @@ impl Context {
     /// slots, which the holder of the lock may need.
     pub fn wait_in_queue<T>(&self, call: impl Future<Output = T>) -> Result<T> {
         let meter = WorkMeter::default();
-        let mut call = pin!(meter.measure(call));
+        let call = pin!(meter.measure(call));
+        let mut call = pin!(self.claim_memory().scope(call));
         let mut has_waited = false;
         let result = self.port.handle.block_on(poll_fn(|waker| match call.as_mut().poll(waker) {
             Poll::Pending if meter.is_queued() => {

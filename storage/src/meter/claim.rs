@@ -5,6 +5,7 @@
 //! Invariant: visitors, and all others, each exceed their share by at most one request.
 
 use super::Exceeded;
+use super::allocations::{Allocations, allocated_peak_bytes, counted};
 use crate::memory::{MemoryBudget, Reservation};
 use crate::runtime::{self, Instant, mutant};
 use std::cell::RefCell;
@@ -21,6 +22,8 @@ const BUDGET_PARTS: usize = 2;
 const GUARANTEED_PARTS: usize = 4;
 /// The bodies of one kind of sender may take this part of a share, so that the requests that have been read can run.
 const BODY_PARTS: usize = 2;
+/// The backstop acts on an operation that really holds so many times its limit.
+const OVERRUN_FACTOR: usize = 2;
 /// How often a waiting request looks whether its client has left.
 const RECHECK: Duration = Duration::from_millis(100);
 
@@ -39,6 +42,8 @@ pub struct RequestMemory {
 struct Ledger {
     reservation: Reservation,
     tickets: u64,
+    /// How many operations have really held more than [`OVERRUN_FACTOR`] times their limit.
+    overruns: u64,
     visitors: Class,
     others: Class,
     /// The part of their bytes that is for the bodies of each [`Sender`].
@@ -79,13 +84,17 @@ pub enum Holding {
 /// The memory of one request. It only grows, and is released on drop.
 pub struct Claim {
     memory: Arc<RequestMemory>,
-    deadline: Instant,
+    deadline: Option<Instant>,
     bytes_max: usize,
     visitor_percent: Option<usize>,
     /// The most that it has needed for each [`Holding`].
     needed: [usize; Holding::Response as usize + 1],
     granted: usize,
     ticket: Option<u64>,
+    allocations: Allocations,
+    has_overrun: bool,
+    /// Its commit has begun, so the backstop must neither delay nor end it.
+    is_committing: bool,
 }
 
 /// Who sends a body. Each kind has its own room for bodies, so that slow senders delay only their like.
@@ -128,6 +137,7 @@ impl RequestMemory {
         let ledger = Ledger {
             reservation: node.reserve(),
             tickets: 0,
+            overruns: 0,
             visitors: Class::default(),
             others: Class::default(),
             body_bytes: [0; SENDERS],
@@ -135,10 +145,32 @@ impl RequestMemory {
         RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new(), body_queues: Default::default() }
     }
 
-    /// An empty claim for a request. `bytes_max` is its limit for [`exceeds_limit`].
+    /// An empty claim for a request, which may take `bytes_max`.
     pub fn claim(self: &Arc<Self>, deadline: Instant, bytes_max: usize) -> Claim {
-        let needed = Default::default();
-        Claim { memory: self.clone(), deadline, bytes_max, visitor_percent: None, needed, granted: 0, ticket: None }
+        let mut claim = self.untimed_claim(bytes_max);
+        claim.deadline = Some(deadline);
+        claim
+    }
+
+    /// As [`RequestMemory::claim`], for work whose caller keeps track of the time.
+    pub fn untimed_claim(self: &Arc<Self>, bytes_max: usize) -> Claim {
+        Claim {
+            memory: self.clone(),
+            deadline: None,
+            bytes_max,
+            visitor_percent: None,
+            needed: Default::default(),
+            granted: 0,
+            ticket: None,
+            allocations: Allocations::default(),
+            has_overrun: false,
+            is_committing: false,
+        }
+    }
+
+    /// How many operations have really held more than twice their limit.
+    pub fn overruns(&self) -> u64 {
+        self.ledger().overruns
     }
 
     /// Waits until there is room for a body. Its request must hold nothing that others wait for.
@@ -221,13 +253,61 @@ impl Claim {
         self
     }
 
-    /// Runs a request, whose memory and deadline these are.
+    /// Runs a request, whose memory and deadline these are. The result holds `request` twice, so pass a large future
+    /// by reference or in a box.
     pub fn scope<F: Future>(self, request: F) -> impl Future<Output = F::Output> + use<F> {
-        CLAIM.scope(RefCell::new(self), request)
+        let report_last_peak = || CLAIM.with(|claim| claim.borrow_mut().count_allocations());
+        CLAIM.scope(RefCell::new(self), counted(request, report_last_peak))
     }
 
+    /// Grows without waiting, even beyond the share of its class.
+    pub(super) fn take_at_once(&mut self, holding: Holding, bytes: usize) {
+        self.need(holding, bytes);
+        self.set(self.wanted().max(self.granted));
+    }
+
+    fn need(&mut self, holding: Holding, bytes: usize) {
+        let needed = &mut self.needed[holding as usize];
+        *needed = bytes.max(*needed);
+    }
+
+    /// What it has announced, or what the allocator has counted if that is more.
     fn wanted(&self) -> usize {
-        self.needed.iter().sum::<usize>() / UNCOUNTED_BYTES * UNCOUNTED_BYTES
+        let announced: usize = self.needed.iter().sum();
+        announced.max(self.allocations.bytes) / UNCOUNTED_BYTES * UNCOUNTED_BYTES
+    }
+
+    /// Reads the allocator's count, and reports the first time that the count has been far beyond the limit.
+    fn count_allocations(&mut self) {
+        if self.is_committing {
+            return;
+        }
+        self.allocations.update();
+        if !self.has_overrun && self.is_overrun(self.allocations.peak_bytes) {
+            self.has_overrun = true;
+            self.memory.ledger().overruns += 1;
+            tracing::warn!(
+                bytes = self.allocations.peak_bytes,
+                limit = self.bytes_max,
+                "an operation holds more than twice the memory that limits.memory_bytes_max allows"
+            );
+        }
+    }
+
+    fn is_overrun(&self, bytes: usize) -> bool {
+        bytes > self.bytes_max.saturating_mul(OVERRUN_FACTOR)
+    }
+
+    /// The backstop: fails if the request is far beyond its limit, and the node has no room for what it holds.
+    fn check_allocations(&mut self) -> Result<(), Exceeded> {
+        self.count_allocations();
+        if self.is_committing || !self.is_overrun(self.allocations.bytes) || mutant("backstop-never-ends-an-operation")
+        {
+            return Ok(());
+        }
+        let unclaimed_bytes = self.allocations.bytes.saturating_sub(self.granted);
+        let is_short = self.memory.ledger().reservation.budget().shortage(unclaimed_bytes).is_some();
+        if is_short { Err(Exceeded::Allocations) } else { Ok(()) }
     }
 
     /// Takes what it needs, or else a place in the queue.
@@ -279,12 +359,16 @@ impl Claim {
 
     /// Leaves the queue, and changes its size at once.
     fn set(&mut self, bytes: usize) {
-        let Some(ticket) = self.ticket else { return };
+        if self.ticket.is_none() && bytes == self.granted {
+            return;
+        }
         let mut ledger = self.memory.ledger();
-        let class = ledger.class(self.visitor_percent);
-        class.waiting.remove(&ticket);
-        if class.served.take_if(|served| *served == ticket).is_some() {
-            class.is_kept = false;
+        if let Some(ticket) = self.ticket {
+            let class = ledger.class(self.visitor_percent);
+            class.waiting.remove(&ticket);
+            if class.served.take_if(|served| *served == ticket).is_some() {
+                class.is_kept = false;
+            }
         }
         ledger.resize(self.visitor_percent, self.granted, bytes);
         self.granted = bytes;
@@ -325,12 +409,68 @@ pub fn exceeds_limit(bytes: usize) -> bool {
     bytes > UNCOUNTED_BYTES && CLAIM.try_with(|claim| bytes > claim.borrow().bytes_max).unwrap_or(false)
 }
 
+/// Whether the current task runs within a [`Claim::scope`].
+pub fn is_in_scope() -> bool {
+    CLAIM.try_with(|_| ()).is_ok()
+}
+
+/// Whether other requests may be waiting for the current one, because it holds memory or a place in the queue.
+pub fn has_claimed() -> bool {
+    CLAIM.try_with(|claim| claim.borrow().ticket.is_some()).unwrap_or(false)
+}
+
+/// Waits until the current request has claimed what the allocator has counted for it. `cached_bytes` gives the size of
+/// the store's caches, and is called only for a request that holds much.
+///
+/// # Errors
+/// [`Exceeded::Allocations`], [`Exceeded::Deadline`].
+pub async fn hold_allocations(cached_bytes: impl FnOnce() -> usize) -> Result<(), Exceeded> {
+    let try_hold = |claim: &RefCell<Claim>| {
+        let mut claim = claim.borrow_mut();
+        if claim.is_committing || allocated_peak_bytes() < UNCOUNTED_BYTES {
+            return Ok(true);
+        }
+        claim.allocations.note_caches(cached_bytes());
+        claim.check_allocations()?;
+        Ok(mutant("allocations-are-not-claimed") || claim.try_grow())
+    };
+    if CLAIM.try_with(try_hold).unwrap_or(Ok(true))? { Ok(()) } else { Box::pin(granted()).await }
+}
+
+/// Turns the backstop off for the rest of the current request, whose commit is about to be submitted.
+pub fn begin_commit() {
+    // Background work has no scope, and so no backstop.
+    let _ = CLAIM.try_with(|claim| {
+        let mut claim = claim.borrow_mut();
+        claim.count_allocations();
+        claim.is_committing = !mutant("backstop-ends-a-committed-operation");
+    });
+}
+
+/// Turns the backstop on again after a conflict. The count restarts, because other threads free what was submitted.
+pub fn abandon_commit() {
+    let _ = CLAIM.try_with(|claim| {
+        let mut claim = claim.borrow_mut();
+        claim.allocations.restart();
+        claim.is_committing = false;
+    });
+}
+
+/// Applies the backstop to the current request, without claiming anything.
+pub(super) fn check_allocations() -> Result<(), Exceeded> {
+    CLAIM.try_with(|claim| claim.borrow_mut().check_allocations()).unwrap_or(Ok(()))
+}
+
+/// The limit of the current request.
+pub(super) fn bytes_max() -> Option<usize> {
+    CLAIM.try_with(|claim| claim.borrow().bytes_max).ok()
+}
+
 /// False if the request must wait for [`granted`].
 pub(super) fn try_hold(holding: Holding, bytes: usize) -> bool {
     let try_hold = |claim: &RefCell<Claim>| {
         let mut claim = claim.borrow_mut();
-        let needed = &mut claim.needed[holding as usize];
-        *needed = bytes.max(*needed);
+        claim.need(holding, bytes);
         claim.try_grow()
     };
     CLAIM.try_with(try_hold).unwrap_or(true)
@@ -340,7 +480,7 @@ pub(super) fn try_hold(holding: Holding, bytes: usize) -> bool {
 pub(super) async fn granted() -> Result<(), Exceeded> {
     let (memory, deadline) = CLAIM.with(|claim| (claim.borrow().memory.clone(), claim.borrow().deadline));
     loop {
-        let left = deadline.saturating_duration_since(runtime::now());
+        let left = deadline.map_or(RECHECK, |deadline| deadline.saturating_duration_since(runtime::now()));
         if left.is_zero() || runtime::count_steps(0).is_break() {
             return Err(Exceeded::Deadline);
         }
@@ -356,14 +496,15 @@ pub(super) async fn granted() -> Result<(), Exceeded> {
 /// In place of [`granted`], on a thread that cannot wait.
 pub(super) fn overdraw() {
     CLAIM.with(|claim| {
-        let wanted = claim.borrow().wanted();
-        claim.borrow_mut().set(wanted);
+        let mut claim = claim.borrow_mut();
+        let bytes = claim.wanted().max(claim.granted);
+        claim.set(bytes);
     });
 }
 
 /// The deadline of the current request.
 pub(super) fn deadline() -> Option<Instant> {
-    CLAIM.try_with(|claim| claim.borrow().deadline).ok()
+    CLAIM.try_with(|claim| claim.borrow().deadline).ok().flatten()
 }
 
 pub(super) fn is_of_visitor() -> bool {

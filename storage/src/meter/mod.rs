@@ -4,11 +4,15 @@
 //! thread's other tasks to another thread. One that exceeds a limit is unwound, so it never returns a partial result.
 //! Invariant: no lock is held across a charge, which may wait. Outside a section, a charge has no effect.
 
+mod allocations;
 mod claim;
+mod transaction_claim;
 
 pub use claim::{
     BodyClaim, Claim, Holding, RequestMemory, Sender, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking,
 };
+pub use claim::{abandon_commit, begin_commit, has_claimed, hold_allocations, is_in_scope};
+pub use transaction_claim::{ClaimSource, TransactionClaim};
 
 use crate::runtime::{self, Instant, mutant, turns};
 use std::cell::Cell;
@@ -41,6 +45,8 @@ pub enum Exceeded {
     Memory,
     /// It is that of a visitor, and must wait, but too many sections do that already.
     Threads,
+    /// It really holds more than twice its limit, and the node is short of memory.
+    Allocations,
 }
 
 /// What changes rarely of a running section.
@@ -195,6 +201,9 @@ impl Current {
         let is_over = runtime::count_steps(steps).is_break() || deadline.is_some_and(|deadline| now > deadline);
         if is_over && !mutant("section-outlives-its-deadline") {
             end(Exceeded::Deadline);
+        }
+        if let Err(exceeded) = claim::check_allocations() {
+            end(exceeded);
         }
         section.turn_steps = section.turn_steps.saturating_add(steps);
         let turn_began = *section.turn_began.get_or_insert(now);

@@ -147,7 +147,7 @@ impl Database {
             .map_or(self.default_deadline(), |timeout| self.default_deadline().min(runtime::now() + timeout));
         let options = TransactOptions::until(deadline).on_unknown_outcome(OnUnknownOutcome::Resolve);
         let committed = self.transact(options, |attempt| Box::pin(attempt_hook(attempt, request, deadline)));
-        self.claim_memory(deadline).of_visitor(request.visitor_percent).scope(committed).await
+        self.claim_memory(deadline).of_visitor(request.visitor_percent).scope(pin!(committed)).await
     }
 }
 

@@ -187,7 +187,7 @@ async fn render(
 fn naming(commit: Version, abort: TransactionError) -> TransactionError {
     match abort {
         TransactionError::Failed(_)
-        | TransactionError::Consensus(Error::ReadsTooMuch { .. } | Error::DeadlineExceeded) => {
+        | TransactionError::Consensus(Error::ReadsTooMuch { .. } | Error::HoldsTooMuch | Error::DeadlineExceeded) => {
             abort.into_failure().with("version", commit.to_string()).into()
         }
         other => other,

@@ -242,6 +242,7 @@ pub fn write_failure(abort: TransactionError) -> ApiError {
                 | Error::Reopened
                 | Error::DeadlineExceeded
                 | Error::ReadsTooMuch { .. }
+                | Error::HoldsTooMuch
         )
     );
     let mut failure = failure(abort);
@@ -308,6 +309,11 @@ pub fn failure(abort: TransactionError) -> ApiError {
             ),
         )
         .with("limit", limit),
+        Error::HoldsTooMuch => ApiError::new(
+            Code::QueryTooComplex,
+            "The operation holds more than twice the memory that limits.memory_bytes_max allows, and the node is short \
+             of memory: ask for less at once.",
+        ),
         Error::VersionGone { version, oldest } => ApiError::new(
             Code::InvalidCursor,
             format!("The snapshot {version} is gone, the oldest that is kept is {oldest}: start from the first page."),

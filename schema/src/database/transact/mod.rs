@@ -14,7 +14,9 @@ pub(crate) use checks::WriteChecks;
 use super::Database;
 use crate::TransactionError;
 use crate::commit::{Attempts, Retry, TransactOptions, commit_internal};
+use std::pin::pin;
 use vivarium_consensus::CommitOutcome;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// How a client's request ended.
@@ -29,6 +31,7 @@ pub enum Committed<T> {
 impl Database {
     /// Runs `body` at the newest snapshot and commits its writes, after the triggers, the dual write and the quota check. Retries
     /// after a conflict, at a snapshot that has the conflicting commit. If `body` fails, nothing is written.
+    /// Unless a request's memory claim is in scope, it runs under a new one.
     ///
     /// # Errors
     /// Those of `body` and of [`Database::commit`]; `NOT_FOUND` in a dropped database.
@@ -38,7 +41,10 @@ impl Database {
         options: TransactOptions,
         body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, TransactionError>>,
     ) -> Result<T, TransactionError> {
-        match self.transact_request(options, None, body).await? {
+        let committed = pin!(self.transact_request(options, None, body));
+        let committed =
+            if meter::is_in_scope() { committed.await? } else { self.untimed_claim().scope(committed).await? };
+        match committed {
             Committed::Now(value, _) => Ok(value),
             Committed::Earlier(_) => unreachable!("a body that uses an idempotency key runs in transact_request"),
         }

@@ -4,6 +4,7 @@ use super::accept::ResponseMediaType;
 use super::context::RequestContext;
 use super::drain::BodyDrain;
 use super::encoding::{Encoding, encoded};
+use super::execution::Allowance;
 use super::graphql::is_get;
 use super::response::{self, HttpError};
 use super::route::{Handler, Route};
@@ -16,6 +17,7 @@ use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Endpoint, Request, Response};
 use std::mem::take;
+use std::pin::pin;
 use vivarium_schema::Code;
 
 impl Endpoint for HttpService {
@@ -148,7 +150,11 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Rest(resource) => rest::handle(context, caller, resource, request).await,
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,
-        Handler::Account(action) => account::handle(context, &caller, action, request).await,
+        Handler::Account(action) => {
+            let database = service.database(&caller)?;
+            let claim = database.untimed_claim().of_visitor(Allowance::of(service, &caller, database).visitor_percent);
+            claim.scope(pin!(account::handle(context, &caller, action, request))).await
+        }
         Handler::Methods => account::methods(context, &caller).await,
         Handler::Admin => admin::handle(context, caller, request).await,
         Handler::Sql => sql::handle(context, caller, request).await,

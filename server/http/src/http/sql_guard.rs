@@ -249,6 +249,11 @@ impl Guard for SqlGuard {
         Allowance { timeout, cost_max: cost_max.map(|limit| (limit, name(limit))) }
     }
 
+    fn visitor_percent(&self) -> Option<usize> {
+        let (caller, database) = self.caller();
+        execution::Allowance::of(&self.service, caller, database).visitor_percent
+    }
+
     fn confirm(&self, session: &Session) -> Result<(), ApiError> {
         if !session.is_revocable() {
             return self.confirm_keyless();

@@ -350,6 +350,9 @@ pub async fn encode_transient(all: &Databases) -> String {
         failures.get_or_create(&[("task", task)]).inc_by(count);
     }
     registry.register("background_failures", "Rounds of background tasks that failed, by task", failures);
+    let overruns: Counter = Counter::default();
+    overruns.inc_by(all.main().request_memory().overruns());
+    registry.register("memory_overruns", "Operations that held more than twice limits.memory_bytes_max", overruns);
     if let Some(count) = crate::master_keys::missing_count(all.main().node()) {
         let missing: Gauge = Gauge::default();
         missing.set(i64::try_from(count).unwrap_or(i64::MAX));

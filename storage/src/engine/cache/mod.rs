@@ -55,6 +55,12 @@ impl Caches {
         cache_bytes / 16 * (16 - DOCUMENTS - UNIQUE_ENTRIES - SCANS - POSTINGS - SEGMENTS)
     }
 
+    /// The size of all of them together.
+    pub fn bytes(&self) -> usize {
+        let cells = self.documents.bytes() + self.unique_entries.bytes();
+        cells + self.scans.bytes() + self.postings.bytes() + self.segments.bytes()
+    }
+
     pub fn scan_bytes(&self) -> usize {
         self.scans.bytes()
     }

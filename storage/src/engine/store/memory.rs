@@ -33,6 +33,12 @@ pub struct StoreMemory {
 }
 
 impl Store {
+    /// The size of the caches that reads fill.
+    pub fn cached_bytes(&self) -> usize {
+        let engine = &self.inner.engine;
+        engine.tables.cached_block_bytes() + engine.caches.bytes()
+    }
+
     /// Never blocks on the disk: what would is as of the last [`Store::tick`].
     pub fn memory(&self) -> StoreMemory {
         let (engine, snapshot) = (&self.inner.engine, self.snapshot());

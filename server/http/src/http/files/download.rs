@@ -29,7 +29,8 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
         at.map_err(|_| HttpError::bad_request("The parameter at is the version in the url of an earlier file."))?;
     let allowance = Allowance::of(service, caller, database);
     let _slots = allowance.admit(service).await?;
-    let download = database.download(&caller.session, address, at).await?;
+    let claim = database.untimed_claim().of_visitor(allowance.visitor_percent);
+    let download = claim.scope(database.download(&caller.session, address, at)).await?;
 
     let (size, tag) = (download.file.size, format!("\"{}\"", download.file.sha256));
     let response = head(&download.file).header(header::ETAG, tag.as_str()).header(REQUEST_ID, context.request_id);
