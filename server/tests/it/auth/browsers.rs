@@ -34,6 +34,7 @@ fn only_configured_origins_pass_cors() {
             (status, Some(origin), Some("Origin"))
         );
         assert!(reply.header("access-control-expose-headers").unwrap().contains("Vivarium-Version"));
+        assert!(reply.header("access-control-expose-headers").unwrap().contains("Accept-Ranges"));
     }
     for other in
         ["http://app.example", "https://app.example:8443", "https://app.example.test", "null", "http://localhost:5173"]

@@ -128,6 +128,9 @@ fn ranges_and_validators_cross_the_chunks() {
     assert_eq!(head.header("cache-control"), Some("private, max-age=300"));
     let tag = head.header("etag").unwrap();
     assert_eq!(get(&[("if-none-match", tag)]).status, 304);
+    for (expected, status) in [("*".to_owned(), 206), (format!("\"other\", {tag}"), 206), (format!("W/{tag}"), 412)] {
+        assert_eq!(get(&[("range", "bytes=0-0"), ("if-match", expected.as_str())]).status, status, "{expected}");
+    }
     assert_eq!(get(&[("range", "bytes=0-0"), ("if-range", tag)]).status, 206);
     assert_is(&get(&[("range", "bytes=0-0"), ("if-range", "\"other\"")]), &file);
     assert_eq!(server.request("DELETE", &url, &[], b"").status, 405);
@@ -153,6 +156,15 @@ fn no_uploaded_page_runs_in_the_origin_of_the_server() {
         assert_eq!(reply.header("content-security-policy"), policy, "{}", reply.head);
         assert_eq!(reply.header("x-content-type-options"), Some("nosniff"));
     }
+}
+
+#[test]
+fn a_picture_can_be_asked_for_as_an_attachment() {
+    let Instance { server, dir: _dir } = &docs();
+    let file = Sample::picture();
+    let reply = server.get(&format!("{}?download=1", url_of(&put(server, "a", &file))), None);
+    assert_is(&reply, &file);
+    assert!(reply.header("content-disposition").unwrap().starts_with("attachment;"), "{}", reply.head);
 }
 
 #[test]

@@ -33,8 +33,14 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     let download = claim.scope(database.download(&caller.session, address, at)).await?;
 
     let (size, tag) = (download.file.size, format!("\"{}\"", download.file.sha256));
-    let response = head(&download.file).header(header::ETAG, tag.as_str()).header(REQUEST_ID, context.request_id);
+    let response =
+        head(&download.file, request).header(header::ETAG, tag.as_str()).header(REQUEST_ID, context.request_id);
     let text = |name: HeaderName| request.headers().get(name).and_then(|value| value.to_str().ok());
+    let is_expected = |expected: &str| expected.trim() == "*" || expected.trim() == tag;
+    if text(header::IF_MATCH).is_some_and(|expected| !expected.split(',').any(is_expected)) {
+        let message = "The file's ETag is not in If-Match.";
+        return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
+    }
     let is_known = |known: &str| known.trim() == "*" || known.trim().trim_start_matches("W/") == tag;
     if text(header::IF_NONE_MATCH).is_some_and(|known| known.split(',').any(is_known)) {
         return Ok(response.status(StatusCode::NOT_MODIFIED).finish());
@@ -55,10 +61,10 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     Ok(response.body(Pieces::body(context, download, range).await?))
 }
 
-/// The headers that do not depend on the request.
-fn head(file: &File) -> ResponseBuilder {
-    let disposition =
-        if is_inline(&file.media_type) || mutant("uploaded-page-is-inline") { "inline" } else { "attachment" };
+/// The headers that do not depend on the request's range or conditions.
+fn head(file: &File, request: &Request) -> ResponseBuilder {
+    let may_be_shown = is_inline(&file.media_type) || mutant("uploaded-page-is-inline");
+    let disposition = if may_be_shown && parameter(request, "download") != Some("1") { "inline" } else { "attachment" };
     let is_plain = |each: char| each == ' ' || each.is_ascii_graphic() && !matches!(each, '"' | '%' | ';');
     let ascii = file.name.replace(|each| !is_plain(each), "_");
     let encoded = percent_encode(file.name.as_bytes());
