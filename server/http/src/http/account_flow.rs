@@ -6,20 +6,22 @@ use super::account::{Accounts, user};
 use super::account_form::{Ceremony, Finish, Form, Start};
 use super::context::Limit;
 use super::response::HttpError;
-use crate::auth::oauth::{Profile, Provider};
+use crate::auth::oauth::{Hints, Provider, Testimony};
 use crate::auth::passkey::{Credential, RelyingParty};
 use poem::Response;
 use serde_json::json;
 use serde_json::value::RawValue;
 use vivarium_schema::Code;
-use vivarium_schema::auth::{Flow, FlowPurpose, ProvedIdentity, invalid_proof};
+use vivarium_schema::auth::{Flow, FlowPurpose, invalid_proof};
 use vivarium_schema::control::ProviderOutcome;
 
 impl Accounts<'_> {
     pub(super) async fn start(&self, form: Start) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         match form {
-            Start::Provider { provider, redirect } => self.start_provider(provider, redirect).await,
+            Start::Provider { provider, redirect, prompt, login_hint } => {
+                self.start_provider(provider, redirect, Hints { prompt, login: login_hint }).await
+            }
             Start::Passkey { passkey } => self.start_passkey(passkey).await,
         }
     }
@@ -33,14 +35,17 @@ impl Accounts<'_> {
         self.finish_flow(&form).await.map_err(|refusal| self.proof_refused(refusal))
     }
 
-    async fn start_provider(&self, name: String, redirect: Option<String>) -> Result<Response, HttpError> {
+    async fn start_provider(&self, name: String, redirect: Option<String>, hints: Hints) -> Result<Response, HttpError> {
+        if redirect.is_none() && hints != Hints::default() {
+            return Err(Start::misshapen());
+        }
         let provider = self.provider(&name)?;
         provider.check_redirect(redirect.as_deref())?;
         let purpose = FlowPurpose::Provider { name, redirect: redirect.clone() };
         let (flow, _) = self.stored().start_flow(&self.caller.session, purpose).await?;
         let body = match redirect {
             Some(redirect) => {
-                let url = provider.authorization_url(&flow, &redirect).await?;
+                let url = provider.authorization_url(&flow, &redirect, &hints).await?;
                 json!({ "url": url, "flow": flow.text().expose() })
             }
             None => json!({ "nonce": Provider::nonce(&flow), "flow": flow.text().expose() }),
@@ -62,7 +67,7 @@ impl Accounts<'_> {
     async fn finish_flow(&self, form: &Finish) -> Result<Response, HttpError> {
         let flow = &self.stored().open_flow(&self.caller.session, &form.flow).await?;
         let now = self.database.node().runtime().now_micros();
-        let proof = match (flow.purpose(), &form.url, &form.id_token, &form.credential) {
+        let testimony = match (flow.purpose(), &form.url, &form.id_token, &form.credential) {
             (FlowPurpose::Provider { name, redirect: Some(redirect) }, Some(url), ..) => {
                 self.provider(name)?.redeem(flow, redirect, url.expose(), now).await?
             }
@@ -73,16 +78,22 @@ impl Accounts<'_> {
             (FlowPurpose::GetPasskey, .., Some(credential)) => return self.sign_in_by_passkey(flow, credential).await,
             _ => return Err(invalid_proof("the flow is for another method").into()),
         };
-        self.finish_provider(flow, proof, form.data.as_deref().map(RawValue::get)).await
+        self.finish_provider(flow, testimony, form.data.as_deref().map(RawValue::get)).await
     }
 
     async fn finish_provider(
         &self,
         flow: &Flow,
-        (proved, profile): (ProvedIdentity, Profile),
+        Testimony { proved, profile, address_failure }: Testimony,
         data_json: Option<&str>,
     ) -> Result<Response, HttpError> {
-        let mut body = match self.stored().finish_provider(&self.caller.session, flow, &proved, data_json).await? {
+        let outcome = self.stored().finish_provider(&self.caller.session, flow, &proved, data_json).await;
+        let outcome = outcome.map_err(HttpError::from).map_err(|refusal| match address_failure {
+            // The user would otherwise be told to verify an address that the provider has failed to name.
+            Some(failure) if refusal.code == Code::Forbidden => HttpError::from(failure),
+            _ => refusal,
+        });
+        let mut body = match outcome? {
             ProviderOutcome::Entered(entered) => self.entered(&entered),
             ProviderOutcome::Linked(id) => {
                 self.context.audit("linked", &format!("user:{id}: {}", proved.provider));

@@ -102,9 +102,9 @@ impl Form for Unlink {
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
+#[serde(untagged, rename_all_fields = "camelCase", deny_unknown_fields)]
 pub enum Start {
-    Provider { provider: String, redirect: Option<String> },
+    Provider { provider: String, redirect: Option<String>, prompt: Option<String>, login_hint: Option<String> },
     Passkey { passkey: Ceremony },
 }
 
@@ -116,7 +116,7 @@ pub enum Ceremony {
 }
 
 impl Form for Start {
-    const SHAPE: &str = r#"the string "provider" and optionally "redirect", or "passkey", which is CREATE or GET"#;
+    const SHAPE: &str = r#"the string "provider" and optionally "redirect", with which "prompt" and "loginHint" may go; or "passkey", which is CREATE or GET"#;
 }
 
 #[derive(Deserialize)]

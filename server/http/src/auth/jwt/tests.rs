@@ -284,6 +284,24 @@ async fn a_longer_lifetime_needs_its_setting_and_iat() {
 }
 
 #[tokio::test]
+async fn only_the_id_tokens_of_google_may_name_their_issuer_without_a_scheme() {
+    let (_, file) = verifier(&[jwk(1)]).unwrap();
+    for (configured, claimed, is_accepted) in [
+        ("https://accounts.google.com", "https://accounts.google.com", true),
+        ("https://accounts.google.com", "accounts.google.com", true),
+        ("https://accounts.google.com", "http://accounts.google.com", false),
+        ("https://sso.example", "sso.example", false),
+        ("https://sso.example", "accounts.google.com", false),
+    ] {
+        // The keys are in a file, so no issuer is called.
+        let settings = IssuerSettings { issuer: configured.into(), ..settings(file.path().to_str().unwrap()) };
+        let verifier = Verifier::new(settings, Vec::new()).unwrap();
+        let verdict = verifier.verify_once(&token(1, json!({}), json!({ "iss": claimed })), NOW_MICROS).await;
+        assert_eq!(verdict.is_ok(), is_accepted, "{claimed} for {configured}");
+    }
+}
+
+#[tokio::test]
 async fn two_issuers_share_neither_a_key_nor_a_subject() {
     let files = [1, 2].map(|seed| verifier(&[jwk(seed)]).unwrap().1);
     let [first, second] = files.each_ref().map(|file| settings(file.path().to_str().unwrap()));

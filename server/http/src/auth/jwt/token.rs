@@ -31,6 +31,17 @@ const MALFORMED: Rejection = Invalid("malformed JWT");
 const SECONDS_MAX: f64 = 1e12;
 /// Header parameters that supply a key or demand an extension.
 const REFUSED_PARAMETERS: [&str; 4] = ["crit", "jku", "jwk", "x5u"];
+/// Google's own libraries also take this issuer without its scheme.
+const GOOGLE: &str = "https://accounts.google.com";
+
+/// What a token is presented for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// It stands for its subject in every request, until it expires.
+    Bearer,
+    /// It is the ID token of one sign-in, whose flow bounds its life.
+    SignIn,
+}
 
 /// Why a token is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -53,7 +64,12 @@ pub struct Unverified<'a> {
 }
 
 impl<'a> Unverified<'a> {
-    pub fn parse(token: &'a str, settings: &IssuerSettings, now_micros: u64) -> Result<Unverified<'a>, Rejection> {
+    pub fn parse(
+        token: &'a str,
+        settings: &IssuerSettings,
+        purpose: Purpose,
+        now_micros: u64,
+    ) -> Result<Unverified<'a>, Rejection> {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(Invalid("the JWT is longer than 16 KiB"));
         }
@@ -71,7 +87,7 @@ impl<'a> Unverified<'a> {
             key_id: header.get("kid").map(|id| id.as_str().map(str::to_owned).ok_or(MALFORMED)).transpose()?,
             message,
             signature: decode(signature)?,
-            contents: check_claims(object(claims)?, Digest::of(token.as_bytes()), settings, now_micros)?,
+            contents: check_claims(object(claims)?, Digest::of(token.as_bytes()), settings, purpose, now_micros)?,
         })
     }
 
@@ -104,9 +120,13 @@ fn check_claims(
     mut claims: Claims,
     digest: Digest,
     settings: &IssuerSettings,
+    purpose: Purpose,
     now_micros: u64,
 ) -> Result<Jwt, Rejection> {
-    if claims.get("iss").and_then(Value::as_str) != Some(&settings.issuer) {
+    let issuer = claims.get("iss").and_then(Value::as_str);
+    let is_google =
+        purpose == Purpose::SignIn && settings.issuer == GOOGLE && issuer == GOOGLE.strip_prefix("https://");
+    if issuer != Some(&settings.issuer) && !is_google {
         return Err(Invalid("iss is not the configured issuer"));
     }
     let audiences = ["aud", "azp", "client_id"].into_iter().find_map(|name| claims.get(name));
@@ -133,7 +153,7 @@ fn check_claims(
         Some(issued_at) => issued_at + u64::from(hours) * HOUR_MICROS + BACKDATING_MICROS_MAX,
         None => now_micros + u64::from(hours.min(LIFETIME_HOURS_DEFAULT)) * HOUR_MICROS,
     };
-    if expiry > expiry_max + TOLERANCE_MICROS {
+    if purpose == Purpose::Bearer && expiry > expiry_max + TOLERANCE_MICROS {
         return Err(Invalid("the JWT is valid for longer than lifetime_hours_max"));
     }
     let issued_at =

@@ -5,7 +5,7 @@
 use super::key_set::{ALGORITHMS, KeySet};
 use super::key_source::KeySource;
 use super::lead::ClockLead;
-use super::token::{Rejection, Unverified};
+use super::token::{Purpose, Rejection, Unverified};
 use super::{Discovery, IssuerSettings};
 use crate::auth::SlowLane;
 use arc_swap::ArcSwapOption;
@@ -20,6 +20,8 @@ use vivarium_storage::runtime::BoxFuture;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The interval between reads of a source that fails.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// The same while a sign-in waits for keys, without which nobody gets in through the provider.
+const SIGN_IN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long keys stay in use while their source is unreadable.
 const KEY_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// The total length of cached tokens. Their parsed claims take a small multiple of it.
@@ -103,7 +105,7 @@ impl Verifier {
     pub fn keep_fresh(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             loop {
-                self.refresh_if_due().await;
+                self.refresh_if_due(Purpose::Bearer).await;
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         })
@@ -120,7 +122,7 @@ impl Verifier {
     /// # Errors
     /// [`Rejection`].
     pub async fn verify(&self, token: &str, now_micros: u64, lane: Option<&SlowLane>) -> Result<Arc<Jwt>, Rejection> {
-        let (mut verified, generation) = self.check(token, now_micros, lane).await?;
+        let (mut verified, generation) = self.check(token, Purpose::Bearer, now_micros, lane).await?;
         verified.issued_at = verified.issued_at.map(|issued_at| self.0.lead.local_time(issued_at, now_micros));
         let verified = Arc::new(verified);
         let cached = CachedToken { verified: verified.clone(), generation, bytes: token.len() };
@@ -128,28 +130,35 @@ impl Verifier {
         Ok(verified)
     }
 
-    /// Verifies a token that is used once, and so is not cached.
+    /// Verifies the ID token of a sign-in, which is used once, and so is not cached.
     ///
     /// # Errors
     /// [`Rejection`].
     pub async fn verify_once(&self, token: &str, now_micros: u64) -> Result<Jwt, Rejection> {
-        Ok(self.check(token, now_micros, None).await?.0)
+        Ok(self.check(token, Purpose::SignIn, now_micros, None).await?.0)
     }
 
     /// The issuer's discovery document, which is read with its keys; `None` while it cannot be read.
     pub async fn discovery(&self) -> Option<Arc<Discovery>> {
-        self.refresh_if_due().await;
+        self.refresh_if_due(Purpose::SignIn).await;
         self.keys()?.discovery.clone()
     }
 
     /// The contents of a valid token, and the generation of the keys that verified it.
-    async fn check(&self, token: &str, now_micros: u64, lane: Option<&SlowLane>) -> Result<(Jwt, u64), Rejection> {
-        let (arrived, unverified) = (Instant::now(), Unverified::parse(token, &self.0.settings, now_micros)?);
+    async fn check(
+        &self,
+        token: &str,
+        purpose: Purpose,
+        now_micros: u64,
+        lane: Option<&SlowLane>,
+    ) -> Result<(Jwt, u64), Rejection> {
+        let arrived = Instant::now();
+        let unverified = Unverified::parse(token, &self.0.settings, purpose, now_micros)?;
         if self.0.reserved.iter().any(|prefix| unverified.subject().starts_with(prefix)) {
             return Err(Rejection::Invalid("sub begins with the prefix of another issuer"));
         }
         if self.keys().is_none_or(|keys| unverified.key(&keys.set).is_none()) {
-            self.refresh(arrived).await;
+            self.refresh(arrived, purpose).await;
         }
         let keys = self.keys().ok_or(Rejection::KeysUnavailable)?;
         let check = async { unverified.verify(&keys.set) };
@@ -164,22 +173,25 @@ impl Verifier {
         self.0.keys.load_full().filter(|keys| keys.loaded.elapsed() < KEY_AGE_MAX)
     }
 
-    async fn refresh_if_due(&self) {
+    async fn refresh_if_due(&self, purpose: Purpose) {
         if self.keys().is_none_or(|keys| keys.loaded.elapsed() >= REFRESH_INTERVAL) {
-            self.refresh(Instant::now()).await;
+            self.refresh(Instant::now(), purpose).await;
         }
     }
 
-    /// Makes sure of a read of the keys that began after `since`, unless their source has just failed. It waits for its
-    /// turn, so that tokens with made-up `kid`s cannot use up the read that finds a new key. Callers share a read.
-    async fn refresh(&self, since: Instant) {
+    /// Makes sure of a read of the keys that began after `since`. After a recent failure of their source, only a sign-in
+    /// that has no keys reads again. It waits for its turn, so that tokens with made-up `kid`s cannot use up the read
+    /// that finds a new key. Callers share a read.
+    async fn refresh(&self, since: Instant, purpose: Purpose) {
         let mut attempted = self.0.attempted.clone().lock_owned().await;
         if let Some(began) = *attempted {
             let has_failed = self.keys().is_none_or(|keys| keys.loaded < began);
-            if began >= since || has_failed && began.elapsed() < RETRY_INTERVAL {
+            let is_urgent = purpose == Purpose::SignIn && self.keys().is_none();
+            if began >= since || has_failed && !is_urgent && began.elapsed() < RETRY_INTERVAL {
                 return;
             }
-            tokio::time::sleep(self.0.source.interval_min().saturating_sub(began.elapsed())).await;
+            let interval = if is_urgent { SIGN_IN_RETRY_INTERVAL } else { self.0.source.interval_min() };
+            tokio::time::sleep(interval.saturating_sub(began.elapsed())).await;
         }
         let shared = self.0.clone();
         // The task owns the lock, so the read completes even if the request that started it is cancelled.
@@ -201,7 +213,7 @@ impl Verifier {
         }
         let aged = |keys: Arc<LoadedKeys>| Arc::new(LoadedKeys { loaded: keys.loaded - time, ..(*keys).clone() });
         self.0.keys.store(self.0.keys.load_full().map(aged));
-        self.refresh_if_due().await;
+        self.refresh_if_due(Purpose::Bearer).await;
     }
 }
 

@@ -137,16 +137,25 @@ fn read(response: Response<Body>) -> Result<(StatusCode, Value), String> {
     if !status.is_success() && (!status.is_client_error() || status == StatusCode::TOO_MANY_REQUESTS) {
         return Err(format!("status {}", status.as_u16()));
     }
+    let headers = response.headers();
+    let asks_to_wait =
+        headers.contains_key("retry-after") || headers.get("x-ratelimit-remaining").is_some_and(|left| left == "0");
     let mut bytes = Vec::new();
     let length = response.into_body().into_reader().take(ANSWER_BYTES_MAX + 1).read_to_end(&mut bytes);
     if length.map_err(|error| error.to_string())? as u64 > ANSWER_BYTES_MAX {
         return Err(format!("the answer is larger than {ANSWER_BYTES_MAX} bytes"));
     }
-    match untrusted_json::from_slice::<Value>(&bytes) {
-        Ok(body) => Ok((status, body)),
-        Err(_) if status.is_client_error() => Ok((status, Value::Null)),
-        Err(_) => Err("the answer is not JSON".to_owned()),
+    let body = match untrusted_json::from_slice::<Value>(&bytes) {
+        Ok(body) => body,
+        Err(_) if status.is_client_error() => Value::Null,
+        Err(_) => return Err("the answer is not JSON".to_owned()),
+    };
+    // GitHub also reports its rate limits with 403, and the secondary ones may have only a message.
+    let names_a_limit = body["message"].as_str().is_some_and(|message| message.contains("rate limit"));
+    if status == StatusCode::FORBIDDEN && (asks_to_wait || names_a_limit) {
+        return Err("its rate limit is reached".to_owned());
     }
+    Ok((status, body))
 }
 
 /// An error code of OAuth for the log, which must hold nothing else of a request or an answer.

@@ -2,13 +2,15 @@
 
 use super::ProviderSettings;
 use super::client::{Client, Grant, SecretIn};
-use super::provider::{Person, Profile};
+use super::person::{Address, Person, Profile, Proof, text};
 use serde_json::Value;
 use vivarium_schema::ApiError;
 use vivarium_schema::auth::invalid_proof;
 
 const URL_DEFAULT: &str = "https://github.com";
 const API_URL_DEFAULT: &str = "https://api.github.com";
+/// Part of the address that GitHub makes up for a user's commits.
+const NO_REPLY: &str = "@users.noreply.";
 
 /// github.com, or a server of GitHub Enterprise.
 pub(super) struct Github {
@@ -18,6 +20,7 @@ pub(super) struct Github {
 
 impl Github {
     pub(super) const SCOPE: &str = "user:email";
+    pub(super) const LOGIN_HINT: &str = "login";
 
     pub(super) fn new(settings: &ProviderSettings) -> Github {
         let url = settings.url.as_deref().unwrap_or(URL_DEFAULT).trim_end_matches('/');
@@ -48,16 +51,23 @@ impl Github {
         let user = client.get(&format!("{api_url}/user"), &tokens).await?;
         // Unlike its name, a user's number never passes to another.
         let id = user["id"].as_u64().ok_or_else(|| invalid_proof("GitHub's user has no numeric id"))?;
-        let addresses = client.get(&format!("{api_url}/user/emails?per_page=100"), &tokens).await?;
-        let primary = addresses.as_array().and_then(|all| all.iter().find(|address| address["primary"] == true));
-        let primary = primary.unwrap_or(&Value::Null);
-        let text = |value: &Value| value.as_str().map(str::to_owned);
+        let addresses = client.get(&format!("{api_url}/user/emails?per_page=100"), &tokens).await;
         Ok(Person {
             issuer: url.clone(),
             subject: id.to_string(),
-            address: text(&primary["email"]),
-            is_verified: primary["verified"] == true,
+            address: addresses.map(|all| verified_address(&all)),
             profile: Profile { name: text(&user["name"]).or(text(&user["login"])), picture: text(&user["avatar_url"]) },
         })
+    }
+}
+
+/// The primary address if it is verified, or else the first verified one that receives mail.
+fn verified_address(all: &Value) -> Address {
+    let verified = || all.as_array().into_iter().flatten().filter(|address| address["verified"] == true);
+    let primary = verified().find(|address| address["primary"] == true);
+    let other = verified().find(|address| address["email"].as_str().is_some_and(|email| !email.contains(NO_REPLY)));
+    match primary.or(other) {
+        Some(address) => Address { text: text(&address["email"]), proof: Proof::Given },
+        None => Address { text: None, proof: Proof::Denied },
     }
 }

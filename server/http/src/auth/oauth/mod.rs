@@ -6,8 +6,9 @@
 mod client;
 mod github;
 mod oidc;
+mod person;
 mod provider;
 mod settings;
 
-pub use provider::{Profile, Provider};
+pub use provider::{Hints, Provider, Testimony};
 pub use settings::{ProviderSettings, load};

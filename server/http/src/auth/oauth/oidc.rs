@@ -2,12 +2,12 @@
 
 use super::ProviderSettings;
 use super::client::{Client, Grant, SecretIn};
-use super::provider::{Person, Profile};
+use super::person::{Address, Person, Profile};
 use crate::auth::jwt::{Discovery, IssuerSettings, Rejection, Verifier};
 use serde_json::Value;
 use std::sync::Arc;
 use vivarium_schema::ApiError;
-use vivarium_schema::auth::invalid_proof;
+use vivarium_schema::auth::{Digest, invalid_proof};
 use vivarium_storage::runtime::mutant;
 
 const UNREADABLE: &str = "its discovery document or its keys cannot be read";
@@ -20,6 +20,7 @@ pub(super) struct Oidc {
 
 impl Oidc {
     pub(super) const SCOPE: &str = "openid email profile";
+    pub(super) const LOGIN_HINT: &str = "login_hint";
 
     pub(super) fn new(settings: &ProviderSettings) -> Result<Oidc, String> {
         let issuer = IssuerSettings {
@@ -54,20 +55,26 @@ impl Oidc {
         let tokens =
             client.redeem(endpoint(&discovery, client, "token_endpoint")?, grant, secret_in(&discovery)).await?;
         let id_token = tokens["id_token"].as_str().ok_or_else(|| invalid_proof("the provider gave no ID token"))?;
-        let person = self.verify(client, id_token, nonce, now_micros).await?;
-        if person.address.is_some() || discovery.member("userinfo_endpoint").is_null() {
-            return Ok(person);
+        let (subject, claims) = self.check(client, id_token, &[nonce], now_micros).await?;
+        let mut address = Address::of(&claims);
+        let mut profile = Profile::of(&claims);
+        // With an access token, the standard promises these claims only from userinfo.
+        let lacks_claims = !address.is_complete() || profile.name.is_none();
+        if lacks_claims && !discovery.member("userinfo_endpoint").is_null() {
+            match userinfo(&discovery, client, &tokens, &subject).await {
+                Ok(claims) => {
+                    address = address.or(Address::of(&claims));
+                    profile = profile.or(Profile::of(&claims));
+                }
+                Err(_) if address.is_complete() => {}
+                // The missing answer may have been a denial.
+                Err(failure) => return Ok(self.person(subject, Err(failure), profile)),
+            }
         }
-        let claims = client.get(endpoint(&discovery, client, "userinfo_endpoint")?, &tokens).await?;
-        if claims["sub"] != person.subject.as_str() {
-            return Err(invalid_proof("sub of userinfo is not that of the ID token"));
-        }
-        let described = self.person(person.subject, &claims);
-        let name = described.profile.name.or(person.profile.name);
-        let picture = described.profile.picture.or(person.profile.picture);
-        Ok(Person { profile: Profile { name, picture }, ..described })
+        Ok(self.person(subject, Ok(address), profile))
     }
 
+    /// The user in the ID token of a native dialog.
     pub(super) async fn verify(
         &self,
         client: &Client,
@@ -75,12 +82,26 @@ impl Oidc {
         nonce: &str,
         now_micros: u64,
     ) -> Result<Person, ApiError> {
+        // Some libraries give the dialog the SHA-256 of the nonce, in hexadecimal.
+        let hashed = Digest::of(nonce.as_bytes()).to_string();
+        let (subject, claims) = self.check(client, id_token, &[nonce, hashed.as_str()], now_micros).await?;
+        Ok(self.person(subject, Ok(Address::of(&claims)), Profile::of(&claims)))
+    }
+
+    /// The subject and the claims of a valid ID token, which has one of `nonces`.
+    async fn check(
+        &self,
+        client: &Client,
+        id_token: &str,
+        nonces: &[&str],
+        now_micros: u64,
+    ) -> Result<(String, Value), ApiError> {
         let verified = self.verifier.verify_once(id_token, now_micros).await.map_err(|rejection| match rejection {
             Rejection::Invalid(reason) => invalid_proof(format!("in the ID token, {reason}")),
             Rejection::KeysUnavailable => client.outage(UNREADABLE),
         })?;
         let claims = Value::Object(Arc::unwrap_or_clone(verified.claims));
-        if claims["nonce"] != nonce && !mutant("nonce-is-not-checked") {
+        if !nonces.iter().any(|nonce| claims["nonce"] == *nonce) && !mutant("nonce-is-not-checked") {
             return Err(invalid_proof("nonce is not that of the flow"));
         }
         // The verifier has found one of the app's ids in `aud`, if there is one. `azp` says who has asked for the token.
@@ -93,24 +114,25 @@ impl Oidc {
         if !is_for_app && !mutant("azp-is-not-checked") {
             return Err(invalid_proof("in the ID token, aud or azp is not a configured client_id"));
         }
-        Ok(self.person(verified.subject, &claims))
+        Ok((verified.subject, claims))
     }
 
     async fn discovery(&self, client: &Client) -> Result<Arc<Discovery>, ApiError> {
         self.verifier.discovery().await.ok_or_else(|| client.outage(UNREADABLE))
     }
 
-    fn person(&self, subject: String, claims: &Value) -> Person {
-        let text = |name: &str| claims[name].as_str().map(str::to_owned);
-        Person {
-            issuer: self.verifier.issuer().to_owned(),
-            subject,
-            address: text("email"),
-            // Apple may send a string.
-            is_verified: claims["email_verified"] == true || claims["email_verified"] == "true",
-            profile: Profile { name: text("name"), picture: text("picture") },
-        }
+    fn person(&self, subject: String, address: Result<Address, ApiError>, profile: Profile) -> Person {
+        Person { issuer: self.verifier.issuer().to_owned(), subject, address, profile }
     }
+}
+
+/// The claims that the provider has about `subject`.
+async fn userinfo(discovery: &Discovery, client: &Client, tokens: &Value, subject: &str) -> Result<Value, ApiError> {
+    let claims = client.get(endpoint(discovery, client, "userinfo_endpoint")?, tokens).await?;
+    if claims["sub"] != subject {
+        return Err(invalid_proof("sub of userinfo is not that of the ID token"));
+    }
+    Ok(claims)
 }
 
 fn endpoint<'d>(discovery: &'d Discovery, client: &Client, member: &str) -> Result<&'d str, ApiError> {

@@ -4,9 +4,9 @@ use super::ProviderSettings;
 use super::client::{Client, Grant, error_name};
 use super::github::Github;
 use super::oidc::Oidc;
+use super::person::{Address, Person, Profile, Proof};
 use super::settings::ProviderKind;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use serde::Serialize;
 use std::collections::BTreeMap;
 use url::{Url, form_urlencoded};
 use vivarium_schema::auth::{Digest, Flow, ProvedIdentity, invalid_proof};
@@ -22,6 +22,8 @@ const VERIFIER: &str = "code verifier";
 pub struct Provider {
     name: String,
     settings: ProviderSettings,
+    /// The redirects of the database's other providers. A code that arrives there must not be sent to this one.
+    foreign_pages: Vec<String>,
     client: Client,
     protocol: Protocol,
 }
@@ -31,27 +33,28 @@ enum Protocol {
     Github(Github),
 }
 
-/// What a provider says about a user, for the app to store.
-#[derive(Serialize)]
-pub struct Profile {
-    /// The full name.
-    pub name: Option<String>,
-    /// The URL of a picture.
-    pub picture: Option<String>,
+/// What an app asks of the provider's page.
+#[derive(Default, PartialEq, Eq)]
+pub struct Hints {
+    /// What the page must ask the user, such as `select_account`.
+    pub prompt: Option<String>,
+    /// The account that the page proposes.
+    pub login: Option<String>,
 }
 
-/// A user, as a provider describes it.
-pub(super) struct Person {
-    pub issuer: String,
-    pub subject: String,
-    pub address: Option<String>,
-    pub is_verified: bool,
+/// What a provider has said at the end of a flow.
+pub struct Testimony {
+    /// Who the user is.
+    pub proved: ProvedIdentity,
+    /// For the app to store.
     pub profile: Profile,
+    /// Why the provider could not be asked for the address. An identity that is linked needs none.
+    pub address_failure: Option<ApiError>,
 }
 
 impl Provider {
-    /// For valid settings.
-    pub(super) fn new(name: &str, settings: &ProviderSettings) -> Result<Provider, String> {
+    /// For valid settings. `pages` are the redirects of all providers of the database.
+    pub(super) fn new(name: &str, settings: &ProviderSettings, pages: &[String]) -> Result<Provider, String> {
         let protocol = match settings.kind {
             ProviderKind::Oidc => Protocol::Oidc(Oidc::new(settings)?),
             ProviderKind::Github => Protocol::Github(Github::new(settings)),
@@ -59,6 +62,7 @@ impl Provider {
         Ok(Provider {
             name: name.to_owned(),
             settings: settings.clone(),
+            foreign_pages: pages.iter().filter(|page| !settings.redirects.contains(page)).cloned().collect(),
             client: Client::new(name, settings)?,
             protocol,
         })
@@ -90,12 +94,13 @@ impl Provider {
     ///
     /// # Errors
     /// `UNAVAILABLE`.
-    pub async fn authorization_url(&self, flow: &Flow, redirect: &str) -> Result<String, ApiError> {
-        let (endpoint, scope, nonce) = match &self.protocol {
+    pub async fn authorization_url(&self, flow: &Flow, redirect: &str, hints: &Hints) -> Result<String, ApiError> {
+        let (endpoint, scope, login_hint, nonce) = match &self.protocol {
             Protocol::Oidc(oidc) => {
-                (oidc.authorization_endpoint(&self.client).await?, Oidc::SCOPE, Some(Provider::nonce(flow)))
+                let endpoint = oidc.authorization_endpoint(&self.client).await?;
+                (endpoint, Oidc::SCOPE, Oidc::LOGIN_HINT, Some(Provider::nonce(flow)))
             }
-            Protocol::Github(github) => (github.authorization_endpoint(), Github::SCOPE, None),
+            Protocol::Github(github) => (github.authorization_endpoint(), Github::SCOPE, Github::LOGIN_HINT, None),
         };
         let mut url = Url::parse(&endpoint).map_err(|_| self.client.outage("its authorization endpoint is no URL"))?;
         let challenge = BASE64_URL_SAFE_NO_PAD.encode(Digest::of(flow.derive(VERIFIER).as_bytes()).0);
@@ -107,7 +112,9 @@ impl Provider {
             .append_pair("state", &flow.derive(STATE))
             .append_pair("code_challenge", &challenge)
             .append_pair("code_challenge_method", "S256")
-            .extend_pairs(nonce.map(|nonce| ("nonce", nonce)));
+            .extend_pairs(nonce.map(|nonce| ("nonce", nonce)))
+            .extend_pairs(hints.prompt.as_ref().map(|prompt| ("prompt", prompt)))
+            .extend_pairs(hints.login.as_ref().map(|login| (login_hint, login)));
         Ok(url.into())
     }
 
@@ -115,14 +122,10 @@ impl Provider {
     ///
     /// # Errors
     /// [`invalid_proof`]; `UNAVAILABLE`.
-    pub async fn redeem(
-        &self,
-        flow: &Flow,
-        redirect: &str,
-        url: &str,
-        now_micros: u64,
-    ) -> Result<(ProvedIdentity, Profile), ApiError> {
-        let parameters = parameters(url, redirect)?;
+    pub async fn redeem(&self, flow: &Flow, redirect: &str, url: &str, now_micros: u64) -> Result<Testimony, ApiError> {
+        let query = self.query(url, redirect);
+        let parameters =
+            parameters(query.ok_or_else(|| invalid_proof("url is not the flow's redirect with a query"))?)?;
         let parameter = |name: &str| parameters.get(name).map(String::as_str);
         if parameter("state") != Some(flow.derive(STATE).as_str()) && !mutant("state-is-not-checked") {
             return Err(invalid_proof("state is not that of the flow"));
@@ -136,37 +139,45 @@ impl Provider {
             }
             Protocol::Github(github) => github.redeem(&self.client, grant, issuer).await?,
         };
-        Ok(self.identity(person))
+        Ok(self.testimony(person))
     }
 
     /// Verifies the ID token of a native dialog.
     ///
     /// # Errors
     /// [`invalid_proof`]; `UNAVAILABLE` without the provider's keys.
-    pub async fn verify(
-        &self,
-        flow: &Flow,
-        id_token: &str,
-        now_micros: u64,
-    ) -> Result<(ProvedIdentity, Profile), ApiError> {
+    pub async fn verify(&self, flow: &Flow, id_token: &str, now_micros: u64) -> Result<Testimony, ApiError> {
         let Protocol::Oidc(oidc) = &self.protocol else { return Err(invalid_proof("the provider has no ID tokens")) };
-        Ok(self.identity(oidc.verify(&self.client, id_token, &Provider::nonce(flow), now_micros).await?))
+        Ok(self.testimony(oidc.verify(&self.client, id_token, &Provider::nonce(flow), now_micros).await?))
     }
 
-    fn identity(&self, person: Person) -> (ProvedIdentity, Profile) {
-        let Person { issuer, subject, address, is_verified, profile } = person;
-        let address =
-            address.filter(|_| is_verified || self.settings.trust_email || mutant("unverified-address-links"));
-        let (provider, links_by_address) = (self.name.clone(), self.settings.link_by_email);
-        (ProvedIdentity { provider, issuer, subject, address, links_by_address }, profile)
+    fn testimony(&self, Person { issuer, subject, address, profile }: Person) -> Testimony {
+        let counts = |address: &Address| match address.proof {
+            Proof::Given => true,
+            Proof::Missing => self.settings.trust_email,
+            Proof::Denied => mutant("unverified-address-links"),
+        };
+        let proved = ProvedIdentity {
+            provider: self.name.clone(),
+            issuer,
+            subject,
+            address: address.as_ref().ok().filter(|address| counts(address)).and_then(|address| address.text.clone()),
+            links_by_address: self.settings.link_by_email,
+        };
+        Testimony { proved, profile, address_failure: address.err() }
+    }
+
+    /// The query of a URL of the page `redirect`. Static hosts add a final slash to a path, or remove it.
+    fn query<'u>(&self, url: &'u str, redirect: &str) -> Option<&'u str> {
+        let url = url.split_once('#').map_or(url, |(before, _)| before);
+        let (page, query) = url.split_once('?')?;
+        let differs_by_slash = page.strip_suffix('/') == Some(redirect) || redirect.strip_suffix('/') == Some(page);
+        let is_own = page == redirect || differs_by_slash && !self.foreign_pages.iter().any(|foreign| foreign == page);
+        is_own.then_some(query)
     }
 }
 
-/// The query of a URL of the page `redirect`.
-fn parameters(url: &str, redirect: &str) -> Result<BTreeMap<String, String>, ApiError> {
-    let url = url.split_once('#').map_or(url, |(before, _)| before);
-    let query = url.strip_prefix(redirect).and_then(|rest| rest.strip_prefix('?'));
-    let query = query.ok_or_else(|| invalid_proof("url is not the flow's redirect with a query"))?;
+fn parameters(query: &str) -> Result<BTreeMap<String, String>, ApiError> {
     let mut parameters = BTreeMap::new();
     for (name, value) in form_urlencoded::parse(query.as_bytes()).into_owned() {
         if parameters.insert(name, value).is_some() {

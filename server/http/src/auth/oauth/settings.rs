@@ -35,7 +35,7 @@ pub struct ProviderSettings {
     /// The pages of the app to which it may return.
     #[serde(default)]
     pub redirects: Vec<String>,
-    /// Whether an address counts as verified although the provider does not say so.
+    /// Whether an address counts as verified if the provider does not say whether it is.
     #[serde(default)]
     pub trust_email: bool,
     /// Whether a verified address leads into the account that has it.
@@ -66,10 +66,12 @@ pub fn load(all: &BTreeMap<String, ProviderSettings>) -> Result<BTreeMap<String,
     if all.len() > PROVIDERS_MAX {
         return Err(format!("there are more than {PROVIDERS_MAX} providers"));
     }
+    let pages = Vec::from_iter(all.values().flat_map(|settings| settings.redirects.iter().cloned()));
     let mut owners = BTreeMap::new();
     let mut providers = BTreeMap::new();
     for (name, settings) in all {
-        let provider = check_name(name).and_then(|()| settings.validate()).and_then(|()| Provider::new(name, settings));
+        let checked = check_name(name).and_then(|()| settings.validate());
+        let provider = checked.and_then(|()| Provider::new(name, settings, &pages));
         providers.insert(name.clone(), provider.map_err(|reason| format!("in providers.{name}, {reason}"))?);
         for redirect in &settings.redirects {
             // One provider could otherwise have the other's code sent to itself.
