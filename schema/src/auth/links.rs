@@ -13,6 +13,8 @@ use vivarium_storage::{DatabaseId, Key, Space};
 
 /// Of identities, and of passkeys, for one user. Every check of a session reads them.
 const LINKS_MAX: usize = 8;
+/// Of a passkey's name, for the same reason.
+const NAME_CHARACTERS_MAX: usize = 100;
 
 /// What a provider has vouched for.
 #[derive(Clone, Debug)]
@@ -53,6 +55,12 @@ pub struct Passkey {
     pub counter: u32,
     /// When it was added.
     pub created_at: u64,
+    /// What its owner calls it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When it last signed in. Earlier releases do not record that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_used_at: Option<u64>,
 }
 
 impl ProvedIdentity {
@@ -100,6 +108,11 @@ impl Account {
 
     /// Adds a passkey, in place of one with its id. The caller saves the account.
     pub(crate) fn add_passkey(&mut self, passkey: Passkey) -> Result<(), ApiError> {
+        let name = passkey.name.as_deref().unwrap_or_default();
+        if name.chars().count() > NAME_CHARACTERS_MAX || name.chars().any(char::is_control) {
+            let message = format!("A passkey's name has at most {NAME_CHARACTERS_MAX} characters, and no control character.");
+            return Err(ApiError::new(Code::BadUserInput, message));
+        }
         self.state.passkeys.retain(|known| known.id != passkey.id);
         check_room(self.state.passkeys.len(), "passkeys")?;
         self.state.passkeys.push(passkey);

@@ -183,6 +183,7 @@ impl<'f> Accounts<'f> {
                             return Err(invalid_proof(reason).into());
                         }
                         stored.counter = signed.counter;
+                        stored.last_used_at = Some(attempt.now);
                         attempt.admit(account)
                     })
                 })

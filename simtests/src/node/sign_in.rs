@@ -118,7 +118,14 @@ fn identity(subject: &str) -> ProvedIdentity {
 }
 
 fn passkey() -> Passkey {
-    Passkey { id: "id".to_owned(), public_key: "key".to_owned(), counter: 0, created_at: 0 }
+    Passkey {
+        id: "id".to_owned(),
+        public_key: "key".to_owned(),
+        counter: 0,
+        created_at: 0,
+        name: None,
+        last_used_at: None,
+    }
 }
 
 fn provider() -> FlowPurpose {

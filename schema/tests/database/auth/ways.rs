@@ -34,7 +34,14 @@ pub fn identity(subject: &str, address: Option<&str>) -> ProvedIdentity {
 }
 
 pub fn passkey(id: &str, counter: u32) -> Passkey {
-    Passkey { id: id.into(), public_key: format!("key of {id}"), counter, created_at: 0 }
+    Passkey {
+        id: id.into(),
+        public_key: format!("key of {id}"),
+        counter,
+        created_at: 0,
+        name: None,
+        last_used_at: None,
+    }
 }
 
 impl Host {

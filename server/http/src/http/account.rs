@@ -55,7 +55,7 @@ pub async fn methods(context: &RequestContext<'_>, caller: &Caller) -> Result<Re
     let providers =
         providers.filter(|_| own.allowed.has(SignInMethod::Provider)).into_iter().flat_map(|all| all.keys());
     let identity = |LinkedIdentity { id, provider, address, created_at }| json!({ "id": id, "provider": provider, "email": address, "createdAt": time(created_at) });
-    let passkey = |Passkey { id, created_at, .. }| json!({ "id": id, "createdAt": time(created_at) });
+    let passkey = |Passkey { id, name, created_at, last_used_at, .. }| json!({ "id": id, "name": name, "createdAt": time(created_at), "lastUsedAt": last_used_at.map(time) });
     let body = json!({
         "methods": Vec::from_iter(own.allowed.iter().map(SignInMethod::name)),
         "providers": Vec::from_iter(providers),

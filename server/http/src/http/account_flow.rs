@@ -12,7 +12,7 @@ use poem::Response;
 use serde_json::json;
 use serde_json::value::RawValue;
 use vivarium_schema::Code;
-use vivarium_schema::auth::{Flow, FlowPurpose, invalid_proof};
+use vivarium_schema::auth::{Flow, FlowPurpose, Passkey, invalid_proof};
 use vivarium_schema::control::ProviderOutcome;
 
 impl Accounts<'_> {
@@ -29,13 +29,19 @@ impl Accounts<'_> {
     pub(super) async fn finish(&self, form: Finish) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         match (&form.url, &form.id_token, &form.credential, &form.data) {
-            (Some(_), None, None, _) | (None, Some(_), None, _) | (None, None, Some(_), None) => {}
+            (Some(_), None, None, _) | (None, Some(_), None, _) if form.name.is_none() => {}
+            (None, None, Some(credential), None) if credential.has_authenticator_data() => {}
             _ => return Err(Finish::misshapen()),
         }
         self.finish_flow(&form).await.map_err(|refusal| self.proof_refused(refusal))
     }
 
-    async fn start_provider(&self, name: String, redirect: Option<String>, hints: Hints) -> Result<Response, HttpError> {
+    async fn start_provider(
+        &self,
+        name: String,
+        redirect: Option<String>,
+        hints: Hints,
+    ) -> Result<Response, HttpError> {
         if redirect.is_none() && hints != Hints::default() {
             return Err(Start::misshapen());
         }
@@ -74,7 +80,11 @@ impl Accounts<'_> {
             (FlowPurpose::Provider { name, redirect: None }, _, Some(id_token), _) => {
                 self.provider(name)?.verify(flow, id_token.expose(), now).await?
             }
-            (FlowPurpose::CreatePasskey, .., Some(credential)) => return self.add_passkey(flow, credential, now).await,
+            (FlowPurpose::CreatePasskey, .., Some(credential)) => {
+                let passkey = self.relying_party()?.register(flow, credential, now)?;
+                return self.add_passkey(flow, &Passkey { name: form.name.clone(), ..passkey }).await;
+            }
+            (FlowPurpose::GetPasskey, ..) if form.name.is_some() => return Err(Finish::misshapen()),
             (FlowPurpose::GetPasskey, .., Some(credential)) => return self.sign_in_by_passkey(flow, credential).await,
             _ => return Err(invalid_proof("the flow is for another method").into()),
         };
@@ -104,9 +114,8 @@ impl Accounts<'_> {
         Ok(self.ok(&body))
     }
 
-    async fn add_passkey(&self, flow: &Flow, credential: &Credential, now_micros: u64) -> Result<Response, HttpError> {
-        let passkey = self.relying_party()?.register(flow, credential, now_micros)?;
-        let id = self.stored().add_passkey(&self.caller.session, flow, &passkey).await?;
+    async fn add_passkey(&self, flow: &Flow, passkey: &Passkey) -> Result<Response, HttpError> {
+        let id = self.stored().add_passkey(&self.caller.session, flow, passkey).await?;
         self.context.audit("linked", &format!("user:{id}: a passkey"));
         Ok(self.ok(&json!({ "user": user(id) })))
     }

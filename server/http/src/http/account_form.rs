@@ -126,9 +126,10 @@ pub struct Finish {
     pub url: Option<Secret>,
     pub id_token: Option<Secret>,
     pub credential: Option<Credential>,
+    pub name: Option<String>,
     pub data: Option<Box<RawValue>>,
 }
 
 impl Form for Finish {
-    const SHAPE: &str = r#"the string "flow", and "url" or "idToken" and optionally the object "data"; or "flow" and the object "credential" of a passkey"#;
+    const SHAPE: &str = r#"the string "flow", and "url" or "idToken" and optionally the object "data"; or "flow", optionally the "name" of a new passkey, and the object "credential" with "id" and "response", which has "clientDataJSON" and either "attestationObject" or "authenticatorData", "signature" and "userHandle""#;
 }

@@ -1,10 +1,16 @@
 //! Passkeys: the options of WebAuthn's two ceremonies, and the checks of their results, in the JSON forms of browsers.
 //!
-//! There is no attestation, so a new key is taken from `publicKey`, and nothing here is CBOR.
+//! No attestation is asked for or verified, so any authenticator is accepted.
+
+mod attestation;
+mod cbor;
+mod key;
+#[cfg(test)]
+mod tests;
 
 use crate::https;
+use attestation::Attestation;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
-use ring::signature::{self, UnparsedPublicKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
@@ -21,20 +27,11 @@ const LOCALHOST: &str = "localhost";
 const ANDROID: &str = "android:apk-key-hash:";
 /// Well within the life of a flow.
 const TIMEOUT_MS: u32 = 300_000;
-/// The numbers of ES256 and RS256 in COSE.
-const ALGORITHMS: [i32; 2] = [-7, -257];
+const ALGORITHMS: [i32; 2] = [key::ES256, key::RS256];
 /// The flags for the user's presence and verification.
 const REQUIRED_FLAGS: u8 = 0b101;
 /// The limit of WebAuthn.
 const ID_BYTES: RangeInclusive<usize> = 1..=1023;
-/// The DER before the point of a P-256 key.
-const P256_HEADER: &[u8] =
-    b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00";
-const P256_POINT_BYTES: usize = 65;
-/// The DER of an RSA key between its first length and that of its bit string.
-const RSA_HEADER: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00\x03\x82";
-/// 2048 to 8192 bits, with the exponent.
-const RSA_KEY_BYTES: RangeInclusive<usize> = 268..=1044;
 
 /// `[auth.passkeys]`: the site for which passkeys are made.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -55,7 +52,7 @@ pub enum RelyingParty<'a> {
     Localhost,
 }
 
-/// A browser's `credential.toJSON()`, of either ceremony.
+/// The JSON form of a `PublicKeyCredential`, of either ceremony.
 #[derive(Deserialize)]
 pub struct Credential {
     /// The credential id.
@@ -68,7 +65,8 @@ pub struct Credential {
 struct AuthenticatorResponse {
     #[serde(rename = "clientDataJSON")]
     client_data: String,
-    authenticator_data: String,
+    attestation_object: Option<String>,
+    authenticator_data: Option<String>,
     public_key: Option<String>,
     signature: Option<String>,
     user_handle: Option<String>,
@@ -97,6 +95,11 @@ impl PasskeySettings {
 }
 
 impl Credential {
+    /// Whether it has the authenticator's data, by itself or in an attestation object.
+    pub fn has_authenticator_data(&self) -> bool {
+        self.response.authenticator_data.is_some() || self.response.attestation_object.is_some()
+    }
+
     /// The user whom a signature claims.
     ///
     /// # Errors
@@ -107,6 +110,24 @@ impl Credential {
             .ok()
             .and_then(GlobalId::parse)
             .ok_or_else(|| invalid_proof("userHandle is no user's id"))
+    }
+
+    /// What it says about a new passkey. Every platform has the attestation object, and browsers also repeat its contents
+    /// in members of their own. A client may send those instead.
+    fn attestation(&self) -> Result<Attestation, ApiError> {
+        let response = &self.response;
+        let object = decode(response.attestation_object.as_deref(), "attestationObject").ok();
+        if let Some(attestation) = object.as_deref().and_then(Attestation::parse) {
+            return Ok(attestation);
+        }
+        if response.public_key.is_none() {
+            return Err(invalid_proof("attestationObject is missing or malformed, or has no key for ES256 or RS256"));
+        }
+        Ok(Attestation {
+            authenticator_data: decode(response.authenticator_data.as_deref(), "authenticatorData")?,
+            id: decode(Some(&self.id), "id")?,
+            key: decode(response.public_key.as_deref(), "publicKey")?,
+        })
     }
 }
 
@@ -136,13 +157,20 @@ impl RelyingParty<'_> {
     /// # Errors
     /// [`invalid_proof`].
     pub fn register(self, flow: &Flow, credential: &Credential, now_micros: u64) -> Result<Passkey, ApiError> {
-        let (_, counter) = self.check(flow, &credential.response, "webauthn.create")?;
-        let key = decode(credential.response.public_key.as_deref(), "publicKey")?;
-        public_key(&key)?;
-        if !ID_BYTES.contains(&decode(Some(&credential.id), "id")?.len()) {
-            return Err(invalid_proof("the credential's id is empty or too long"));
+        let Attestation { authenticator_data, id, key } = credential.attestation()?;
+        let (_, counter) = self.check(flow, credential, authenticator_data, "webauthn.create")?;
+        key::parse(&key)?;
+        if !ID_BYTES.contains(&id.len()) || BASE64.encode(&id) != credential.id {
+            return Err(invalid_proof("the credential's id is empty, too long, or not that of attestationObject"));
         }
-        Ok(Passkey { id: credential.id.clone(), public_key: BASE64.encode(key), counter, created_at: now_micros })
+        Ok(Passkey {
+            id: credential.id.clone(),
+            public_key: BASE64.encode(key),
+            counter,
+            created_at: now_micros,
+            name: None,
+            last_used_at: None,
+        })
     }
 
     /// Verifies a signature of a flow, and returns the passkey with the counter that was signed.
@@ -150,19 +178,26 @@ impl RelyingParty<'_> {
     /// # Errors
     /// [`invalid_proof`].
     pub fn authenticate(self, flow: &Flow, credential: &Credential, stored: Passkey) -> Result<Passkey, ApiError> {
-        let (message, counter) = self.check(flow, &credential.response, "webauthn.get")?;
+        let data = decode(credential.response.authenticator_data.as_deref(), "authenticatorData")?;
+        let (message, counter) = self.check(flow, credential, data, "webauthn.get")?;
         let signature = decode(credential.response.signature.as_deref(), "signature")?;
         let key = decode(Some(&stored.public_key), "the stored key")?;
-        public_key(&key)?.verify(&message, &signature).map_err(|_| invalid_proof("wrong signature of a passkey"))?;
+        key::parse(&key)?.verify(&message, &signature).map_err(|_| invalid_proof("wrong signature of a passkey"))?;
         Ok(Passkey { counter, ..stored })
     }
 
-    /// The checks of both ceremonies. Returns the message that the authenticator signs, and its counter.
-    fn check(self, flow: &Flow, response: &AuthenticatorResponse, ceremony: &str) -> Result<(Vec<u8>, u32), ApiError> {
-        let json = decode(Some(&response.client_data), "clientDataJSON")?;
+    /// The checks of both ceremonies, where `data` is the authenticator's. Returns the message that the authenticator
+    /// signs, and its counter.
+    fn check(
+        self,
+        flow: &Flow,
+        credential: &Credential,
+        mut data: Vec<u8>,
+        ceremony: &str,
+    ) -> Result<(Vec<u8>, u32), ApiError> {
+        let json = decode(Some(&credential.response.client_data), "clientDataJSON")?;
         let client =
             untrusted_json::from_slice::<Value>(&json).map_err(|_| invalid_proof("clientDataJSON is no JSON"))?;
-        let mut data = decode(Some(&response.authenticator_data), "authenticatorData")?;
         let Some((site, &[flags, a, b, c, d, ..])) = data.split_first_chunk::<32>() else {
             return Err(invalid_proof("authenticatorData is too short"));
         };
@@ -194,19 +229,6 @@ impl RelyingParty<'_> {
             RelyingParty::Configured(settings) => settings.origins.iter().any(|allowed| allowed == origin),
             RelyingParty::Localhost => Url::parse(origin).is_ok_and(|url| url.domain() == Some(LOCALHOST)),
         }
-    }
-}
-
-/// The key in a SubjectPublicKeyInfo, for the one algorithm that its kind has here.
-fn public_key(info: &[u8]) -> Result<UnparsedPublicKey<&[u8]>, ApiError> {
-    if let Some(point) = info.strip_prefix(P256_HEADER).filter(|point| point.len() == P256_POINT_BYTES) {
-        return Ok(UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_ASN1, point));
-    }
-    match info.get(4..).and_then(|rest| rest.strip_prefix(RSA_HEADER)) {
-        Some([_, _, 0, key @ ..]) if RSA_KEY_BYTES.contains(&key.len()) => {
-            Ok(UnparsedPublicKey::new(&signature::RSA_PKCS1_2048_8192_SHA256, key))
-        }
-        _ => Err(invalid_proof("the public key is neither P-256 nor RSA with 2048 bits or more")),
     }
 }
 
