@@ -63,6 +63,13 @@ pub struct Passkey {
     pub last_used_at: Option<u64>,
 }
 
+/// What [`Account::remove_link`] has removed.
+#[derive(Clone, Copy)]
+pub(crate) enum LinkKind {
+    Identity,
+    Passkey,
+}
+
 impl ProvedIdentity {
     pub(crate) fn id(&self) -> Digest {
         let length = (self.issuer.len() as u64).to_be_bytes();
@@ -110,7 +117,8 @@ impl Account {
     pub(crate) fn add_passkey(&mut self, passkey: Passkey) -> Result<(), ApiError> {
         let name = passkey.name.as_deref().unwrap_or_default();
         if name.chars().count() > NAME_CHARACTERS_MAX || name.chars().any(char::is_control) {
-            let message = format!("A passkey's name has at most {NAME_CHARACTERS_MAX} characters, and no control character.");
+            let message =
+                format!("A passkey's name has at most {NAME_CHARACTERS_MAX} characters, and no control character.");
             return Err(ApiError::new(Code::BadUserInput, message));
         }
         self.state.passkeys.retain(|known| known.id != passkey.id);
@@ -129,6 +137,15 @@ impl Account {
             release(transaction, self.user.database, identity.id, self.user.id)?;
         }
         Ok(())
+    }
+
+    /// Removes the identity or the passkey with this id, if there is one. The caller saves the account.
+    pub(crate) fn remove_link(&mut self, transaction: &mut Transaction, id: &str) -> Result<Option<LinkKind>, Error> {
+        let has_identity = self.state.identities.iter().any(|identity| identity.id.to_string() == id);
+        let has_passkey = self.state.passkeys.iter().any(|passkey| passkey.id == id);
+        self.unlink(transaction, &|identity| identity.to_string() == id)?;
+        self.state.passkeys.retain(|passkey| passkey.id != id);
+        Ok(if has_identity { Some(LinkKind::Identity) } else { has_passkey.then_some(LinkKind::Passkey) })
     }
 
     /// Forgets the identities that went to other users while this one was gone.

@@ -1,6 +1,6 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
-use super::check_address;
+use super::{LinkedIdentity, Passkey, check_address};
 use crate::catalog::{FieldKind, Scalar, SignInMethods};
 use crate::login::{UserIndex, normalize_login};
 use crate::{ApiError, Catalog, Code, GlobalId, Input, TransactionError, blind_keys, scalar};
@@ -24,6 +24,10 @@ pub struct UserInfo {
     pub blocked: bool,
     /// Whether it has a password.
     pub has_password: bool,
+    /// Its identities at providers.
+    pub identities: Vec<LinkedIdentity>,
+    /// Its passkeys.
+    pub passkeys: Vec<Passkey>,
     /// The number of its valid sessions.
     pub sessions: usize,
     /// When the record was created.

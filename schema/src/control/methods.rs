@@ -52,11 +52,7 @@ impl<'f> Accounts<'f> {
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
                         let (own, mut account) = attempt.fresh_session(session).await?;
-                        let count = |account: &Account| account.state.identities.len() + account.state.passkeys.len();
-                        let before = count(&account);
-                        account.unlink(&mut attempt.transaction, &|identity| identity.to_string() == id)?;
-                        account.state.passkeys.retain(|passkey| passkey.id != id);
-                        if count(&account) == before {
+                        if account.remove_link(&mut attempt.transaction, id)?.is_none() {
                             let message = "You have no identity or passkey with this id: /auth/methods lists them.";
                             return Err(ApiError::new(Code::NotFound, message).into());
                         }

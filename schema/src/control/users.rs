@@ -1,6 +1,7 @@
-//! Admin operations on users: list, block, unblock, sign out, and set a password.
+//! Admin operations on users: list, block, unblock, sign out, set a password, and remove an identity or a passkey.
 
 use crate::auth::account::Account;
+use crate::auth::links::LinkKind;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
@@ -59,6 +60,20 @@ impl<'f> Users<'f> {
                 users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
             }
             Ok(users)
+        })
+    }
+
+    /// One user, named as for [`Users::block`].
+    ///
+    /// # Errors
+    /// As [`Users::block`].
+    pub fn get(self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<UserInfo, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.database.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let (directory, transaction) = attempt.directory();
+            let user = directory.find(transaction, user).await?;
+            attempt.describe(user).await
         })
     }
 
@@ -148,6 +163,29 @@ impl<'f> Users<'f> {
         })
     }
 
+    /// Removes an identity or a passkey, also a user's last way in, and ends the user's sessions, which may have come
+    /// from it.
+    ///
+    /// # Errors
+    /// As [`Users::block`]; `NOT_FOUND` if the user has none with this id.
+    pub fn unlink(
+        self,
+        session: &'f Session,
+        user: &'f str,
+        id: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.database
+                .transact(self.database.control_options(), |attempt| {
+                    Box::pin(async move {
+                        attempt.require_admin(session, Scope::Database).await?;
+                        attempt.unlink_credential(user, id).await
+                    })
+                })
+                .await
+        })
+    }
+
     async fn manage_user(self, session: &Session, name: &str, action: UserAction) -> Result<(), TransactionError> {
         let has_signed_out_subject = self
             .database
@@ -207,6 +245,25 @@ impl Attempt<'_> {
         self.audit("user.set-password", &account.user.id.to_string())
     }
 
+    async fn unlink_credential(&mut self, name: &str, id: &str) -> Result<(), TransactionError> {
+        let (directory, transaction) = self.directory();
+        let user = directory.find(transaction, name).await?;
+        let mut account = Account::of(transaction, user)?;
+        let action = match account.remove_link(transaction, id)? {
+            Some(LinkKind::Identity) => "user.unlink-identity",
+            Some(LinkKind::Passkey) => "user.unlink-passkey",
+            None => {
+                let message = format!(
+                    "The user {name} has no identity or passkey with this id: `vivarium user credentials` lists them."
+                );
+                return Err(ApiError::new(Code::NotFound, message).into());
+            }
+        };
+        account.end_sessions(transaction, |_| true);
+        account.save(transaction);
+        self.audit(action, &account.user.id.to_string())
+    }
+
     async fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
         let (directory, transaction) = self.directory();
         let collides_with = directory.collisions(transaction, &user).await?;
@@ -221,6 +278,8 @@ impl Attempt<'_> {
             verified: user.verified(&self.catalog),
             blocked: state.blocked,
             has_password: state.password.is_some(),
+            identities: state.identities,
+            passkeys: state.passkeys,
             sessions: expiries.iter().filter(|(expiry, _)| self.now < *expiry).count(),
             created_at: user.created().0,
         })

@@ -27,6 +27,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject" | "setPasswordHash") => {
             Privilege::Admin
         }
+        ("Query", "user") | ("Mutation", "unlinkCredential") => Privilege::Admin,
         ("Query", "dropped" | "unfinishedRestore") | ("Mutation", "undrop" | "cancelRestore") => Privilege::Admin,
         ("Query", "jobStatus" | "jobs" | "functionLog")
         | ("Mutation", "retryJobs" | "dropJobs" | "pauseJobs" | "resumeJobs") => Privilege::Admin,

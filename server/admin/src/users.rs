@@ -5,7 +5,7 @@ use super::context::{PAGE_MAX, database_of, session_of};
 use super::error::{coded, refused};
 use async_graphql::{Context, ID, Object, Result, SimpleObject};
 use vivarium_http::check_password_hash;
-use vivarium_schema::auth::{Secret, UserInfo};
+use vivarium_schema::auth::{LinkedIdentity, Passkey, Secret, UserInfo};
 use vivarium_schema::control::Users;
 use vivarium_schema::{Code, GlobalId};
 
@@ -24,12 +24,42 @@ pub struct User {
     verified: Option<bool>,
     /// Whether the user has a password.
     has_password: bool,
+    /// The identities at providers with which the user signs in.
+    identities: Vec<UserIdentity>,
+    /// The user's passkeys.
+    passkeys: Vec<UserPasskey>,
     /// Whether the user is blocked.
     blocked: bool,
     /// The number of valid sessions.
     sessions: usize,
     /// When the record was created, in microseconds since 1970.
     created_micros: BigInt,
+}
+
+/// An identity at a sign-in provider.
+#[derive(SimpleObject)]
+pub struct UserIdentity {
+    /// Its id, for `unlinkCredential`.
+    id: String,
+    /// The provider's name when the identity was linked.
+    provider: String,
+    /// The verified address that it had then.
+    email: Option<String>,
+    /// When it was linked, in microseconds since 1970.
+    created_micros: BigInt,
+}
+
+/// A passkey of a user.
+#[derive(SimpleObject)]
+pub struct UserPasskey {
+    /// Its credential id, for `unlinkCredential`.
+    id: String,
+    /// What its owner calls it.
+    name: Option<String>,
+    /// When it was added, in microseconds since 1970.
+    created_micros: BigInt,
+    /// When it last signed in; null if no use is recorded.
+    last_used_micros: Option<BigInt>,
 }
 
 /// A page of users.
@@ -60,6 +90,11 @@ impl UserQuery {
             Users::of(database_of(context)?).list(session_of(context)?, after, first + 1).await.map_err(refused)?;
         let next = (users.len() > first).then(|| users[first - 1].id.to_string());
         Ok(UserPage { users: users.into_iter().take(first).map(User::from).collect(), next })
+    }
+
+    /// One user, by id, login or JWT subject.
+    async fn user(&self, context: &Context<'_>, user: String) -> Result<User> {
+        Users::of(database_of(context)?).get(session_of(context)?, &user).await.map(User::from).map_err(refused)
     }
 }
 
@@ -102,14 +137,39 @@ impl UserMutation {
             .map(|()| true)
             .map_err(refused)
     }
+
+    /// Removes an identity or a passkey of a user, ends the user's sessions, and returns true.
+    async fn unlink_credential(&self, context: &Context<'_>, user: String, id: String) -> Result<bool> {
+        Users::of(database_of(context)?).unlink(session_of(context)?, &user, &id).await.map(|()| true).map_err(refused)
+    }
 }
 
 impl From<UserInfo> for User {
     fn from(info: UserInfo) -> User {
-        let UserInfo { id, login, collides_with, subject, verified, blocked, has_password, sessions, created_at } =
-            info;
-        let (id, created_micros) = (ID(id.to_string()), created_at.into());
-        let collides_with = collides_with.iter().map(|other| ID(other.to_string())).collect();
-        User { id, login, collides_with, subject, verified, has_password, blocked, sessions, created_micros }
+        User {
+            id: ID(info.id.to_string()),
+            login: info.login,
+            collides_with: info.collides_with.iter().map(|other| ID(other.to_string())).collect(),
+            subject: info.subject,
+            verified: info.verified,
+            has_password: info.has_password,
+            identities: info.identities.into_iter().map(UserIdentity::from).collect(),
+            passkeys: info.passkeys.into_iter().map(UserPasskey::from).collect(),
+            blocked: info.blocked,
+            sessions: info.sessions,
+            created_micros: info.created_at.into(),
+        }
+    }
+}
+
+impl From<LinkedIdentity> for UserIdentity {
+    fn from(LinkedIdentity { id, provider, address, created_at }: LinkedIdentity) -> UserIdentity {
+        UserIdentity { id: id.to_string(), provider, email: address, created_micros: created_at.into() }
+    }
+}
+
+impl From<Passkey> for UserPasskey {
+    fn from(Passkey { id, name, created_at, last_used_at, .. }: Passkey) -> UserPasskey {
+        UserPasskey { id, name, created_micros: created_at.into(), last_used_micros: last_used_at.map(BigInt) }
     }
 }

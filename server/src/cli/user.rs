@@ -1,4 +1,4 @@
-//! `vivarium user`: list, block, unblock and sign out the users of a database, and set their passwords.
+//! `vivarium user`: list, block, unblock and sign out the users of a database, and manage their credentials.
 
 use super::schema::instant;
 use super::server_args::ServerArgs;
@@ -15,6 +15,8 @@ use vivarium_schema::auth::Secret;
 const INPUT_BYTES_MAX: u64 = 8 << 10;
 const USERS: &str = "query ($first: Int!, $after: String) { users(first: $first, after: $after) {
   next users { id login collidesWith subject verified hasPassword blocked sessions createdMicros } } }";
+const CREDENTIALS: &str = "query ($user: String!) { user(user: $user) {
+  id hasPassword identities { id provider email createdMicros } passkeys { id name createdMicros lastUsedMicros } } }";
 
 /// Manage the users of a database.
 #[derive(Subcommand)]
@@ -29,6 +31,10 @@ pub enum User {
     SignOut(SignOut),
     /// Set a user's password from standard input, and end the user's sessions
     SetPassword(SetPassword),
+    /// List a user's password, identities at providers and passkeys
+    Credentials(Selection),
+    /// Remove an identity or a passkey, and end the user's sessions
+    Unlink(Unlink),
 }
 
 #[derive(Args)]
@@ -75,6 +81,15 @@ pub struct SetPassword {
     hash: bool,
 }
 
+#[derive(Args)]
+pub struct Unlink {
+    #[command(flatten)]
+    user: Selection,
+    /// The id of the identity or the passkey, as `user credentials` shows it
+    #[arg(allow_hyphen_values = true)]
+    id: String,
+}
+
 #[derive(Deserialize)]
 struct UserPage {
     users: Vec<UserInfo>,
@@ -95,6 +110,33 @@ struct UserInfo {
     created_micros: String,
 }
 
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Credentials {
+    id: String,
+    has_password: bool,
+    identities: Vec<Identity>,
+    passkeys: Vec<Passkey>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Identity {
+    id: String,
+    provider: String,
+    email: Option<String>,
+    created_micros: String,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Passkey {
+    id: String,
+    name: Option<String>,
+    created_micros: String,
+    last_used_micros: Option<String>,
+}
+
 impl User {
     /// Runs the command.
     ///
@@ -104,6 +146,8 @@ impl User {
         match self {
             User::List(list) => list.run(),
             User::SetPassword(set) => set.run(),
+            User::Credentials(user) => user.list_credentials(),
+            User::Unlink(unlink) => unlink.run(),
             User::Block(user) => user.change("blockUser(user: $user)", "blocked"),
             User::Unblock(user) => user.change("unblockUser(user: $user)", "unblocked"),
             User::SignOut(SignOut { user, subject: false }) => user.change("signOutUser(user: $user)", "signed out"),
@@ -168,6 +212,40 @@ impl SetPassword {
     }
 }
 
+impl Unlink {
+    fn run(self) -> Result<(), CliError> {
+        let Unlink { user: Selection { user, server, json }, id } = self;
+        let mutation = "mutation ($user: String!, $id: String!) { unlinkCredential(user: $user, id: $id) }";
+        server.client()?.admin_field::<bool>(mutation, &json!({ "user": user, "id": id }))?;
+        if json {
+            return output::json(&json!({ "user": user, "id": id, "result": "unlinked" }));
+        }
+        output::print_info(&format!("The credential is removed, and the sessions of {user} have ended."));
+        Ok(())
+    }
+}
+
+impl Credentials {
+    fn rows(self) -> Vec<[String; 5]> {
+        let mut rows = Vec::new();
+        if self.has_password {
+            rows.push(["password", "-", "-", "-", "-"].map(str::to_owned));
+        }
+        for Identity { id, provider, email, created_micros } in self.identities {
+            let name = match email {
+                Some(email) => format!("{provider}: {email}"),
+                None => provider,
+            };
+            rows.push(["identity".to_owned(), name, instant(&created_micros), "-".to_owned(), id]);
+        }
+        for Passkey { id, name, created_micros, last_used_micros } in self.passkeys {
+            let last_use = or_dash(last_used_micros.as_deref().map(instant));
+            rows.push(["passkey".to_owned(), or_dash(name), instant(&created_micros), last_use, id]);
+        }
+        rows
+    }
+}
+
 impl UserInfo {
     fn collision(&self) -> Option<String> {
         let login = self.login.as_ref().filter(|_| !self.collides_with.is_empty())?;
@@ -191,6 +269,14 @@ impl UserInfo {
 }
 
 impl Selection {
+    fn list_credentials(self) -> Result<(), CliError> {
+        let credentials: Credentials = self.server.client()?.admin_field(CREDENTIALS, &json!({ "user": self.user }))?;
+        if self.json {
+            return output::json(&credentials);
+        }
+        output::data(&table(["kind", "name", "created", "last used", "id"], credentials.rows()))
+    }
+
     fn change(self, field: &str, result: &str) -> Result<(), CliError> {
         let mutation = format!("mutation ($user: String!) {{ {field} }}");
         self.server.client()?.admin_field::<bool>(&mutation, &json!({ "user": self.user }))?;
