@@ -29,6 +29,10 @@ export interface ProviderResult extends Partial<SignedIn> {
 export interface ProviderOptions extends NewUser {
   /** The page to which the provider returns. Default: `/back/PROVIDER` at this page's origin. */
   redirect?: string | undefined;
+  /** What the provider's page must ask the user. `select_account` lets the user choose an account. */
+  prompt?: string | undefined;
+  /** The account that the provider's page proposes. */
+  loginHint?: string | undefined;
   /** In place of leaving the page: shows the provider's URL, and returns the URL to which that has led. */
   browse?: ((url: string) => Promise<string>) | undefined;
   /** In place of a redirect: shows a native dialog, and returns its ID token. */
@@ -41,7 +45,7 @@ export interface Methods {
   providers: string[];
   hasPassword: boolean;
   identities: { id: string; provider: string; email: string | null; createdAt: string }[];
-  passkeys: { id: string; createdAt: string }[];
+  passkeys: { id: string; name: string | null; createdAt: string; lastUsedAt: string | null }[];
 }
 
 /**
@@ -76,8 +80,8 @@ export interface Auth {
   finish(): Promise<ProviderResult | null>;
   /** Asks the browser for a passkey, and signs in with it. */
   withPasskey(options?: { mediation?: 'conditional'; signal?: AbortSignal }): Promise<SignedIn>;
-  /** Has the browser make a passkey, in a fresh session. */
-  addPasskey(): Promise<void>;
+  /** Has the browser make a passkey, in a fresh session. Its name has at most 100 characters. */
+  addPasskey(passkey?: { name?: string | undefined }): Promise<void>;
   methods(): Promise<Methods>;
   /** Removes an identity or a passkey, in a fresh session, and ends the user's other sessions. */
   unlink(id: string): Promise<void>;

@@ -45,13 +45,14 @@ export function callsOf(session: Session): Record<keyof Calls, (first: never, se
     async withPasskey(request) {
       const started = await send<Started>(session, 'start', null, { passkey: 'GET' });
       const publicKey = PublicKeyCredential.parseRequestOptionsFromJSON(optionsOf(started));
-      const credential = await navigator.credentials.get({ ...request, publicKey });
+      const credential = credentialJson(await navigator.credentials.get({ ...request, publicKey }));
       return keep(session, await send(session, 'finish', null, { flow: started.flow, credential })) as SignedIn;
     },
-    async addPasskey() {
+    async addPasskey(passkey) {
       const started = (await asUser('start', { passkey: 'CREATE' })) as Started;
       const publicKey = PublicKeyCredential.parseCreationOptionsFromJSON(optionsOf(started));
-      await asUser('finish', { flow: started.flow, credential: await navigator.credentials.create({ publicKey }) });
+      const credential = credentialJson(await navigator.credentials.create({ publicKey }));
+      await asUser('finish', { flow: started.flow, credential, name: passkey?.name });
     },
     async methods() {
       const response = await retryingFetch(session, `${session.node}/auth/methods`);
@@ -126,13 +127,13 @@ async function ownToken(session: Session): Promise<string> {
 }
 
 async function visit(session: Session, provider: string, token: Token, given: ProviderOptions) {
-  const { data, idToken } = given;
+  const { data, idToken, prompt, loginHint } = given;
   if (idToken) {
     const { flow, nonce } = await send<Started>(session, 'start', token, { provider });
     return finish(session, Boolean(token), { flow, idToken: await idToken(nonce), data });
   }
   const redirect = given.redirect ?? `${location.origin}/back/${provider}`;
-  const { flow, url } = await send<Started>(session, 'start', token, { provider, redirect });
+  const { flow, url } = await send<Started>(session, 'start', token, { provider, redirect, prompt, loginHint });
   if (given.browse) return finish(session, Boolean(token), { flow, url: await given.browse(url), data });
   const away: Away = { flow, redirect, isLink: Boolean(token), data };
   sessionStorage.setItem(flowKey(session), stringify(away));
@@ -142,7 +143,9 @@ async function visit(session: Session, provider: string, token: Token, given: Pr
 
 async function comeBack(session: Session) {
   const away = parse(globalThis.sessionStorage?.getItem(flowKey(session)) ?? 'null') as Away | null;
-  if (!away || !location.href.startsWith(`${away.redirect}?`)) return null;
+  // Static hosts add a final slash to a path, or remove it.
+  const pageOf = (url: string) => url.replace(/\/?\?.*/, '?');
+  if (!away || pageOf(location.href) !== pageOf(`${away.redirect}?`)) return null;
   // A second call, as under React's StrictMode, must not spend the code again.
   sessionStorage.removeItem(flowKey(session));
   return finish(session, away.isLink, { flow: away.flow, url: location.href, data: away.data });
@@ -157,4 +160,26 @@ async function finish(session: Session, isLink: boolean, form: object): Promise<
 
 function flowKey(session: Session): string {
   return `vivarium-flow:${session.nodes[0]}`;
+}
+
+/** The build shortens `response`, the name of an internal member, wherever it is not a string. */
+const RESPONSE = 'response';
+const MEMBERS = ['clientDataJSON', 'attestationObject', 'authenticatorData', 'signature', 'userHandle'];
+
+/** The JSON that the server takes. It is read from the members, because the methods of a password manager may throw. */
+function credentialJson(credential: Credential | null): object {
+  const given = (credential as PublicKeyCredential)[RESPONSE] as AuthenticatorAttestationResponse;
+  const members = Object.fromEntries(MEMBERS.map(name => [name, base64url(Reflect.get(given, name))]));
+  try {
+    // A server of 0.3.0 needs these two for a new passkey.
+    members.publicKey = base64url(given.getPublicKey());
+    members.authenticatorData = base64url(given.getAuthenticatorData());
+  } catch {}
+  return { id: credential?.id, [RESPONSE]: members };
+}
+
+function base64url(bytes: ArrayBuffer | null | undefined): string | undefined {
+  if (!bytes) return undefined;
+  const base64 = btoa(String.fromCharCode(...new Uint8Array(bytes)));
+  return base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
