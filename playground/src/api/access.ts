@@ -112,6 +112,8 @@ export interface User {
   /** The `sub` of an outside issuer's tokens. */
   subject: string | null;
   hasPassword: boolean;
+  identities: { id: string; provider: string; email: string | null; createdMicros: string }[];
+  passkeys: { id: string; name: string | null; createdMicros: string; lastUsedMicros: string | null }[];
   blocked: boolean;
   sessions: number;
 }
@@ -123,11 +125,21 @@ export interface Page<T> {
 }
 
 const PAGE_ROWS = 50;
+const USER = `{ id login subject hasPassword blocked sessions
+  identities { id provider email createdMicros } passkeys { id name createdMicros lastUsedMicros } }`;
 
 export async function loadUsers(after?: string): Promise<Page<User>> {
-  const query = `query ($after: String) { users(first: ${PAGE_ROWS}, after: $after) { rows: users { id login subject hasPassword blocked sessions } next } }`;
+  const query = `query ($after: String) { users(first: ${PAGE_ROWS}, after: $after) { rows: users ${USER} next } }`;
   return (await admin<{ users: Page<User> }>(query, { after })).users;
 }
+
+/** `user` is an id or a login. */
+export const loadUser = async (user: string) =>
+  (await admin<{ user: User }>(`query ($user: String!) { user(user: $user) ${USER} }`, { user })).user;
+
+/** Removes an identity or a passkey, and ends the user's sessions. */
+export const unlinkCredential = (user: string, id: string) =>
+  admin('mutation ($user: String!, $id: String!) { unlinkCredential(user: $user, id: $id) }', { user, id });
 
 export type UserChange = 'blockUser' | 'unblockUser' | 'signOutUser';
 

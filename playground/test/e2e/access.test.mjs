@@ -1,10 +1,13 @@
 //! Signing in, switching databases, "view as" and the Access page, against a server with rules.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { createHash, generateKeyPairSync } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { IS_LONG, open, row, Server, shot, shows, textOf, write } from './stage.mjs';
+import { BINARY, IS_LONG, open, row, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const BLOG = `
 type User @collection @account(login: "email")
@@ -32,6 +35,20 @@ const cell = (page, name) => page.getByRole('gridcell', { name, exact: true });
 const heading = (page, name) => page.getByRole('heading', { name }).waitFor();
 const tab = (page, name) => page.getByRole('tab', { name, exact: true }).click();
 const go = (page, hash) => page.evaluate(to => location.assign(to), hash);
+
+/** Adds a passkey to the user of a session, as an authenticator on localhost would. */
+async function addPasskey(server, token, id, name) {
+  const { flow, options } = await (await server.send('/auth/start', { passkey: 'CREATE' }, token)).json();
+  const client = { type: 'webauthn.create', challenge: options.challenge, origin: 'http://localhost' };
+  const data = Buffer.concat([createHash('sha256').update('localhost').digest(), Buffer.from([5, 0, 0, 0, 0])]);
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const response = {
+    clientDataJSON: Buffer.from(JSON.stringify(client)).toString('base64url'),
+    authenticatorData: data.toString('base64url'),
+    publicKey: publicKey.export({ type: 'spki', format: 'der' }).toString('base64url'),
+  };
+  assert.equal((await server.send('/auth/finish', { flow, name, credential: { id, response } }, token)).status, 200);
+}
 
 describe('access', () => {
   let chrome;
@@ -389,6 +406,51 @@ describe('access', () => {
     await page.getByText('cy@example.com has a new password').waitFor();
     assert.deepEqual([await signIn('fougère 🌿 first'), await signIn('fougère second')], [401, 200]);
     assert.doesNotMatch(sent.join(), /fougère/);
+    await watched.clean();
+  });
+
+  test("a user's identities and passkeys are listed, and the chosen one is removed", async t => {
+    const club = new Server(`type Member @collection
+      @account(login: "mail", verified: "verifiedAt", methods: [PASSWORD, PROVIDER, PASSKEY]) {
+      id: ID! mail: Email! @unique verifiedAt: DateTime }`);
+    club.options = ['--dev'];
+    await club.start();
+    t.after(() => club.remove());
+    const email = 'cy@example.com';
+    const createdAt = '2024-05-06T07:08:09Z';
+    const $identities = [{ id: '1'.repeat(64), provider: 'sso', email: 'cy@work.example', createdAt }];
+    const file = join(club.folder, 'Member.jsonl');
+    writeFileSync(file, JSON.stringify({ mail: email, verifiedAt: createdAt, $identities }));
+    const env = { ...process.env, VIVARIUM_URL: club.url };
+    execFileSync(BINARY, ['import', file], { env, stdio: 'pipe' });
+    execFileSync(BINARY, ['user', 'set-password', email], { env, stdio: 'pipe', input: PASSWORD });
+    const { token } = await (await club.send('/auth/sign-in', { email, password: PASSWORD })).json();
+    await addPasskey(club, token, 'AQID', 'Work laptop');
+    await addPasskey(club, token, 'BAUG');
+    const stored = async () =>
+      (await club.admin(`{ user(user: "${email}") { identities { id } passkeys { id } } }`)).user;
+
+    const watched = await open(chrome, club, { hash: '#/access/users' });
+    const { page } = watched;
+    await row(page, /cy@example.com.*password, sso, passkey/).waitFor();
+    await button(page, `Credentials of ${email}`).click();
+    await page.getByRole('radio', { name: /Work laptop.*no use recorded/ }).check();
+    await inspect(watched, 'credentials');
+    await confirm(page, 'Remove');
+    await page.getByText('The credential is removed').waitFor();
+    assert.deepEqual(await stored(), { identities: [{ id: $identities[0].id }], passkeys: [{ id: 'BAUG' }] });
+    assert.equal((await club.send('/graphql', { query: '{ __typename }' }, token)).status, 401);
+
+    await button(page, 'Credentials of a user…').click();
+    await page.getByLabel('Login or id').fill('nobody');
+    await confirm(page, 'Show');
+    await page.getByText('There is no user nobody').waitFor();
+    await page.getByLabel('Login or id').fill(email);
+    await confirm(page, 'Show');
+    await page.getByRole('radio', { name: /sso: cy@work.example.*2024/ }).check();
+    await confirm(page, 'Remove');
+    await row(page, /cy@example.com.*password, passkey/).waitFor();
+    assert.deepEqual(await stored(), { identities: [], passkeys: [{ id: 'BAUG' }] });
     await watched.clean();
   });
 

@@ -1,7 +1,7 @@
-//! The application's users: add one, set its password, view as it, end its sessions, block or unblock it.
+//! The application's users: add one, manage its credentials, view as it, end its sessions, block or unblock it.
 
 import { useState } from 'preact/hooks';
-import { changeUser, loadUsers, type User, type UserChange } from '../../api/access';
+import { changeUser, loadUser, loadUsers, type User, type UserChange } from '../../api/access';
 import { isUnrestricted, session } from '../../state/session';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
 import { onDemand } from '../../ui/onDemand';
@@ -11,6 +11,7 @@ import { Listing, usePages } from './Listing';
 import { viewData } from './view-data';
 
 const AddUser = onDemand(() => import('./AddUser'));
+const Credentials = onDemand(() => import('./Credentials'));
 const SetPassword = onDemand(() => import('./SetPassword'));
 
 const COLUMNS = ['login', 'id', 'signs in with', 'sessions', 'state', 'actions'];
@@ -37,10 +38,17 @@ interface Request {
 
 const nameOf = (user: User) => user.login ?? user.id;
 
+function waysOf({ hasPassword, identities, passkeys, subject }: User): string {
+  const providers = new Set(identities.map(identity => identity.provider));
+  const ways = [hasPassword && 'password', ...providers, passkeys.length && 'passkey', subject && `JWT (${subject})`];
+  return ways.filter(Boolean).join(', ') || '–';
+}
+
 export function Users() {
   const { rows, error, reload, pager } = usePages(loadUsers);
   const [request, setRequest] = useState<Request>();
-  const [dialog, setDialog] = useState<'add' | { passwordOf?: string }>();
+  const [dialog, setDialog] = useState<'add' | 'find' | { passwordOf?: string }>();
+  const [owner, setOwner] = useState<User>();
   const hasPasswords = session.value?.accounts;
   const ends = { onDone: reload, onClose: () => setDialog(undefined) };
   const button = (change: UserChange, user?: User) => (
@@ -67,6 +75,9 @@ export function Users() {
             Set a password…
           </button>
         )}
+        <button type="button" class="plain" onClick={() => setDialog('find')}>
+          Credentials of a user…
+        </button>
         {button('signOutUser')}
         {button('blockUser')}
         {button('unblockUser')}
@@ -83,10 +94,7 @@ export function Users() {
             <td>
               <ShortId id={user.id} />
             </td>
-            <td>
-              {[user.hasPassword && 'password', user.subject && `JWT (${user.subject})`].filter(Boolean).join(', ') ||
-                '–'}
-            </td>
+            <td>{waysOf(user)}</td>
             <td class="mono">{user.sessions}</td>
             <td>{user.blocked ? <span class="bad">⊘ blocked</span> : <span class="ok">● active</span>}</td>
             <td class="row-actions">
@@ -110,6 +118,16 @@ export function Users() {
               )}
               {button('signOutUser', user)}
               {button(user.blocked ? 'unblockUser' : 'blockUser', user)}
+              {user.identities.length + user.passkeys.length > 0 && (
+                <button
+                  type="button"
+                  class="ghost"
+                  aria-label={`Credentials of ${nameOf(user)}`}
+                  onClick={() => setOwner(user)}
+                >
+                  Credentials
+                </button>
+              )}
             </td>
           </tr>
         ))}
@@ -117,6 +135,17 @@ export function Users() {
       {pager}
       {dialog === 'add' && <AddUser {...ends} />}
       {typeof dialog === 'object' && <SetPassword login={dialog.passwordOf} {...ends} />}
+      {dialog === 'find' && (
+        <FormDialog
+          title="Identities and passkeys of a user"
+          action="Show"
+          onSubmit={async values => setOwner(await loadUser(values('user').trim()))}
+          onClose={ends.onClose}
+        >
+          <TextField label="Login or id" name="user" />
+        </FormDialog>
+      )}
+      {owner && <Credentials user={owner} onDone={reload} onClose={() => setOwner(undefined)} />}
       {request && <ChangeDialog {...request} onDone={reload} onClose={() => setRequest(undefined)} />}
     </>
   );
