@@ -73,14 +73,15 @@ impl Interactive {
         })
     }
 
-    /// Whether a member runs an older release, so that a schema with the newest features would be refused.
+    /// Whether a member runs a release that lacks the parameters of indexes and approximate vectors.
     ///
     /// # Errors
     /// Transaction errors.
     pub fn has_older_members(&mut self) -> BoxFuture<'_, Result<bool, TransactionError>> {
         Box::pin(async move {
-            Ok(self.transaction.required_level()? < FeatureLevel::CURRENT
-                && !self.database.node().members_below(FeatureLevel::CURRENT).await?.is_empty())
+            let level = FeatureLevel::EXACT_RESULTS;
+            Ok(self.transaction.required_level()? < level
+                && !self.database.node().members_below(level).await?.is_empty())
         })
     }
 

@@ -39,8 +39,10 @@ impl FeatureLevel {
     pub const SEARCH: FeatureLevel = FeatureLevel(8);
     /// Adds sequences that cycle, and the conversions of floats in computed fields.
     pub const EXACT_RESULTS: FeatureLevel = FeatureLevel(9);
+    /// Adds restrictions of access that older releases would ignore, such as `LINK` for one relation and closed copies.
+    pub const FINER_ACCESS: FeatureLevel = FeatureLevel(10);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::EXACT_RESULTS;
+    pub const CURRENT: FeatureLevel = FeatureLevel::FINER_ACCESS;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub fn running() -> FeatureLevel {

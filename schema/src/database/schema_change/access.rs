@@ -20,13 +20,15 @@ pub(super) async fn check_applicable(
     sealing::prepare((node, database), transaction, target).await.map_err(refused)
 }
 
-/// As [`check_applicable`], for one of many edits. Once the data requires the newest level, no catalog needs a higher one.
+/// As [`check_applicable`], for one of many edits. A store that has deltas of catalogs may have a very large schema, so
+/// only the features above its level are looked for.
 pub(super) async fn check_edit(
     (node, database): (&Node, DatabaseId),
     transaction: &mut Transaction,
     target: &Catalog,
 ) -> Result<(), Error> {
-    if transaction.required_level()? < FeatureLevel::CURRENT || target.is_sealed() {
+    let level = transaction.required_level()?;
+    if level < FeatureLevel::EXACT_RESULTS || target.requires_more_than(level) || target.is_sealed() {
         return check_applicable((node, database), transaction, target).await;
     }
     Registration::new(database).check_live(transaction).map_err(refused)?;

@@ -218,6 +218,11 @@ impl Catalog {
         self.required_levels().into_iter().max_by_key(|required| required.level)
     }
 
+    /// Whether it uses a feature of a higher level than `level`.
+    pub fn requires_more_than(&self, level: FeatureLevel) -> bool {
+        FEATURES.iter().any(|feature| feature.level > level && (feature.is_used)(self))
+    }
+
     /// The level of each feature that it uses.
     pub fn required_levels(&self) -> Vec<RequiredLevel> {
         let used = FEATURES.iter().filter(|feature| (feature.is_used)(self));
