@@ -220,7 +220,7 @@ describe('files', () => {
     };
     const head = 'slug,text,amount,count,data';
     const rowsOf = cells => ['', ...cells.map((text, at) => `é${at},${text},-1.5,-2,\\N`)];
-    const safe = ["'=1+1", "'@SUM(A1:A2)", "'-5", "'''+a", "'\tb", "'plain", 'a=b'];
+    const safe = ["'=1+1", "'@SUM(A1:A2)", "'-5", "'''+a", `"'\tb"`, "'plain", 'a=b'];
     assert.deepEqual(await save(), [`\ufeff${head}`, ...rowsOf(safe)]);
     await shot(page, 'data-export');
     await page.getByLabel('Format').selectOption('CSV for programs');

@@ -94,6 +94,16 @@ test('a table has its columns of keys also where they are empty, and a key that 
   expect(table('{"room":{"floor":-1},"team":{"slug":"-1"},"json":"=1"}')).toBe(`${head}-1,'-1,"""=1"""\r\n`);
 });
 
+test('a formula behind a semicolon, a tab or a line break is marked for a spreadsheet', () => {
+  const row = (text: string, table: 'csv' | 'spreadsheet') =>
+    toCsv([JSON.stringify({ t: text })], new Map(), table).replace(/^\ufeff?t\r\n|\r\n$/g, '');
+  expect(row('a;=1+1;', 'spreadsheet')).toBe(`"a;'=1+1;"`);
+  expect(row('=a\t@b\r\n-c', 'spreadsheet')).toBe(`"'=a\t'@b\r\n'-c"`);
+  expect(row(`a;"=1;'+2`, 'spreadsheet')).toBe(`"a;'""=1;''+2"`);
+  expect(row('a;b', 'spreadsheet')).toBe('"a;b"');
+  expect(row('a;=1+1;', 'csv')).toBe('a;=1+1;');
+});
+
 test('an export comes line by line, and one that breaks off fails', async () => {
   const body = (end: (controller: ReadableStreamDefaultController) => void) =>
     new ReadableStream({

@@ -23,11 +23,16 @@ const NULL = '\\N';
 const BYTE_ORDER_MARK = '\ufeff';
 /** A text that has apostrophes before such a sign gets one more, so that an import can always take one away. */
 const FORMULA = /^'*[=+\-@\t\r]/;
+/** A spreadsheet that splits at semicolons or tabs misses the quotes of a cell, and begins another behind these. */
+const INNER_FORMULA = /[;\t\r\n](?=['"]*[=+\-@])/g;
+
+const marked = (text: string): string => (FORMULA.test(text) ? "'" : '') + text.replace(INNER_FORMULA, "$&'");
 
 /** Unquoted, a title or a byte order mark could be taken for the beginning of another file. */
-function quoted(text: string, titles: ReadonlySet<string>): string {
+function quoted(text: string, { table, titles }: Sheet): string {
   const isSpecial = text === '' || text === NULL || /[",\r\n]|^[\p{White_Space}\ufeff]|\p{White_Space}$/u.test(text);
-  return isSpecial || titles.has(text.toLowerCase()) ? `"${text.replaceAll('"', '""')}"` : text;
+  const isSplit = table === 'spreadsheet' && /[;\t]/.test(text);
+  return isSpecial || isSplit || titles.has(text.toLowerCase()) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 interface Sheet {
@@ -41,7 +46,7 @@ function cell(json: string | undefined, { key, isJson, hasDefault, isNumber }: H
   const value = key && json?.startsWith('{') ? membersOf(json)[0]?.[1] : json;
   if (value === undefined || value === 'null') return hasDefault ? NULL : '';
   const text = value.startsWith('"') && !isJson ? JSON.parse(value) : value;
-  return quoted(sheet.table === 'spreadsheet' && !isNumber && FORMULA.test(text) ? `'${text}` : text, sheet.titles);
+  return quoted(sheet.table === 'spreadsheet' && !isNumber ? marked(text) : text, sheet);
 }
 
 /** Lines of JSON as CSV (RFC 4180), as the command line writes it: an import reads it back. */
