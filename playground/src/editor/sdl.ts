@@ -104,7 +104,7 @@ export const DIRECTIVES: Directive[] = [
     name: 'access',
     on: ['type', 'field'],
     given: '(to: [READ], role: "user")',
-    info: 'Allows operations to a role, on all records or on those that match.',
+    info: 'Allows operations to a role, on all records or on those that match. LINK on a relation lets its other side change it.',
     args: ['to', 'role', 'where', 'check'],
   },
   {

@@ -21,7 +21,13 @@ import {
   NEW_ENUM,
   removeField,
 } from '../../src/pages/schema/forms/field-values';
-import { addRule, changeRule, ruleProblems, ruleValues } from '../../src/pages/schema/forms/rule-values';
+import {
+  addRule,
+  changeRule,
+  fieldOperations,
+  ruleProblems,
+  ruleValues,
+} from '../../src/pages/schema/forms/rule-values';
 import { removeDirective, spliced } from '../../src/pages/schema/forms/splice';
 import { withoutHints } from '../../src/pages/schema/hints';
 import { type DeclaredType, fieldIn, type Outline, outlineOf, rulesOf } from '../../src/pages/schema/outline';
@@ -265,4 +271,16 @@ test('indexes of words and trigrams have their own checkboxes, and outlast other
   expect(withField(sdl, 'Note.title', { search: false, trigram: false })).toContain('title: String }');
   expect(withField(sdl, 'Note.team', { name: 'group' })).toContain('per: "group"');
   expect(withField(sdl, 'Note', { name: 'body', search: true, trigram: true })).toContain(`String${trigram} @search }`);
+});
+
+test('the rule of a field offers LINK where another side can change it', () => {
+  const outline = outlineOf(`type User @collection {
+    name: String
+    pinned: [User!]! @relation
+    following: [User!]! @relation(inverse: "followers")
+    followers: [User!]! @relation(inverse: "following")
+  }`) as Outline;
+  const user = outline.types.get('User') as DeclaredType;
+  const linked = user.fields.filter(field => fieldOperations(outline, user, field).includes('LINK'));
+  expect(linked.map(field => field.name)).toEqual(['following', 'followers']);
 });

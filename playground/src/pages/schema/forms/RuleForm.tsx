@@ -7,7 +7,7 @@ import { Check, Select, TextInput, useForm } from './inputs';
 import {
   addRule,
   changeRule,
-  FIELD_OPERATIONS,
+  fieldOperations,
   knownRoles,
   ruleProblems,
   ruleValues,
@@ -28,7 +28,8 @@ export function RuleForm({ outline, type, rule, onWrite, onClose, ...props }: Pr
   const field = fieldIn(type, fieldName);
   const form = useForm(() => ruleValues(rule), ruleProblems);
   const { values, bind } = form;
-  const offered = [...new Set([...(field ? FIELD_OPERATIONS : TYPE_OPERATIONS), ...values.operations])];
+  const possible = field ? fieldOperations(outline, type, field) : TYPE_OPERATIONS;
+  const offered = [...new Set([...possible, ...values.operations])];
   const toggle = (operation: string, on: boolean) =>
     form.set({ operations: offered.filter(one => (one === operation ? on : values.operations.includes(one))) });
   const { problem } = bind('operations');

@@ -7,6 +7,7 @@ import {
   type DeclaredField,
   type DeclaredType,
   directiveOf,
+  inverseOf,
   type Outline,
   wordsOf,
 } from '../outline';
@@ -23,7 +24,12 @@ export interface RuleValues {
 }
 
 export const TYPE_OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
-export const FIELD_OPERATIONS = ['READ', 'CREATE', 'UPDATE'];
+const FIELD_OPERATIONS = ['READ', 'CREATE', 'UPDATE'];
+
+/** A list of records whose relation has another side can let that side change it. */
+export function fieldOperations(outline: Outline, type: DeclaredType, field: DeclaredField): string[] {
+  return field.list && inverseOf(outline, type.name, field) ? [...FIELD_OPERATIONS, 'LINK'] : FIELD_OPERATIONS;
+}
 
 export function ruleValues(rule?: ConstDirectiveNode): RuleValues {
   if (!rule) return { operations: ['READ'], roles: 'user', where: '', check: '' };
