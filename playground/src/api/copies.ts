@@ -14,9 +14,9 @@ export interface CopySource {
 type Entry = Pick<Database, 'name' | 'createdMicros' | 'droppedMicros'> & { copy: Copy };
 const ENTRY = `{ name createdMicros droppedMicros ${COPY} }`;
 
-/** Begins a copy, which the server then makes in the background. */
+/** Begins a closed copy, which the server then makes in the background. */
 export async function copyDatabase(name: string, from: CopySource): Promise<Entry> {
-  const mutation = `mutation ($name: String!, $from: CopySource!) { begun: copyDatabase(name: $name, from: $from) ${ENTRY} }`;
+  const mutation = `mutation ($name: String!, $from: CopySource!) { begun: copyDatabase(name: $name, from: $from, closed: true) ${ENTRY} }`;
   return (await ask<{ begun: Entry }>(mutation, { name, from })).begun;
 }
 
@@ -34,8 +34,9 @@ export async function followCopy(begun: Entry, signal: AbortSignal, onProgress: 
   throw new Error(entry?.copy.failure ? `The copy has failed. ${entry.copy.failure}` : 'The copy was dropped.');
 }
 
-/** The databases that may have records of the selected one. */
-export async function copyNames(): Promise<string[]> {
-  const { copies } = await admin<{ copies: { name: string; dropped: boolean }[] }>('{ copies { name dropped } }');
+/** The databases that may have records of the selected one. With `user`, those that have this user unblocked. */
+export async function copyNames(user?: string): Promise<string[]> {
+  const query = 'query ($user: String) { copies(user: $user) { name dropped } }';
+  const { copies } = await admin<{ copies: { name: string; dropped: boolean }[] }>(query, { user });
   return copies.map(({ name, dropped }) => (dropped ? `${name} (dropped)` : name));
 }

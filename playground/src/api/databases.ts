@@ -30,10 +30,15 @@ export interface Copy {
   state: 'UNFINISHED' | 'WHOLE' | 'FAILED';
   version: string | null;
   failure: string | null;
+  /** It serves only admins and its own keys. */
+  closed: boolean;
+  /** The fields that its source encrypts, and that it got in clear. */
+  unencryptedFields: string[];
   progress: { copiedBytes: string; totalBytes: string } | null;
 }
 
-export const COPY = 'copy { source state version failure progress { copiedBytes totalBytes } }';
+export const COPY =
+  'copy { source state version failure closed unencryptedFields progress { copiedBytes totalBytes } }';
 
 /** False for a copy that is unfinished or has failed. */
 export const isWhole = ({ copy }: Database): boolean => !copy || copy.state === 'WHOLE';
@@ -79,7 +84,7 @@ export async function findDatabases(text = ''): Promise<FoundDatabases> {
   };
 }
 
-export const changeDatabase = (change: 'create' | 'drop' | 'undrop' | 'purge', name: string) =>
+export const changeDatabase = (change: 'create' | 'open' | 'drop' | 'undrop' | 'purge', name: string) =>
   ask(`mutation ($name: String!) { ${change}Database(name: $name) { name } }`, { name });
 
 /** Quotas that are left out stay. */

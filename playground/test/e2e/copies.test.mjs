@@ -51,6 +51,9 @@ describe('copies', () => {
     isSetBack = false;
     await button(page, 'Quotas of main-copy').waitFor();
     assert.deepEqual(await notesOf('main-copy', 'old'), [1, 2]);
+    await button(page, 'Open to users').click();
+    await button(dialog, 'Open to users').click();
+    await page.getByText('It serves only admins and its own keys.').waitFor({ state: 'hidden' });
     await handOver(watched);
   });
 

@@ -2,6 +2,8 @@
 
 import { useState } from 'preact/hooks';
 import { changeUser, loadUser, loadUsers, type User, type UserChange } from '../../api/access';
+import { copyNames } from '../../api/copies';
+import { messageOf } from '../../api/errors';
 import { isUnrestricted, session } from '../../state/session';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
 import { onDemand } from '../../ui/onDemand';
@@ -151,12 +153,18 @@ export function Users() {
   );
 }
 
+async function warnOfCopies(user: string): Promise<void> {
+  const names = await copyNames(user);
+  if (names.length > 0) toast(`The block does not reach these copies, which have the user too: ${names.join(', ')}.`);
+}
+
 function ChangeDialog({ change, user, onDone, onClose }: Request & { onDone(): void; onClose(): void }) {
   const { verb, done, effect } = CHANGES[change];
   const submit = async (values: FormValues) => {
     const typed = values('user').trim();
     await changeUser(change, user?.id ?? typed);
     toast(`${done} ${user ? nameOf(user) : typed}.`);
+    if (change === 'blockUser') warnOfCopies(user?.id ?? typed).catch(error => toast(messageOf(error)));
     onDone();
   };
   return (

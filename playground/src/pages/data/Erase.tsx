@@ -30,7 +30,7 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
   const [counts, setCounts] = useState<ErasureCount[]>();
   const [fault, setFault] = useState('');
   const [isBusy, setBusy] = useState(false);
-  const { value: copies = [], error: unlisted } = useLoaded(copyNames);
+  const { value: copies = [], error: unlisted } = useLoaded(() => copyNames());
   useEffect(() => {
     if (isPending(row)) setFault(PENDING);
     else erasurePreview(collection.name, [row.id]).then(setCounts, error => setFault(messageOf(error)));

@@ -1,4 +1,4 @@
-//! The dialog that copies a database, and the card of the copies that are unfinished or have failed.
+//! The dialogs that copy a database and open a copy, and the card of the copies that are unfinished or have failed.
 
 import { useEffect } from 'preact/hooks';
 import { COPY_POLL_MS, copyDatabase } from '../../api/copies';
@@ -31,7 +31,23 @@ export function CopyDialog({ database: { name }, onClose }: Props) {
       </label>
       <p class="muted">
         Buckets and passwords are copied as they are now. The copy has no API key, session or job of {name}, and its
-        queue begins paused.
+        queue begins paused. It serves only admins until you open it to users.
+      </p>
+    </FormDialog>
+  );
+}
+
+export function OpenDialog({ database: { name, copy }, onClose }: Props) {
+  return (
+    <FormDialog
+      title={`Open ${name} to users?`}
+      action="Open to users"
+      onSubmit={() => changeDatabase('open', name)}
+      onClose={onClose}
+    >
+      <p>
+        Visitors and users get what the rules of {name} grant. Rules, roles and blocks that have changed in{' '}
+        {copy?.source} since the copy's moment do not apply here. The copy cannot be closed again.
       </p>
     </FormDialog>
   );

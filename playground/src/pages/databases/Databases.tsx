@@ -10,7 +10,7 @@ import { Card } from '../../ui/Card';
 import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
 import { counted } from '../../words';
-import { Copies, CopyDialog } from './Copies';
+import { Copies, CopyDialog, OpenDialog } from './Copies';
 import { CreateDialog, DropDialog, type Props, PurgeDialog, QuotasDialog, UndropDialog } from './DatabaseDialogs';
 import { QUOTAS, quotaText } from './quotas';
 import './databases.css';
@@ -143,6 +143,25 @@ function Active({ database, withSizes, ask }: { database: Database; withSizes: b
                 <dt>Copy of</dt>
                 <dd>
                   {copy.source}, <Time of={copy.version} />
+                </dd>
+              </>
+            )}
+            {copy?.closed && (
+              <>
+                <dt>Closed</dt>
+                <dd>
+                  It serves only admins and its own keys.{' '}
+                  <button type="button" class="ghost" onClick={() => ask(OpenDialog, database)}>
+                    Open to users
+                  </button>
+                </dd>
+              </>
+            )}
+            {copy && copy.unencryptedFields.length > 0 && (
+              <>
+                <dt>Copied in clear</dt>
+                <dd class="bad">
+                  {copy.unencryptedFields.join(', ')}, which {copy.source} encrypts
                 </dd>
               </>
             )}

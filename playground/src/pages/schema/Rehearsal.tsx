@@ -65,7 +65,7 @@ export function Rehearsal({ force, onClose }: { force: boolean; onClose(): void 
           <h2>Rehearse on a copy</h2>
           <p>
             The draft is applied to a copy of {database}, with its breaking changes. The original is unchanged. The copy
-            is listed under Databases until you delete it.
+            serves only admins, and is listed under Databases until you delete it.
           </p>
           <TextField
             label="Name of the copy"
