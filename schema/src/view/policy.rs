@@ -49,6 +49,8 @@ pub(crate) struct CollectionPolicy {
 pub(crate) struct BoundRule {
     /// Its position among the rules of its type or field, from 1.
     pub(crate) number: usize,
+    /// The field that has it; `None` for a rule of the type.
+    pub(crate) field: Option<FieldId>,
     pub(crate) operations: Vec<AccessOperation>,
     pub(crate) filter: Option<BoundCondition>,
     pub(crate) check: Option<BoundCondition>,
@@ -172,10 +174,10 @@ impl Policy {
     }
 
     fn compile(&self, collection: &Collection) -> CollectionPolicy {
-        let rules = self.bind(collection, &collection.rules);
+        let rules = self.bind(collection, None);
         let (mut fields, mut masks) = (Vec::new(), Vec::new());
         for field in collection.fields.iter().filter(|field| !field.rules.is_empty()) {
-            let rules = self.bind(collection, &field.rules);
+            let rules = self.bind(collection, Some(field));
             // A field that is never readable is not in the API, and needs no mask.
             if self.roles.reads(&self.catalog, field) == Coverage::Some {
                 masks.extend(union(collection, &rules, AccessOperation::Read).map(|filter| (field.id, filter)));
@@ -191,7 +193,9 @@ impl Policy {
         CollectionPolicy { rules, fields, read, update, delete, subscribe, masks }
     }
 
-    fn bind(&self, collection: &Collection, rules: &[Rule]) -> Vec<BoundRule> {
+    /// The rules of a field, or else those of the type.
+    fn bind(&self, collection: &Collection, field: Option<&Field>) -> Vec<BoundRule> {
+        let rules = field.map_or(&collection.rules, |field| &field.rules);
         let condition = |written: &Option<Input>| {
             let Some(written) = written else { return Some(None) };
             let Ok(source) = substitute(written, &mut |parameter| self.arguments.get(parameter).cloned().ok_or(()))
@@ -202,7 +206,13 @@ impl Policy {
         };
         let bind = |(number, rule): (usize, &Rule)| {
             let (filter, check) = (condition(&rule.filter)?, condition(&rule.check)?);
-            Some(BoundRule { number, operations: rule.operations.clone(), filter, check })
+            Some(BoundRule {
+                number,
+                field: field.map(|field| field.id),
+                operations: rule.operations.clone(),
+                filter,
+                check,
+            })
         };
         (1..).zip(rules).filter(|(_, rule)| self.roles.applies(rule)).filter_map(bind).collect()
     }

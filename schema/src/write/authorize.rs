@@ -4,10 +4,10 @@
 
 use super::revision::Revision;
 use super::working_set::WorkingSet;
-use crate::catalog::{AccessOperation, Collection, Field};
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
-use crate::view::{BoundCondition, BoundRule, Record};
+use crate::view::{BoundCondition, BoundRule, LinkIndexes, Record};
 use crate::{Code, Input, TransactionError};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
@@ -21,6 +21,23 @@ pub(super) struct Permit<'a> {
     operation: AccessOperation,
     /// For the type, and for each written field with rules: the rules whose `where` held. The check of one must hold.
     candidates: Vec<(Option<&'a Field>, Vec<&'a BoundRule>)>,
+}
+
+/// The field at the far end of a link, if it has rules.
+struct FarSide<'a> {
+    field: &'a Field,
+    /// The caller's rules of the field that have `LINK`.
+    link_rules: Vec<&'a BoundRule>,
+    /// Whether the caller has `UPDATE` of the field. Only then do the rules of its type allow a link.
+    is_updated: bool,
+}
+
+/// A condition that does not hold.
+struct FailedCondition<'r> {
+    rule: &'r BoundRule,
+    /// `where` or `check`.
+    argument: &'static str,
+    condition: Option<&'r BoundCondition>,
 }
 
 /// Records that the caller may delete.
@@ -64,6 +81,42 @@ impl<'a> WorkingSet<'a> {
             Box::pin(self.find_candidates(&mut permit, fields, path)).await?;
         }
         Ok(permit)
+    }
+
+    /// Finds the rules that allow a link to the visible record `other`, or its removal: those of the field at that end,
+    /// and those of its type.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(super) async fn permit_link(
+        &mut self,
+        indexes: LinkIndexes,
+        other: DocumentId,
+        path: &InputPath<'_>,
+    ) -> Result<Permit<'a>, TransactionError> {
+        let collection = indexes.forward.target;
+        let mut permit = Permit { collection, id: other, operation: AccessOperation::Link, candidates: Vec::new() };
+        let Some(policy) = self.view.policy() else { return Ok(permit) };
+        let far_side = self.far_side(indexes);
+        let mut rules = Vec::new();
+        if far_side.as_ref().is_none_or(|side| side.is_updated) || mutant("type-rule-overrides-link-rule") {
+            rules.extend(policy.of(collection).rules.iter().filter(|rule| allows(rule, AccessOperation::Link)));
+        }
+        rules.extend(far_side.into_iter().flat_map(|side| side.link_rules));
+        let record = Box::pin(self.stored(&permit)).await?;
+        Box::pin(self.add_candidates(&mut permit, None, rules, record.as_ref(), path)).await?;
+        Ok(permit)
+    }
+
+    /// Extends the permit of a record that is created through a many-to-many relation. If only `LINK` rules open the
+    /// field at its end, the new record must match one of them.
+    pub(super) fn require_link_rule(&self, permit: &mut Permit<'a>, indexes: LinkIndexes) {
+        if let Some(side) = self.far_side(indexes)
+            && !side.is_updated
+            && !mutant("nested-create-skips-link-rule")
+        {
+            permit.candidates.push((Some(side.field), side.link_rules));
+        }
     }
 
     /// Checks the next version of a record before it is written. A `check` that follows relations back to the record finds
@@ -160,23 +213,49 @@ impl<'a> WorkingSet<'a> {
         }
         let record = if operation == AccessOperation::Create { None } else { self.stored(permit).await? };
         for (field, rules) in guards {
-            let (mut candidates, mut failed) = (Vec::new(), Vec::new());
-            for rule in rules {
-                if !allows(rule, operation) {
-                    continue;
-                }
-                if operation == AccessOperation::Create || self.holds(rule.filter.as_ref(), record.as_ref()).await? {
-                    candidates.push(rule);
-                } else {
-                    failed.push((rule.number, "where", rule.filter.as_ref()));
-                }
-            }
-            if candidates.is_empty() {
-                return Err(self.forbidden(permit, record.as_ref(), field, failed, path).await?);
-            }
-            permit.candidates.push((field, candidates));
+            let rules = Vec::from_iter(rules.iter().filter(|rule| allows(rule, operation)));
+            self.add_candidates(permit, field, rules, record.as_ref(), path).await?;
         }
         Ok(())
+    }
+
+    /// Adds the rules whose `where` holds to a permit, and fails if there is none.
+    async fn add_candidates(
+        &mut self,
+        permit: &mut Permit<'a>,
+        field: Option<&'a Field>,
+        rules: Vec<&'a BoundRule>,
+        record: Option<&Record>,
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
+        let mut candidates = Vec::new();
+        let mut failed = Vec::new();
+        for rule in rules {
+            if permit.operation == AccessOperation::Create || self.holds(rule.filter.as_ref(), record).await? {
+                candidates.push(rule);
+            } else {
+                failed.push(FailedCondition { rule, argument: "where", condition: rule.filter.as_ref() });
+            }
+        }
+        if candidates.is_empty() {
+            return Err(self.forbidden(permit, record, field, failed, path).await?);
+        }
+        permit.candidates.push((field, candidates));
+        Ok(())
+    }
+
+    /// `None` for an admin, and if the relation has no field at its far end or that field has no rules.
+    fn far_side(&self, indexes: LinkIndexes) -> Option<FarSide<'a>> {
+        let compiled = self.view.policy()?.of(indexes.forward.target);
+        let is_far =
+            |field: &&Field| matches!(field.kind, FieldKind::ManyToMany { links, .. } if links == indexes.inverse.id);
+        let field = self.collection(indexes.forward.target).fields.iter().find(is_far)?;
+        let (_, rules) = compiled.fields.iter().find(|(id, _)| *id == field.id)?;
+        Some(FarSide {
+            field,
+            link_rules: rules.iter().filter(|rule| rule.operations.contains(&AccessOperation::Link)).collect(),
+            is_updated: rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Update)),
+        })
     }
 
     async fn check(
@@ -195,8 +274,12 @@ impl<'a> WorkingSet<'a> {
                 holds = holds || self.holds(postcondition(rule, permit.operation), record).await?;
             }
             if !holds {
-                let failed = rules.iter().map(|rule| (rule.number, "check", postcondition(rule, permit.operation)));
-                return Err(self.forbidden(permit, record, *field, failed.collect(), path).await?);
+                let failed = Vec::from_iter(rules.iter().map(|&rule| FailedCondition {
+                    rule,
+                    argument: "check",
+                    condition: postcondition(rule, permit.operation),
+                }));
+                return Err(self.forbidden(permit, record, *field, failed, path).await?);
             }
         }
         Ok(())
@@ -221,14 +304,13 @@ impl<'a> WorkingSet<'a> {
         Ok(self.view.evaluate(filter, std::slice::from_ref(record)).await? == [true])
     }
 
-    /// The `FORBIDDEN` error. `failed` has the number of each rule that was tried, and the name and value of its
-    /// condition.
+    /// The `FORBIDDEN` error. `failed` has a condition of each rule that was tried.
     async fn forbidden(
         &mut self,
         permit: &Permit<'_>,
         record: Option<&Record>,
         field: Option<&Field>,
-        failed: Vec<(usize, &'static str, Option<&BoundCondition>)>,
+        failed: Vec<FailedCondition<'_>>,
         path: &InputPath<'_>,
     ) -> Result<TransactionError, TransactionError> {
         let policy = self.view.policy().expect("only a restricted caller is refused");
@@ -243,15 +325,15 @@ impl<'a> WorkingSet<'a> {
         };
         let mut message = format!("You may not {action} this {}.", collection.name);
         if policy.diagnostics {
-            let owner =
-                field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name));
             if failed.is_empty() {
                 let operation = permit.operation.name();
+                let owner = coordinate(collection, field);
                 message += &format!(" No {operation} rule of {owner} applies to this caller's roles and values.");
             }
-            for (number, argument, condition) in failed {
+            for FailedCondition { rule, argument, condition } in failed {
+                let owner = coordinate(collection, rule.field.and_then(|id| collection.field(id)));
                 let members = self.failing_members(collection, condition, record).await?.join(", ");
-                message += &format!(" Rule {number} of {owner}: {argument} fails at {members}.");
+                message += &format!(" Rule {} of {owner}: {argument} fails at {members}.", rule.number);
             }
         }
         Ok(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()).into())
@@ -274,6 +356,10 @@ impl<'a> WorkingSet<'a> {
         }
         Ok(failing)
     }
+}
+
+fn coordinate(collection: &Collection, field: Option<&Field>) -> String {
+    field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name))
 }
 
 /// `UPDATE` includes `LINK`.

@@ -229,7 +229,10 @@ fn write<'f>(
         for (field, upsert) in std::mem::take(&mut draft.upserts) {
             draft.values.push((field, Value::Uuid(Box::pin(upsert.record(working_set)).await?)));
         }
-        let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
+        let mut permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
+        if let Some(Link::Pair(indexes, _)) = link {
+            working_set.require_link_rule(&mut permit, indexes);
+        }
         if let Some((_, path)) = &draft.id {
             working_set.check_chosen_id(collection, id, &InputPath::Root(path))?;
             working_set.load_documents(collection.id, [id]).await?;
@@ -321,8 +324,8 @@ async fn take_first_links<'a>(
         for target in &targets {
             let Some(other) = working_set.find_or_defer(target)? else { continue };
             let path = InputPath::Root(&target.path);
-            let permit = working_set.permit(AccessOperation::Link, (target.collection, other), &[], &path).await?;
-            links.push((LinkIndexes::of(collection.id, field), other, permit));
+            let indexes = LinkIndexes::of(collection.id, field);
+            links.push((indexes, other, working_set.permit_link(indexes, other, &path).await?));
         }
     }
     Ok(links)

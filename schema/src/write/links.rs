@@ -6,7 +6,6 @@ use super::revision::ENTRY_BYTES;
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::TransactionError;
-use crate::catalog::AccessOperation;
 use crate::input_path::InputPath;
 use crate::view::{LinkIndexes, TombstoneObstacle, View};
 use vivarium_storage::DocumentId;
@@ -58,7 +57,7 @@ pub(super) async fn update_checked(
                 let [forward, _] = indexes.entries(working_set.database, id, *other);
                 working_set.load_entries(vec![forward.clone()]).await?;
                 if working_set.entry(&forward.key).is_some() != linked {
-                    permits.push(working_set.permit(AccessOperation::Link, (forward.target, *other), &[], path).await?);
+                    permits.push(working_set.permit_link(indexes, *other, path).await?);
                 }
             }
         }

@@ -377,7 +377,7 @@ impl<'a> Restorer<'_, 'a> {
                     continue;
                 }
                 if is_itself || self.is_visible(side.other, other).await? {
-                    let permit = self.working_set.permit(AccessOperation::Link, (side.other, other), &[], path).await?;
+                    let permit = self.working_set.permit_link(indexes, other, path).await?;
                     missing.push((indexes, other, permit));
                     given.extend(field.map(|field| field.id));
                 } else if let Some(field) = field
@@ -436,7 +436,7 @@ impl<'a> Restorer<'_, 'a> {
     ) -> Result<Links<'a>, TransactionError> {
         let (indexes, mut permitted) = (LinkIndexes::of(self.collection.id, field), Vec::new());
         for other in others {
-            match self.working_set.permit(AccessOperation::Link, (indexes.forward.target, other), &[], path).await {
+            match self.working_set.permit_link(indexes, other, path).await {
                 Ok(permit) => permitted.push((indexes, other, permit)),
                 Err(TransactionError::Failed(failure)) if failure.code == Code::Forbidden => {
                     self.warn(field, "no access rule lets you remove a newer link. Let an admin restore the record");

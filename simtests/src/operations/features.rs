@@ -22,8 +22,10 @@ const SCRIPTED_SCHEMA: &str = "type Note @collection @trigger(run: \"changed\") 
 const SCRIPTED_MODULE: &str = "export function changed() {}";
 /// The same for [`Feature::TextIndex`].
 const INDEXED: &str = "indexed";
-const INDEXED_SCHEMA: &str =
-    "type Note @collection { id: ID! text: String @search number: Int! @autoIncrement @sequence(cycle: true) }";
+const INDEXED_SCHEMA: &str = r#"type Note @collection {
+  id: ID! text: String @search number: Int! @autoIncrement @sequence(cycle: true)
+  cites: [Note!]! @relation(inverse: "citedBy") citedBy: [Note!]! @relation(inverse: "cites") @access(to: [READ, LINK])
+}"#;
 /// A quota that restricts nothing.
 const AMPLE: u32 = 1_000_000;
 /// How long a node may take to apply a commit that it has acknowledged.

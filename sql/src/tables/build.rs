@@ -8,7 +8,9 @@ use super::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, ForeignKeyMapping, OnDelete, Operations, snake_case};
+use vivarium_schema::catalog::{
+    AccessOperation, Collection, Field, FieldKind, ForeignKeyMapping, OnDelete, Operations, snake_case,
+};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId};
 
@@ -458,18 +460,21 @@ fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
     Some(table)
 }
 
-/// Reverses a link table if the role can only read the other side.
+/// Reverses a link table if the role can only read the other side, or if `LINK` lets it write only from there.
 fn choose_side(visible: &Catalog, table: &mut Table) -> Option<()> {
     let links = table.links?;
     let is_readable = |collection, field| {
         let collection = visible.collection(collection).filter(|collection| collection.operations.list);
         collection.and_then(|collection| collection.field(field)).is_some_and(Field::is_queryable)
     };
-    if is_readable(table.collection, links.field) {
+    let own = visible.collection(table.collection)?.field(links.field)?;
+    let inverse = own.relation()?.1.filter(|inverse| is_readable(links.target, *inverse));
+    let is_linked_only =
+        !own.is_updated() && own.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Link));
+    if is_readable(table.collection, links.field) && !(is_linked_only && inverse.is_some()) {
         return Some(());
     }
-    let (_, inverse) = visible.collection(table.collection)?.field(links.field)?.relation()?;
-    let field = inverse.filter(|inverse| is_readable(links.target, *inverse))?;
+    let field = inverse?;
     (table.links, table.collection) = (Some(Links { field, target: table.collection, ..links }), links.target);
     for column in &mut table.columns {
         column.start = if column.start == Start::Id { Start::Linked } else { Start::Id };

@@ -2,6 +2,7 @@
 //! and the caller values that the rules read. `view/` and `write/` enforce the rules on records.
 
 mod grant;
+mod link_opening;
 mod parameter;
 mod principal;
 mod role_catalog;
@@ -9,6 +10,7 @@ mod roles;
 mod warning;
 
 pub use grant::{Grant, grants};
+pub use link_opening::{LinkOpening, link_openings};
 pub use parameter::{Arguments, Parameter, USER_ID, field_input, parameters, substitute};
 pub use principal::{ADMIN, BACKUP, Claims, FORWARD, MONITOR, PUBLIC, Principal, USER};
 pub use role_catalog::role_catalog;

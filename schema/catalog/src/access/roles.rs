@@ -88,8 +88,8 @@ impl Roles {
                 !inverse.read_only
                     && (allows(inverse, AccessOperation::Create) || allows(inverse, AccessOperation::Update))
             }
-            FieldKind::ManyToMany { .. } => !inverse.read_only && allows(inverse, AccessOperation::Update),
-            _ => allows(inverse, AccessOperation::Update),
+            FieldKind::ManyToMany { .. } if inverse.read_only => false,
+            _ => allows(inverse, AccessOperation::Update) || allows(inverse, AccessOperation::Link),
         })
     }
 

@@ -167,9 +167,12 @@ fn validate(catalog: &Catalog, collection: &Collection, condition: &Input) -> Re
 
 /// Why a field cannot have this rule.
 fn misplaced(rule: &Rule, field: &Field) -> Option<&'static str> {
-    use AccessOperation::{Create, Read, Update};
-    if rule.operations.iter().any(|operation| ![Read, Create, Update].contains(operation)) {
-        return Some("a field's rule allows READ, CREATE or UPDATE. Put the others on the type.");
+    use AccessOperation::{Create, Link, Read, Update};
+    if rule.operations.iter().any(|operation| ![Read, Create, Update, Link].contains(operation)) {
+        return Some("a field's rule allows READ, CREATE, UPDATE or LINK. Put the others on the type.");
+    }
+    if rule.operations.contains(&Link) {
+        return misplaced_link(rule, field);
     }
     if field.is_derived() {
         return rule.conditions().next().map(|_| {
@@ -180,6 +183,34 @@ fn misplaced(rule: &Rule, field: &Field) -> Option<&'static str> {
     (!takes_conditions && rule.conditions().next().is_some()).then_some(
         "a relation takes conditions only for writes, on the side that holds the reference. Put the condition on a type.",
     )
+}
+
+/// Why a field cannot have this rule, which has `LINK`.
+fn misplaced_link(rule: &Rule, field: &Field) -> Option<&'static str> {
+    let has_conditions = rule.conditions().next().is_some();
+    match field.kind {
+        _ if field.is_derived() => Some("a computed field is never written, so it takes no LINK."),
+        FieldKind::ManyToMany { inverse: None, .. } => Some(
+            "LINK lets the other side of a relation change this field, and there is no other side. Declare the \
+             inverse field, and put the rule on that.",
+        ),
+        FieldKind::ManyToMany { .. } if field.read_only => {
+            Some("@readOnly closes both sides of the relation. Remove it: LINK without UPDATE closes this side alone.")
+        }
+        FieldKind::ManyToMany { .. } if has_conditions && rule.operations != [AccessOperation::Link] => {
+            Some("its conditions can apply only to LINK. Put the other operations into a rule without conditions.")
+        }
+        FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } if has_conditions => Some(
+            "LINK takes conditions only in a many-to-many relation. Put them on the field that holds the reference.",
+        ),
+        FieldKind::ManyToMany { .. } | FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } => None,
+        FieldKind::ToOne { .. } => {
+            Some("a reference is changed by an update of its own record, also from the other side. Use UPDATE.")
+        }
+        FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => {
+            Some("LINK applies to a relation, or to a type.")
+        }
+    }
 }
 
 fn check_default(catalog: &Catalog, field: &Field, parameter: &str) -> Result<(), String> {

@@ -7,6 +7,7 @@ pub mod fixture;
 mod hidden_values;
 mod indexes;
 mod interactive;
+mod links;
 mod planted_bugs;
 mod reads;
 mod requests;

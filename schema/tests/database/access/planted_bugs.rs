@@ -25,6 +25,8 @@ killed_by! {
     nested_write_not_authorized: "writes::nested_writes_need_the_rules_of_the_records_they_write",
     hidden_record_can_be_referenced: "writes::a_hidden_record_cannot_be_referenced",
     link_change_not_authorized: "writes::a_link_needs_a_rule_at_both_ends",
+    type_rule_overrides_link_rule: "links::the_conditions_of_a_field_hold_although_the_type_has_link",
+    nested_create_skips_link_rule: "links::a_record_that_is_created_through_a_link_must_match_its_rule",
     set_unlinks_hidden_relatives: "writes::set_and_delete_many_leave_hidden_relatives",
     upsert_matches_hidden_record: "writes::an_upsert_that_meets_a_hidden_record_violates_its_key",
     violation_quotes_hidden_fields: "writes::constraint_errors_do_not_quote_closed_fields",

@@ -196,3 +196,32 @@ fn databases_are_apart_and_keep_their_quotas() {
     cli("database drop blog");
     blog.fails("SELECT * FROM people", "3D000");
 }
+
+#[test]
+fn a_link_table_is_written_from_the_side_that_a_rule_opens() {
+    // The order of the fields decides at which side the table begins.
+    let following = r#"following: [Person!]! @relation(inverse: "followers")"#;
+    let followers = r#"followers: [Person!]! @relation(inverse: "following") @access(to: [READ, LINK])"#;
+    for fields in [[following, followers], [followers, following]] {
+        let schema = format!(
+            r#"type Person @collection @table(key: "name") @access(to: [READ], role: "bob")
+              @access(to: [UPDATE], role: "bob", where: {{ name: {{ eq: "bob" }} }}) {{ id: ID! name: String! @unique {} }}"#,
+            fields.join(" ")
+        );
+        let server = SqlServer::with(&schema, "");
+        server.session("INSERT INTO people VALUES ('ann'), ('bob'), ('cy')");
+        let admin = first_key(&server);
+        let mut bob = as_role(&server, &admin, "bob");
+        let table = bob.rows("SELECT tablename FROM pg_tables WHERE schemaname = 'public' AND tablename <> 'people'");
+        let follow = |follower: &str, followed: &str| {
+            let (first, second) = if table.contains("following") { (follower, followed) } else { (followed, follower) };
+            format!("INSERT INTO {table} VALUES ('{first}', '{second}')")
+        };
+        bob.run(&follow("bob", "ann"));
+        bob.fails(&follow("cy", "bob"), "42501");
+        let counts = query(r#"{ person(by: { name: "bob" }) { following { totalCount } followers { totalCount } } }"#);
+        let found = data(&server.post("/graphql", Some(&admin), &counts));
+        assert_eq!([&found["person"]["following"]["totalCount"], &found["person"]["followers"]["totalCount"]], [1, 0]);
+        assert_eq!(bob.run(&format!("DELETE FROM {table}")), "DELETE 1");
+    }
+}

@@ -243,10 +243,12 @@ impl<'a> Writer<'a> {
     fn connect(&self) -> Option<Draft> {
         let is_linked = |field: &&Field| match field.kind {
             FieldKind::ToOne { .. } => !field.defaults_to_caller(),
-            FieldKind::ManyToMany { target, .. } => self
-                .catalog
-                .collection(target)
-                .is_some_and(|it| self.may(&it.rules, Link) || self.may(&it.rules, Update)),
+            FieldKind::ManyToMany { target, inverse, .. } => self.catalog.collection(target).is_some_and(|it| {
+                let far_side = inverse.and_then(|inverse| it.field(inverse));
+                self.may(&it.rules, Link)
+                    || self.may(&it.rules, Update)
+                    || far_side.is_some_and(|side| self.may(&side.rules, Link))
+            }),
             _ => false,
         };
         let field = self.collection.fields.iter().filter(is_linked).find(|it| self.updates(it) && self.reaches(it))?;

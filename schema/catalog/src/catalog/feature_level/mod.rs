@@ -8,8 +8,8 @@ mod members;
 mod tests;
 
 use super::{
-    Catalog, Check, Collection, ColumnType, Default, Expression, Field, FieldKind, Function, IndexMapping,
-    ReferentialAction, Rule, Scalar, Times,
+    AccessOperation, Catalog, Check, Collection, ColumnType, Default, Expression, Field, FieldKind, Function,
+    IndexMapping, ReferentialAction, Rule, Scalar, Times,
 };
 use crate::sdl::annotation::has_annotation;
 use crate::sdl::{document, extension};
@@ -199,6 +199,14 @@ const FEATURES: &[Feature] = &[
         },
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases skip a rule that has where or having on a list of records.",
+    },
+    Feature {
+        is_used: |catalog| {
+            let mut rules = catalog.all_fields().flat_map(|field| &field.rules);
+            rules.any(|rule| rule.operations.contains(&AccessOperation::Link))
+        },
+        level: FeatureLevel::FINER_ACCESS,
+        reason: "Older releases do not understand LINK in the rule of a field.",
     },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {

@@ -113,6 +113,10 @@ const BY_VALUE: &[(&str, &str)] = &[
     ("`near` or base64", "{ a: Vector @vector(dimensions: 1) @check(expr: { near: { vector: [1], distance: 1 } }) }"),
     ("`near` or base64", r#"{ a: Vector @default(value: "AACAPw==") }"#),
     ("the words of another type than `String`", "{ a: JSON @search(analyzer: 1) }"),
+    (
+        "`LINK` in the rule of a field",
+        r#"{ a: [T!]! @relation(inverse: "b") b: [T!]! @relation(inverse: "a") @access(to: [READ, LINK]) }"#,
+    ),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),

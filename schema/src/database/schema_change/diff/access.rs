@@ -1,7 +1,7 @@
 //! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
 use super::{Differ, Safety, account, logic};
-use crate::access::{Grant, PUBLIC};
+use crate::access::{Grant, PUBLIC, link_openings};
 use crate::catalog::{Catalog, Owner, Rule};
 
 impl Differ<'_> {
@@ -11,6 +11,9 @@ impl Differ<'_> {
         }
         for (coordinate, sentence) in rule_changes(self.previous, self.next) {
             self.add(coordinate, Safety::Safe, sentence);
+        }
+        for opening in link_openings(self.next).difference(&link_openings(self.previous)) {
+            self.add(&opening.field, Safety::Safe, opening.sentence());
         }
     }
 }
