@@ -3,10 +3,10 @@
 use super::Database;
 use super::compiled_schema::CompiledSchema;
 use crate::commit::OpenTransaction;
-use crate::{Catalog, Session, TransactionError, commit};
+use crate::{ApiError, Catalog, Code, Session, TransactionError, commit};
 
 use crate::auth::user::Directory;
-use crate::auth::{Identity, Refusal, single_purpose};
+use crate::auth::{Claim, Identity, Origin, Refusal, Token, TokenKind, single_purpose};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -21,8 +21,8 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
-    /// impersonation; `FORBIDDEN` for a key of one purpose, which runs no operation; `NOT_FOUND` in a dropped database;
-    /// transaction errors.
+    /// impersonation; `FORBIDDEN` for a key of one purpose, which runs no operation, and for a caller that a closed copy
+    /// does not serve; `NOT_FOUND` in a dropped database; transaction errors.
     pub async fn authenticate(
         &self,
         session: &Session,
@@ -45,7 +45,17 @@ impl Database {
         transaction: &mut Transaction,
     ) -> Result<Identity, Refusal> {
         self.inner.registration.check_live(transaction)?;
-        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction).await
+        let directory = Directory { database: self.id(), catalog };
+        let identity = self.inner.authenticator.identify(session, directory, transaction).await?;
+        if self.inner.registration.is_closed(transaction)?
+            && !enters_closed_copy(session, &identity)
+            && !mutant("closed-copy-serves-every-caller")
+        {
+            let message = "This database is a closed copy, which serves only admins and its own API keys. A cluster \
+                           admin can open it with `vivarium database open NAME`.";
+            return Err(TransactionError::from(ApiError::new(Code::Forbidden, message)).into());
+        }
+        Ok(identity)
     }
 
     /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
@@ -119,5 +129,19 @@ impl Database {
         let (mut transaction, schema) = self.begin_with_schema(consistency, self.default_deadline()).await?;
         transaction.read_only();
         Ok((self.recognise(session, &schema.catalog, &mut transaction).await, transaction.is_newest()))
+    }
+}
+
+/// Whether a closed copy serves a caller. A cluster key with another role than `admin` would get the copy's old rules.
+fn enters_closed_copy(session: &Session, identity: &Identity) -> bool {
+    match &session.claim {
+        // Such a page is an admin only because the copy's schema has no rules.
+        Claim::Anonymous(Origin::ForeignPage) | Claim::Development(Origin::ForeignPage) => false,
+        // Only an admin can view a database as another caller.
+        _ if identity.is_admin() || session.view_as.is_some() => true,
+        Claim::Token(Token { kind: TokenKind::Key, .. }) => {
+            !identity.cluster_wide || identity.principal.is_single_purpose()
+        }
+        _ => false,
     }
 }

@@ -58,6 +58,31 @@ impl Databases {
         })
     }
 
+    /// Lets a closed copy serve every caller that its rules admit. Any other database stays as it is.
+    ///
+    /// # Errors
+    /// As [`Databases::set_quotas`]; `PRECONDITION_FAILED` for an unfinished copy.
+    pub fn open_copy<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
+        Box::pin(async move {
+            let open = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
+                let mut info = live(all, name)?;
+                if !info.is_whole() {
+                    let message = format!("{name} is still being copied: wait until it is whole.");
+                    return Err(ApiError::new(Code::PreconditionFailed, message).into());
+                }
+                if let Some(origin) = &mut info.origin {
+                    origin.is_closed = false;
+                }
+                Ok(info)
+            };
+            self.change(session, "database.open", name, open).await
+        })
+    }
+
     /// Hides a database and frees its name. Its cells are deleted after 7 days, those of an unfinished copy at once.
     ///
     /// # Errors

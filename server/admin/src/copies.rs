@@ -22,6 +22,10 @@ pub struct DatabaseCopy {
     version: Option<BigInt>,
     /// Why it has failed.
     failure: Option<String>,
+    /// It serves only admins and its own API keys, until `openDatabase`.
+    closed: bool,
+    /// The fields that it got in clear, although its source encrypted them by then.
+    unencrypted_fields: Vec<String>,
     #[graphql(skip)]
     id: DatabaseId,
 }
@@ -89,7 +93,15 @@ impl DatabaseCopy {
             database::CopyState::Whole(version) => (CopyState::Whole, Some(BigInt(version.0)), None),
             database::CopyState::Failed(reason) => (CopyState::Failed, None, Some(reason)),
         };
-        Some(DatabaseCopy { source: origin.source, state, version, failure, id: info.id })
+        Some(DatabaseCopy {
+            source: origin.source,
+            state,
+            version,
+            failure,
+            closed: origin.is_closed,
+            unencrypted_fields: origin.unencrypted_fields,
+            id: info.id,
+        })
     }
 }
 
@@ -116,16 +128,24 @@ impl CopyQuery {
         Ok(all.into_iter().rfind(|info| info.origin.is_some()).map(DatabaseInfo::from))
     }
 
-    /// The copies of this database that have data, and their copies. An erasure here does not reach them.
-    async fn copies(&self, context: &Context<'_>) -> Result<Vec<CopyName>> {
-        let copies =
-            registry(context)?.copies_of(session_of(context)?, database_of(context)?).await.map_err(refused)?;
+    /// The copies of this database that have data, and their copies. An erasure or a block here does not reach them.
+    async fn copies(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "Only those that may have this user unblocked: an id, a login or a JWT subject.")]
+        user: Option<String>,
+    ) -> Result<Vec<CopyName>> {
+        let databases = registry(context)?;
+        let copies = match &user {
+            Some(user) => databases.copies_with_user(session_of(context)?, database_of(context)?, user).await,
+            None => databases.copies_of(session_of(context)?, database_of(context)?).await,
+        };
         let name = |info: database::DatabaseInfo| CopyName {
             dropped: info.dropped_at.is_some(),
             unfinished: !info.is_whole(),
             name: info.name,
         };
-        Ok(copies.into_iter().map(name).collect())
+        Ok(copies.map_err(refused)?.into_iter().map(name).collect())
     }
 }
 
@@ -141,6 +161,7 @@ impl CopyMutation {
         #[graphql(desc = "The name of the copy.")] name: String,
         from: CopySource,
         #[graphql(desc = "Changes to the quotas of the source.")] quotas: Option<QuotasInput>,
+        #[graphql(desc = "Close it, also if it would show no more than its source.", default)] closed: bool,
     ) -> Result<DatabaseInfo> {
         let at = match (from.at_micros, from.at_version) {
             (Some(_), Some(_)) => {
@@ -150,8 +171,19 @@ impl CopyMutation {
             (None, version) => version.map(|version| Moment::Commit(Version(version.0))),
         };
         let spare_bytes = context.data::<SpareBytes>()?.0();
-        let options = CopyOptions { source: &from.database, at, is_schema_only: from.schema_only, spare_bytes };
+        let options = CopyOptions {
+            source: &from.database,
+            at,
+            is_schema_only: from.schema_only,
+            is_closed: closed,
+            spare_bytes,
+        };
         let quotas = |of_source| quotas.unwrap_or_default().apply_to(of_source);
         Ok(registry(context)?.copy(session_of(context)?, &name, options, &quotas).await.map_err(refused)?.into())
+    }
+
+    /// Lets a closed copy serve every caller that its rules admit. It cannot be closed again.
+    async fn open_database(&self, context: &Context<'_>, name: String) -> Result<DatabaseInfo> {
+        Ok(registry(context)?.open_copy(session_of(context)?, &name).await.map_err(refused)?.into())
     }
 }

@@ -1,10 +1,10 @@
-//! `vivarium database`: create, list, drop and undrop databases, and set their quotas.
+//! `vivarium database`: create, list, open, drop and undrop databases, and set their quotas.
 
-use super::database_copy::{COPY_FIELD, CopyArgs, CopyInfo};
+use super::database_copy::{COPY_FIELD, CopyArgs, CopyInfo, GUARD_FIELDS};
 use super::quantity::{self, Limit};
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::client::Client;
+use crate::client::{Client, without_unknown_fields};
 use crate::terminal::{CliError, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
@@ -35,6 +35,8 @@ pub enum Database {
     },
     /// Change the quotas of a database; omitted quotas stay unchanged
     Quotas(WithQuotas),
+    /// Let a closed copy serve visitors and users, under its own access rules
+    Open(Selection),
     /// Take a database offline now, and delete its data after 7 days
     Drop(Selection),
     /// Restore a dropped database
@@ -146,6 +148,7 @@ impl Database {
             Database::Quotas(update) => {
                 update.selection.change("setQuotas", Some(Argument::Quotas(update.quotas())), None)
             }
+            Database::Open(database) => database.change("openDatabase", None, None),
             Database::Drop(database) => {
                 let hint = format!("Until then, `vivarium database undrop {}` brings it back.", database.name);
                 database.change("dropDatabase", None, Some(&hint))
@@ -161,7 +164,8 @@ impl Database {
 impl List {
     fn run(self, pattern: Option<&str>) -> Result<(), CliError> {
         let (client, fields) = (self.client()?, format!("{FIELDS} {COPY_FIELD}"));
-        let databases: Vec<DatabaseInfo> = match select(&client, &fields, json!({ "matching": pattern })) {
+        let send = |fields: &str| select(&client, fields, json!({ "matching": pattern }));
+        let databases: Vec<DatabaseInfo> = match without_unknown_fields(&fields, &[GUARD_FIELDS], send) {
             // The servers of earlier releases have no pages.
             Err(error) if pattern.is_none() && error.message.contains("databasePage") => {
                 client.admin_query(&format!("{{ databases {{ {fields} }} }}"), &[NEW_FIELD, COPY_FIELD])?

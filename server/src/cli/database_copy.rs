@@ -2,7 +2,7 @@
 
 use super::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use super::schema::instant;
-use crate::client::Client;
+use crate::client::{Client, without_unknown_fields};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use indicatif::HumanBytes;
@@ -13,7 +13,10 @@ use std::time::{Duration, Instant};
 use vivarium_backup::recovery_point::{self, Target};
 
 /// The servers of earlier releases lack it.
-pub const COPY_FIELD: &str = "copy { source state version failure progress { copiedBytes totalBytes } }";
+pub const COPY_FIELD: &str =
+    "copy { source state version failure unencryptedFields closed progress { copiedBytes totalBytes } }";
+/// The part of [`COPY_FIELD`] that the servers of 0.3.0 lack.
+pub const GUARD_FIELDS: &str = "unencryptedFields closed";
 const GOES_ON: &str = "The copy may go on: `vivarium database list` shows it.";
 /// The pause between two queries grows from this, so that a short copy is not waited for long.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
@@ -29,17 +32,25 @@ pub struct CopyArgs {
     /// Copy only its schema and its functions
     #[arg(long, requires = "from")]
     schema_only: bool,
+    /// Serve only admins and its own API keys until `vivarium database open`; implied by --at if there are access rules
+    #[arg(long, requires = "from")]
+    closed: bool,
     /// Return once the copy has begun
     #[arg(long, requires = "from")]
     no_wait: bool,
 }
 
 #[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct CopyInfo {
     source: String,
     state: String,
     version: Option<String>,
     failure: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    closed: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unencrypted_fields: Vec<String>,
     progress: Option<Progress>,
 }
 
@@ -80,12 +91,14 @@ impl CopyArgs {
             Some(Target::Commit(version)) => from["atVersion"] = version.to_string().into(),
             None => {}
         }
+        let closed = if self.closed { ", closed: true" } else { "" };
         let mutation = format!(
             "mutation ($name: String!, $from: CopySource!, $quotas: QuotasInput) {{ \
-             copyDatabase(name: $name, from: $from, quotas: $quotas) {{ {fields} {COPY_FIELD} }} }}"
+             copyDatabase(name: $name, from: $from, quotas: $quotas{closed}) {{ {fields} {COPY_FIELD} }} }}"
         );
+        let variables = json!({ "name": name, "from": from, "quotas": quotas });
         let mut begun: Value =
-            client.change(&mutation, &json!({ "name": name, "from": from, "quotas": quotas }), GOES_ON)?;
+            without_unknown_fields(&mutation, &[GUARD_FIELDS], |text| client.change(text, &variables, GOES_ON))?;
         let mut database = begun["copyDatabase"].take();
         let mut hint =
             format!("`vivarium database list` shows its progress, and `vivarium database drop {name}` cancels it.");
@@ -102,6 +115,7 @@ impl CopyArgs {
         if self.at.is_some() && !self.schema_only {
             hint += "\nBuckets, passwords and blocks keep no history, and are copied as they are now.";
         }
+        CopyInfo::deserialize(&database["copy"]).map_err(|_| client.not_vivarium(200))?.warn(name);
         Ok((serde_json::from_value(database).map_err(|_| client.not_vivarium(200))?, hint))
     }
 }
@@ -113,7 +127,8 @@ fn wait(client: &Client, begun: &Value, fields: &str) -> Result<Value, CliError>
     loop {
         #[expect(clippy::disallowed_methods, reason = "this command has no other work")]
         std::thread::sleep((began.elapsed() / 10).clamp(POLL_INTERVAL_MIN, POLL_INTERVAL));
-        let database: Value = match client.admin_field(&query, &json!({ "name": begun["name"] })) {
+        let variables = json!({ "name": begun["name"] });
+        let database: Value = match client.admin_field_without(&query, &variables, &[GUARD_FIELDS]) {
             Ok(database) => database,
             Err(_) if heard.elapsed() < IDLE_TIMEOUT => continue,
             Err(error) => return Err(CliError { message: format!("{} {GOES_ON}", error.message), ..error }),
@@ -137,7 +152,26 @@ impl CopyInfo {
         match (&self.failure, &self.version) {
             (Some(reason), _) => format!("copy of {} failed: {reason}", self.source),
             (None, None) if state == "active" => self.progress(),
+            (None, _) if self.closed => format!("{state}, closed copy of {}", self.source),
             (None, _) => format!("{state}, copy of {}", self.source),
+        }
+    }
+
+    /// Says how the copy `name` is guarded differently from its source.
+    fn warn(&self, name: &str) {
+        let source = &self.source;
+        if self.closed {
+            output::print_info(&format!(
+                "The copy is closed: it serves only admins and its own API keys. `vivarium database open {name}` \
+                 opens it to visitors and users, under the rules and roles that it has copied."
+            ));
+        }
+        if !self.unencrypted_fields.is_empty() {
+            output::print_info(&format!(
+                "Warning: the copy stores in clear what {source} encrypts today: {}. Apply a schema with @encrypted \
+                 to the copy, or drop and purge it when you are done.",
+                self.unencrypted_fields.join(", ")
+            ));
         }
     }
 
@@ -151,28 +185,51 @@ impl CopyInfo {
 
 /// Warns of the copies of the client's database, which an erasure does not reach, and returns them.
 pub fn warn_of_copies(client: &Client) -> Vec<CopyName> {
-    let copies: Vec<CopyName> =
-        client.admin_query("{ copies { name dropped unfinished } }", &[]).unwrap_or_else(|error| {
-            // An earlier release has no copies.
-            if !error.message.contains("\"copies\"") {
-                output::print_info(&format!(
-                    "Warning: the copies of this database cannot be listed. {}",
-                    error.message
-                ));
-            }
-            Vec::new()
-        });
+    let copies = list_copies(client, None);
+    if !copies.is_empty() {
+        output::print_info(&format!(
+            "Warning: copies of this database may have these records too: {}. Erase them there with --database, \
+             or drop and purge the copies.",
+            names(&copies)
+        ));
+    }
+    copies
+}
+
+/// Warns of the copies that have a user, which a change of the user's account does not reach.
+pub fn warn_of_copies_with_user(client: &Client, user: &str) {
+    let copies = list_copies(client, Some(user));
+    if !copies.is_empty() {
+        output::print_info(&format!(
+            "Warning: this does not reach the copies of the database that have this user: {}. Repeat the command with \
+             --database, or drop and purge the copies.",
+            names(&copies)
+        ));
+    }
+}
+
+fn list_copies(client: &Client, user: Option<&str>) -> Vec<CopyName> {
+    let all = || client.admin_query("{ copies { name dropped unfinished } }", &[]);
+    let with_user = "query ($user: String!) { copies(user: $user) { name dropped unfinished } }";
+    // Release 0.3.0 cannot select them by a user.
+    let listed = match user {
+        Some(user) => client.admin_field(with_user, &json!({ "user": user })).or_else(|_| all()),
+        None => all(),
+    };
+    listed.unwrap_or_else(|error: CliError| {
+        // An earlier release has no copies.
+        if !error.message.contains("\"copies\"") {
+            output::print_info(&format!("Warning: the copies of this database cannot be listed. {}", error.message));
+        }
+        Vec::new()
+    })
+}
+
+fn names(copies: &[CopyName]) -> String {
     let name = |copy: &CopyName| match copy {
         CopyName { name, dropped: true, .. } => format!("{name} (dropped)"),
         CopyName { name, unfinished: true, .. } => format!("{name} (unfinished)"),
         CopyName { name, .. } => name.clone(),
     };
-    if !copies.is_empty() {
-        output::print_info(&format!(
-            "Warning: copies of this database may have these records too: {}. Erase them there with --database, \
-             or drop and purge the copies.",
-            Vec::from_iter(copies.iter().map(name)).join(", ")
-        ));
-    }
-    copies
+    Vec::from_iter(copies.iter().map(name)).join(", ")
 }

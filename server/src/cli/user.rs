@@ -1,7 +1,9 @@
 //! `vivarium user`: list, block, unblock and sign out the users of a database, and manage their credentials.
 
+use super::database_copy::warn_of_copies_with_user;
 use super::schema::instant;
 use super::server_args::ServerArgs;
+use crate::client::Client;
 use crate::terminal::{CliError, Exit, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
@@ -148,7 +150,7 @@ impl User {
             User::SetPassword(set) => set.run(),
             User::Credentials(user) => user.list_credentials(),
             User::Unlink(unlink) => unlink.run(),
-            User::Block(user) => user.change("blockUser(user: $user)", "blocked"),
+            User::Block(user) => user.block(),
             User::Unblock(user) => user.change("unblockUser(user: $user)", "unblocked"),
             User::SignOut(SignOut { user, subject: false }) => user.change("signOutUser(user: $user)", "signed out"),
             User::SignOut(SignOut { user, subject: true }) => {
@@ -203,7 +205,9 @@ impl SetPassword {
         let hash = if is_hash { check_password_hash(&input).map(|()| input) } else { hash_password(&input) };
         let hash = hash.map_err(|failure| CliError::new(Exit::Usage, failure.message))?;
         let mutation = "mutation ($user: String!, $hash: String!) { setPasswordHash(user: $user, hash: $hash) }";
-        server.client()?.admin_field::<bool>(mutation, &json!({ "user": user, "hash": hash.expose() }))?;
+        let client = server.client()?;
+        client.admin_field::<bool>(mutation, &json!({ "user": user, "hash": hash.expose() }))?;
+        warn_of_copies_with_user(&client, &user);
         if json {
             return output::json(&json!({ "user": user, "result": "password set" }));
         }
@@ -216,7 +220,9 @@ impl Unlink {
     fn run(self) -> Result<(), CliError> {
         let Unlink { user: Selection { user, server, json }, id } = self;
         let mutation = "mutation ($user: String!, $id: String!) { unlinkCredential(user: $user, id: $id) }";
-        server.client()?.admin_field::<bool>(mutation, &json!({ "user": user, "id": id }))?;
+        let client = server.client()?;
+        client.admin_field::<bool>(mutation, &json!({ "user": user, "id": id }))?;
+        warn_of_copies_with_user(&client, &user);
         if json {
             return output::json(&json!({ "user": user, "id": id, "result": "unlinked" }));
         }
@@ -277,9 +283,20 @@ impl Selection {
         output::data(&table(["kind", "name", "created", "last used", "id"], credentials.rows()))
     }
 
+    fn block(self) -> Result<(), CliError> {
+        let client = self.server.client()?;
+        self.change_through(&client, "blockUser(user: $user)", "blocked")?;
+        warn_of_copies_with_user(&client, &self.user);
+        Ok(())
+    }
+
     fn change(self, field: &str, result: &str) -> Result<(), CliError> {
+        self.change_through(&self.server.client()?, field, result)
+    }
+
+    fn change_through(&self, client: &Client, field: &str, result: &str) -> Result<(), CliError> {
         let mutation = format!("mutation ($user: String!) {{ {field} }}");
-        self.server.client()?.admin_field::<bool>(&mutation, &json!({ "user": self.user }))?;
+        client.admin_field::<bool>(&mutation, &json!({ "user": self.user }))?;
         if self.json {
             return output::json(&json!({ "user": self.user, "result": result }));
         }

@@ -89,6 +89,11 @@ impl DatabaseInfo {
         self.origin.as_ref().is_none_or(|origin| matches!(origin.state, CopyState::Whole(_)))
     }
 
+    /// Whether it is a copy that serves only admins and its own API keys.
+    pub fn is_closed(&self) -> bool {
+        self.origin.as_ref().is_some_and(|origin| origin.is_closed)
+    }
+
     pub(crate) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
         // On every write, because the backup of a single database has no counter.
         if last_id(transaction)? < self.id {

@@ -12,6 +12,12 @@ pub struct CopyOrigin {
     pub ancestors: Vec<DatabaseId>,
     /// How far it is.
     pub state: CopyState,
+    /// Whether it serves only admins and its own API keys. Since feature level 10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_closed: bool,
+    /// The fields, as `Type.field`, that it got in clear although its source encrypted them by then.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unencrypted_fields: Vec<String>,
 }
 
 /// How far a copy is.

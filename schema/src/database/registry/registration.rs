@@ -21,6 +21,7 @@ struct State {
     /// The version of the registry's marker.
     version: Version,
     dropped: bool,
+    is_closed: bool,
     quotas: Quotas,
 }
 
@@ -40,6 +41,11 @@ impl Registration {
             return Err(ApiError::new(Code::NotFound, "This database was dropped.").into());
         }
         Ok(())
+    }
+
+    /// Whether the database is a closed copy. No database is ever closed again, so this does not join the read set.
+    pub(crate) fn is_closed(&self, transaction: &Transaction) -> Result<bool, Error> {
+        Ok(self.id != MAIN && self.state_in(transaction)?.is_closed)
     }
 
     pub(crate) fn quotas_in(&self, transaction: &Transaction) -> Result<Quotas, Error> {
@@ -78,6 +84,7 @@ impl Registration {
         if let Some(cell) = read(&self.key)? {
             let info: DatabaseInfo = meta::decode(&cell.value)?;
             (state.dropped, state.quotas) = (!info.is_live(), info.quotas);
+            state.is_closed = info.is_closed();
         } else if let Some(counter) = read(&super::key(CLUSTER))? {
             // An id that was assigned but has no entry belongs to a purged database.
             state.dropped = self.id != MAIN && self.id <= meta::decode(&counter.value)?;

@@ -22,7 +22,7 @@ pub(crate) async fn catalog(
             let message = "The source has a schema change that an older release began: wait for its end.";
             return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }
-        catalog_store::catalog(transaction, source).await?.unwrap_or_default()
+        served_catalog(transaction, source).await?
     } else {
         let archived = Archived::at(transaction, source, version).await?;
         sdl::with_sql_names(archived.ok_or_else(|| not_retained("The source's schema", version, changed))?.catalog()?)
@@ -31,6 +31,11 @@ pub(crate) async fn catalog(
         Some(pending) => transition::rolled_back(&served, &pending.target),
         None => served,
     })
+}
+
+/// The catalog that `source` serves at the transaction's snapshot.
+pub(crate) async fn served_catalog(transaction: &mut Transaction, source: DatabaseId) -> Result<Catalog, Error> {
+    Ok(catalog_store::catalog(transaction, source).await?.unwrap_or_default())
 }
 
 /// Fails unless the records of a version are retained, and this node has their keys.

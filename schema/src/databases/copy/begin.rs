@@ -1,5 +1,6 @@
 //! The request for a copy: refuses what cannot succeed, takes the name, and stores the job.
 
+use super::guard::{Contents, close, guard};
 use super::job::{Job, Stage, present_moment};
 use crate::auth::Scope;
 use crate::database::Moment;
@@ -8,7 +9,7 @@ use crate::database::schema_change::{copied, full_disk};
 use crate::database::transact::Attempt;
 use crate::databases::changes::live;
 use crate::databases::{Databases, Hosted};
-use crate::{ApiError, Code, Session, TransactionError, feature_level};
+use crate::{ApiError, Catalog, Code, Session, TransactionError, feature_level};
 use vivarium_consensus::{DiskSpace, Error, FeatureLevel, Node, Transaction};
 use vivarium_storage::engine::Shard;
 use vivarium_storage::runtime::BoxFuture;
@@ -24,6 +25,9 @@ pub struct CopyOptions<'a> {
     pub at: Option<Moment>,
     /// Only the schema and the functions.
     pub is_schema_only: bool,
+    /// It serves only admins and its own API keys until it is opened. A copy that could show more than its source is
+    /// closed anyway.
+    pub is_closed: bool,
     /// The free space of this node's disk above its reserve, if that is known.
     pub spare_bytes: Option<u64>,
 }
@@ -93,13 +97,27 @@ impl CopyRequest<'_> {
             return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }
         let mut info = self.hosted.new_entry(transaction, self.name, (self.quotas)(source.quotas))?;
-        let version = self.check_moment(transaction, source.id).await?;
+        let (version, catalog) = self.check_moment(transaction, source.id).await?;
         check_quota(&info, bytes)?;
         self.check_room(node, transaction, bytes)?;
         let mut ancestors = source.origin.map_or_else(Vec::new, |origin| origin.ancestors);
         ancestors.push(source.id);
         ancestors.retain(|id| !self.options.is_schema_only && self.hosted.known().entries.contains_key(id));
-        info.origin = Some(CopyOrigin { source: source.name, ancestors, state: CopyState::Unfinished });
+        let mut origin = CopyOrigin {
+            source: source.name,
+            ancestors,
+            state: CopyState::Unfinished,
+            is_closed: false,
+            unencrypted_fields: Vec::new(),
+        };
+        if self.options.is_closed {
+            close(node, transaction, &mut origin).await?;
+        }
+        if !self.options.is_schema_only {
+            let contents = Contents { source: source.id, catalog: &catalog, is_past: self.options.at.is_some() };
+            guard(node, transaction, &mut origin, contents).await?;
+        }
+        info.origin = Some(origin);
         info.save(transaction)?;
         let job = Job {
             source: source.id,
@@ -122,12 +140,12 @@ impl CopyRequest<'_> {
         Ok((source.id, info))
     }
 
-    /// The version to hold, if the source can be read at it.
+    /// The version to hold and its catalog, if the source can be read at it.
     async fn check_moment(
         &self,
         transaction: &mut Transaction,
         source: DatabaseId,
-    ) -> Result<Version, TransactionError> {
+    ) -> Result<(Version, Catalog), TransactionError> {
         let version = match self.options.at {
             Some(Moment::Time(time)) if transaction.ambiguity_of(time)?.is_some() => {
                 let message =
@@ -145,7 +163,7 @@ impl CopyRequest<'_> {
         if !self.options.is_schema_only {
             copied::check_readable(transaction, source, &catalog, version)?;
         }
-        Ok(version)
+        Ok((version, catalog))
     }
 
     /// Refuses a copy whose shards on this node, with those of the unfinished copies, would reach into the reserve.

@@ -1,5 +1,6 @@
 //! The end of a copy: it repeats what its source has erased since its moment, and then gets its catalog.
 
+use super::guard::{Contents, guard};
 use super::job::{Copier, Job, moment_lost, submit};
 use crate::auth::audit::{self, Event};
 use crate::commit::OpenTransaction;
@@ -50,6 +51,11 @@ impl Copier<'_> {
         // The master key may have been replaced meanwhile.
         copied::seal((self.node, self.id), &mut transaction, job.source, catalog).await?;
         let origin = info.origin.as_mut().expect("only a copy has a job");
+        if !job.is_schema_only {
+            // The source may have got another schema while it was copied.
+            let is_past = job.is_chosen || transaction.peek_catalog_version(job.source) > job.version;
+            guard(self.node, &mut transaction, origin, Contents { source: job.source, catalog, is_past }).await?;
+        }
         origin.state = CopyState::Whole(job.version);
         let detail = &format!("{} from {} at version {}", info.name, origin.source, job.version);
         let event =

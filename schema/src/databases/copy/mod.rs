@@ -4,6 +4,7 @@
 
 mod begin;
 mod finish;
+mod guard;
 pub(crate) mod job;
 mod moment;
 mod pace;
@@ -11,6 +12,8 @@ mod records;
 
 use super::Databases;
 use crate::auth::Scope;
+use crate::auth::account::Account;
+use crate::auth::user::User;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::database::registry::DatabaseInfo;
 use crate::database::schema_change::full_disk;
@@ -71,6 +74,37 @@ impl Databases {
             let directory = self.hosted.at_least(Marker::Registry.version(&attempt.transaction))?;
             let descends = |info: &DatabaseInfo| info.origin.iter().any(|it| it.ancestors.contains(&source.id()));
             Ok(directory.entries.values().filter(|info| !info.purging && descends(info)).cloned().collect())
+        })
+    }
+
+    /// As [`Databases::copies_of`], without the served copies that lack a user of `source` or have blocked it. `user` is
+    /// a global id, a login or a JWT subject.
+    ///
+    /// # Errors
+    /// As [`Databases::copies_of`]; `NOT_FOUND` if `source` has no such user.
+    pub fn copies_with_user<'f>(
+        &'f self,
+        session: &'f Session,
+        source: &'f Database,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, TransactionError>> {
+        Box::pin(async move {
+            let copies = self.copies_of(session, source).await?;
+            let mut attempt = source.begin_admin_read(session, Scope::Database).await?;
+            let (directory, transaction) = attempt.directory();
+            let id = directory.find(transaction, user).await?.id;
+            let mut found = Vec::new();
+            for copy in copies {
+                // An unfinished copy may get the user yet, and a dropped one may have lost its key.
+                if copy.is_live() {
+                    let Some(user) = User::read(transaction, copy.id, id).await? else { continue };
+                    if Account::of(transaction, user)?.state.blocked {
+                        continue;
+                    }
+                }
+                found.push(copy);
+            }
+            Ok(found)
         })
     }
 

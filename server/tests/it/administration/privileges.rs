@@ -79,6 +79,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "undropDatabase(name: 'x') { name }",
             "purgeDatabase(name: 'x') { name }",
             "copyDatabase(name: 'x', from: { database: 'y' }) { name }",
+            "openDatabase(name: 'x') { name }",
             "databaseCopy(name: 'x') { name }",
             "setReplicas(replicas: 3) { __typename }",
             "compact { complete }",

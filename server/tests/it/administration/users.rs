@@ -99,3 +99,24 @@ fn colliding_logins_and_missing_passwords_are_listed() {
     let (table, remarks) = instance.cli("user list").exit(0);
     assert!(table.contains("no password") && remarks.matches("differs only in case").count() == 2, "{table}{remarks}");
 }
+
+#[test]
+fn a_closed_copy_refuses_users_until_it_is_opened_and_a_block_names_it() {
+    let instance = Instance::closed();
+    instance.declare("main", TODOS);
+    instance.session("sign-up", ADA);
+    let (table, hint) = instance.cli("database create trial --from main --closed").exit(0);
+    assert!(table.contains("active, closed copy of main") && hint.contains("database open trial"), "{table}\n{hint}");
+    let credentials = serde_json::json!({ "email": ADA, "password": "a long password" });
+    let sign_in = || instance.server.post("/db/trial/auth/sign-in", None, &credentials).status;
+    assert_eq!(sign_in(), 403);
+    for path in ["/db/trial/rest/todos", "/db/trial/openapi.json", "/db/trial/auth/session"] {
+        assert_eq!(instance.server.get(path, None).status, 403, "{path}");
+    }
+    instance.cli("database open trial").succeed();
+    assert_eq!(sign_in(), 200);
+
+    instance.cli(&format!("user block {ADA}")).fail(0, "that have this user: trial.");
+    instance.cli(&format!("user block {ADA} --database trial")).succeed();
+    assert!(!instance.cli(&format!("user block {ADA}")).exit(0).1.contains("trial"));
+}

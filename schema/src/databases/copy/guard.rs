@@ -1,0 +1,80 @@
+//! Keeps a copy from opening data that its source has closed. Every way to make a copy calls [`guard`].
+//!
+//! Invariant: a copy is closed from the commit that publishes it. `Database::authenticate` enforces that.
+
+use crate::catalog::Field;
+use crate::database::registry::{self, CopyOrigin};
+use crate::database::schema_change::copied;
+use crate::{Catalog, TransactionError, feature_level};
+use vivarium_consensus::{FeatureLevel, Node, Transaction};
+use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::mutant;
+
+/// The records that a copy gets.
+pub(super) struct Contents<'a> {
+    pub source: DatabaseId,
+    /// The catalog that the copy serves them under.
+    pub catalog: &'a Catalog,
+    /// Whether the records or the catalog may be older than those of the source.
+    pub is_past: bool,
+}
+
+/// Closes a copy that could show a caller more than its source does, and notes the fields that it leaves unencrypted.
+///
+/// Equal rules are not enough to leave a past state open: it has the roles, memberships and records that were removed
+/// since.
+pub(super) async fn guard(
+    node: &Node,
+    transaction: &mut Transaction,
+    origin: &mut CopyOrigin,
+    contents: Contents<'_>,
+) -> Result<(), TransactionError> {
+    let mut closes = registry::get(transaction, contents.source)?.is_some_and(|source| source.is_closed());
+    if contents.is_past && !mutant("copy-of-the-past-stays-open") {
+        let today = copied::served_catalog(transaction, contents.source).await?;
+        closes |= contents.catalog.has_rules() || today.has_rules();
+        origin.unencrypted_fields = unencrypted_fields(contents.catalog, &today);
+    }
+    if closes {
+        close(node, transaction, origin).await?;
+    }
+    Ok(())
+}
+
+/// Makes a copy serve only admins and its own API keys.
+pub(super) async fn close(
+    node: &Node,
+    transaction: &mut Transaction,
+    origin: &mut CopyOrigin,
+) -> Result<(), TransactionError> {
+    if !origin.is_closed {
+        let reason = "This copy must be closed to users, and older releases would serve it to them.";
+        feature_level::require(node, transaction, FeatureLevel::FINER_ACCESS, reason).await?;
+        origin.is_closed = true;
+    }
+    Ok(())
+}
+
+/// The fields that `today` encrypts and `copied` does not, by their names in `copied`.
+fn unencrypted_fields(copied: &Catalog, today: &Catalog) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut compare = |owner: &str, fields: &[Field], newer: &[Field]| {
+        for field in fields.iter().filter(|field| !field.encrypted) {
+            // A field whose values were converted has a new ID.
+            if newer.iter().any(|new| new.encrypted && (new.id == field.id || new.name == field.name)) {
+                names.push(format!("{owner}.{}", field.name));
+            }
+        }
+    };
+    for collection in &copied.collections {
+        if let Some(newer) = today.collection(collection.id) {
+            compare(&collection.name, &collection.fields, &newer.fields);
+        }
+    }
+    for embedded in &copied.embedded {
+        if let Some(newer) = today.embedded(embedded.id) {
+            compare(&embedded.name, &embedded.fields, &newer.fields);
+        }
+    }
+    names
+}
