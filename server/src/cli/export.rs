@@ -80,7 +80,7 @@ impl Export {
                     Some(file) => self.to_file(&client, (&catalog, collection), None, file),
                     None => {
                         let lines = self.download(&client, (&catalog, collection), None)?;
-                        match self.copy(lines, &mut io::stdout().lock(), (&catalog, collection)) {
+                        match self.copy(lines, &mut output::lines(), (&catalog, collection)) {
                             Err(CopyError::Target(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
                             Err(broken) => Err(broken.into_failure("standard output")),
                             Ok(_) => Ok(()),

@@ -171,14 +171,15 @@ impl Table {
         match self.audience {
             _ if kind.is_number => {}
             Audience::Program => self.written.formulas += u64::from(spreadsheet::is_formula(&text)),
-            Audience::Spreadsheet if spreadsheet::needs_mark(&text) => text.insert(0, spreadsheet::MARK),
+            Audience::Spreadsheet if spreadsheet::needs_mark(&text) => text = spreadsheet::marked(&text),
             Audience::Spreadsheet => {}
         }
         // Unquoted, these could be taken for the beginning of another file.
         let is_like_header = text.starts_with(BOM) || self.titles.iter().any(|title| title.eq_ignore_ascii_case(&text));
         let is_special =
             text.is_empty() || text == NULL || text.contains([',', '"', '\n', '\r']) || text.trim() != text;
-        if is_special || is_like_header {
+        let is_split = self.audience == Audience::Spreadsheet && text.contains([';', '\t']);
+        if is_special || is_like_header || is_split {
             self.row.push('"');
             self.row.push_str(&text.replace('"', "\"\""));
             self.row.push('"');
@@ -224,6 +225,27 @@ mod tests {
         assert_eq!(table(""), "name,note,team.slug,tags\r\n");
     }
 
+    fn notes(texts: &[&str], audience: Audience) -> (String, Written) {
+        let catalog =
+            vivarium_schema::sdl::declare("type Note @collection { id: ID! n: Int text: String }", None).unwrap();
+        let note = catalog.collection_named("Note").unwrap();
+        let lines = String::from_iter(texts.iter().map(|text| format!("{}\n", json!({ "n": 1, "text": text }))));
+        let mut table = Vec::new();
+        let written = write(lines.as_bytes(), &mut table, (&catalog, note), &[], audience).unwrap().unwrap();
+        (String::from_utf8(table).unwrap(), written)
+    }
+
+    #[test]
+    fn a_formula_behind_a_semicolon_a_tab_or_a_line_break_is_marked_or_counted() {
+        let texts = ["a;=1+1;", "=a\t@b\r\n-c", "a;\"=1;'+2", "a;b", "a;'=1"];
+        let rows = ["a;'=1+1;", "'=a\t'@b\r\n'-c", "a;'\"\"=1;''+2", "a;b", "a;''=1"];
+        let expected = String::from_iter(rows.map(|row| format!("1,\"{row}\"\r\n")));
+        assert_eq!(notes(&texts, Audience::Spreadsheet).0, format!("\u{feff}n,text\r\n{expected}"));
+        let (exact, written) = notes(&texts, Audience::Program);
+        assert!(exact.contains("1,a;=1+1;\r\n"), "{exact}");
+        assert_eq!(written.formulas, 3);
+    }
+
     fn free() -> impl Strategy<Value = Value> {
         let leaf = prop_oneof![
             Just(Value::Null),
@@ -243,6 +265,14 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn no_cell_is_a_formula_in_a_reader_that_splits_at_semicolons_or_tabs(text in "[a;\t\r\n\"'=+@-]{0,8}") {
+            let (table, _) = notes(&[&text], Audience::Spreadsheet);
+            for cell in table.split([';', '\t', '\r', '\n']) {
+                prop_assert!(!cell.trim_start_matches('"').starts_with(['=', '+', '-', '@']), "{:?}", table);
+            }
+        }
+
         #[test]
         fn csv_and_json_exports_import_alike(
             rows in prop::collection::vec((text(), prop::option::of(text()), free(), prop::option::of(prop::collection::vec(text(), 0..3)), prop::option::of(text())), 1..6),

@@ -83,9 +83,9 @@ impl Query {
             CliError::new(Exit::Unreachable, message)
         })?;
         if self.json {
-            output::data(&String::from_utf8_lossy(&answer.body))?;
+            output::data(&output::escape_controls(&String::from_utf8_lossy(&answer.body)))?;
         } else if let Some(data) = &read.data {
-            output::data(&serde_json::to_string_pretty(data).expect("it was JSON"))?;
+            output::data(&output::escape_controls(&serde_json::to_string_pretty(data).expect("it was JSON")))?;
             for warning in read.extensions["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
                 output::print_info(&format!("Warning: {warning}"));
             }

@@ -389,3 +389,20 @@ fn a_start_with_an_earlier_schema_keeps_the_newer_one() {
     assert_eq!(indexes(&server), "");
     server.stop();
 }
+
+#[test]
+fn the_control_characters_of_a_stored_text_are_printed_escaped() {
+    let instance = crate::instance::Instance::open();
+    instance.declare("main", "type Note @collection { id: ID! text: String! @unique }");
+    let text = "\u{9b}2J\u{7f}\u{1b}[1m";
+    let create = "mutation ($text: String!) { createNote(data: { text: $text }) { note { text } } }";
+    instance.dir.write("create.graphql", create);
+    instance.dir.write("text.json", &json!({ "text": text }).to_string());
+    let pretty = instance.cli("query create.graphql --variables text.json").succeed();
+    let line = instance.cli("query {notes{nodes{text}}} --json").succeed();
+    let (_, refusal) = instance.cli("query create.graphql --variables text.json").exit(4);
+    for printed in [&pretty, &line, &refusal] {
+        assert!(printed.contains("2J") && !printed.contains(['\u{9b}', '\u{7f}', '\u{1b}']), "{printed:?}");
+    }
+    assert_eq!(serde_json::from_str::<Value>(&pretty).unwrap()["createNote"]["note"]["text"], text);
+}

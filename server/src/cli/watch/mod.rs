@@ -125,7 +125,7 @@ impl Watch {
                 let after = progress.version.or(self.after).unwrap_or(version);
                 output::print_info(&format!("Watching {} after version {after}.", client.url()));
             }
-            if output::stream(&lines)?.is_break() {
+            if output::stream(&output::escape_controls(&lines))?.is_break() {
                 return Ok(());
             }
             (progress.version, progress.failures) = (Some(version), 0);

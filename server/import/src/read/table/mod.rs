@@ -75,7 +75,7 @@ impl Table {
         let mut lines = Lines::new(text.reader);
         let header = read_header(&mut lines, syntax, found.above, options)?;
         let has_plain = |record: &Record| record.cells().any(|(text, is_quoted)| !is_quoted && !text.is_empty());
-        let title = |(text, _): (&str, bool)| unmarked(text, options).unwrap_or(text).to_owned();
+        let title = |(text, _): (&str, bool)| unmarked(text, options).unwrap_or_else(|| text.to_owned());
         let (titles, quotes_are_significant): (Vec<String>, bool) = match &header {
             Some(header) => (header.cells().map(title).collect(), has_plain(header)),
             None => (options.columns.clone(), found.rows.iter().any(has_plain)),
@@ -256,7 +256,8 @@ impl Table {
                 ColumnMapping::Nothing | ColumnMapping::Untitled => continue,
             };
             // A mark says what quotes say: the cell is text, spaces included.
-            let (text, is_quoted) = unmarked(text, &self.options).map_or((text, is_quoted), |text| (text, true));
+            let without_marks = unmarked(text, &self.options);
+            let (text, is_quoted) = without_marks.as_deref().map_or((text, is_quoted), |text| (text, true));
             let is_text = is_quoted
                 && match target.kind {
                     CellType::Text { required } => required || self.quotes_are_significant,
@@ -320,7 +321,7 @@ fn quoted(text: &str, delimiter: char) -> String {
 }
 
 /// A cell without the mark of `export --spreadsheet`, if it has one and the options ask for that.
-fn unmarked<'t>(text: &'t str, options: &ReadOptions) -> Option<&'t str> {
+fn unmarked(text: &str, options: &ReadOptions) -> Option<String> {
     if options.spreadsheet == Some(true) { spreadsheet::unmarked(text) } else { None }
 }
 

@@ -135,7 +135,12 @@ impl Table {
                 seen.mark.get_or_insert_with(|| (line, text.to_owned()));
             }
             if let Some(evidence) = &mut cells.evidence {
-                evidence.add(&target.kind, unmarked(text, &self.options).unwrap_or(text), line, &self.options);
+                evidence.add(
+                    &target.kind,
+                    unmarked(text, &self.options).as_deref().unwrap_or(text),
+                    line,
+                    &self.options,
+                );
             }
         }
         if seen.last.is_none() {
