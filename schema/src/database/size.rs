@@ -1,8 +1,6 @@
-//! Sizes of collections and indexes, counted up to a limit, for operators and for the cost check.
+//! Sizes of collections and indexes, counted up to a limit, for operators.
 
 use super::{Database, Error};
-use crate::plan::{Plan, Sizes};
-use crate::view::Policy;
 use vivarium_consensus::Node;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -40,29 +38,6 @@ impl Database {
     pub fn collection_size(&self, collection: CollectionId) -> BoxFuture<'_, Result<Size, Error>> {
         Box::pin(async move { Ok(records(self.node(), self.id(), collection).await?) })
     }
-}
-
-/// The sizes of the collections and relations that a plan reads. The cost is shown to the caller, so those with hidden
-/// records are not counted.
-pub(super) async fn of_plan(
-    database: &Database,
-    plan: &Plan,
-    policy: Option<&Policy>,
-) -> vivarium_consensus::Result<Sizes> {
-    let counted = |size: Size| if size.whole { u64::from(size.rows) } else { u64::MAX };
-    let mut sizes = Sizes::wanted(plan);
-    for (collection, size) in &mut sizes.records {
-        *size = if policy.is_some_and(|policy| policy.hides(*collection)) {
-            u64::MAX
-        } else {
-            counted(records(database.node(), database.id(), *collection).await?)
-        };
-    }
-    for (index, size) in &mut sizes.links {
-        *size =
-            if policy.is_some() { u64::MAX } else { counted(entries(database.node(), database.id(), *index).await?) };
-    }
-    Ok(sizes)
 }
 
 /// How many records a collection has.

@@ -1,6 +1,8 @@
 //! A connection over an interface or union: the merged pages of its members.
 
+use super::counted_pages::DistinctParents;
 use super::level::{Child, Resolver};
+use super::weights::{Weights, positions};
 use crate::TransactionError;
 use crate::plan::bound::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
@@ -38,8 +40,10 @@ impl Resolver<'_> {
         bound: &BoundAbstractType,
     ) -> Result<AbstractTypeLevel, TransactionError> {
         let began = self.reader.start_step();
-        let merged = self.reader.read_merged(&bound.lists, &bound.window).await?;
-        let level = self.below_merged(plan, vec![merged]).await?;
+        let merged = vec![self.reader.read_merged(&bound.lists, &bound.window).await?];
+        let weights = Weights::root(self.bound);
+        self.count_merged(plan, &merged, &weights, 0)?;
+        let level = self.below_merged(plan, merged, &weights).await?;
         self.reader.record_step(plan, level.order.len(), began);
         Ok(level)
     }
@@ -50,23 +54,47 @@ impl Resolver<'_> {
         plan: &AbstractTypePlan,
         combination: Combination,
         parents: &[Record],
+        weights: &Weights,
     ) -> Result<AbstractTypeLevel, TransactionError> {
         let (bound, began) = (self.bound.abstract_type(plan.slot), self.reader.start_step());
-        let mut distinct = Vec::from_iter(parents.iter().map(|record| record.id));
-        distinct.sort_unstable();
-        distinct.dedup();
-        let merged = self.reader.read_merged_related(&bound.lists, &bound.window, &distinct, combination).await?;
-        let mut level = self.below_merged(plan, merged).await?;
-        let places = parents.iter().map(|it| distinct.partition_point(|id| *id < it.id));
-        (level.pages, level.corrections) = places.map(|at| (level.pages[at], level.corrections[at].clone())).unzip();
+        let parents = DistinctParents::of(&Vec::from_iter(parents.iter().map(|record| record.id)), weights);
+        let mut merged = Vec::with_capacity(parents.ids.len());
+        loop {
+            let start = merged.len();
+            let next = &parents.ids[self.next_parents(start..parents.ids.len(), plan.outputs, bound.window.count)];
+            let pages = self.reader.read_merged_related(&bound.lists, &bound.window, next, combination).await?;
+            self.count_merged(plan, &pages, &parents.weights, start)?;
+            merged.extend(pages);
+            if merged.len() == parents.ids.len() {
+                break;
+            }
+        }
+        let mut level = self.below_merged(plan, merged, &parents.weights).await?;
+        let places = parents.places.iter();
+        (level.pages, level.corrections) = places.map(|at| (level.pages[*at], level.corrections[*at].clone())).unzip();
         self.reader.record_step(plan, level.order.len(), began);
         Ok(level)
+    }
+
+    /// Counts the records of pages, whose first parent is at `start` in `weights`.
+    fn count_merged(
+        &self,
+        plan: &AbstractTypePlan,
+        pages: &[Merged],
+        weights: &Weights,
+        start: usize,
+    ) -> Result<(), TransactionError> {
+        if plan.outputs.records {
+            self.bound.count(weights.cost(start, pages.iter().map(|merged| merged.rows.len())))?;
+        }
+        Ok(())
     }
 
     async fn below_merged(
         &mut self,
         plan: &AbstractTypePlan,
         pages: Vec<Merged>,
+        parents: &Weights,
     ) -> Result<AbstractTypeLevel, TransactionError> {
         let mut level =
             AbstractTypeLevel { records: vec![Vec::new(); plan.members.len()], ..AbstractTypeLevel::default() };
@@ -85,8 +113,10 @@ impl Resolver<'_> {
         }
         for view in &plan.views {
             let mut below = Vec::with_capacity(view.len());
-            for (record, records) in view.iter().zip(&level.records) {
-                below.push(self.children(record, records).await?);
+            for (member, (record, records)) in view.iter().zip(&level.records).enumerate() {
+                let own = positions(&level.pages).filter(|(_, at)| level.order[*at].0 == member);
+                let weights = parents.below(records.len(), own.map(|(parent, at)| (parent, level.order[at].1)));
+                below.push(self.children(record, records, &weights).await?);
             }
             level.views.push(below);
         }

@@ -1,6 +1,7 @@
 //! The aggregates of a connection, with the records of their groups and those that group keys refer to.
 
-use super::level::{Level, Resolver};
+use super::level::{Level, Resolver, place_of};
+use super::weights::Weights;
 use crate::TransactionError;
 use crate::plan::aggregate::AggregateNode;
 use crate::plan::tree::RecordPlan;
@@ -27,25 +28,37 @@ impl Resolver<'_> {
         &mut self,
         node: &AggregateNode,
         rows: AggregateRows,
+        parents: &Weights,
     ) -> Result<AggregateLevel, TransactionError> {
         let AggregateRows { of, aggregated, totals } = rows;
         self.reader.record_step(node, aggregated.iter().map(Vec::len).sum(), None);
-        let relations = self.aggregate_relations(node, &aggregated).await?;
+        let weights = parents.below(aggregated.len(), of.iter().copied().enumerate());
+        let relations = self.aggregate_relations(node, &aggregated, &weights).await?;
         let mut nodes = Vec::with_capacity(node.nodes.len());
         for (nth, record) in node.nodes.iter().enumerate() {
-            let ids = aggregated.iter().flatten().flat_map(|row| &row.nodes[nth]).copied().collect();
-            nodes.push(self.level_of_ids(record, ids).await?);
+            let of_parent = |rows: &Vec<AggregateRow>| rows.iter().flat_map(|row| &row.nodes[nth]).copied().collect();
+            let ids: Vec<Vec<DocumentId>> = aggregated.iter().map(of_parent).collect();
+            nodes.push(self.level_of_ids(record, &ids, &weights).await?);
         }
         Ok(AggregateLevel { of, aggregated, totals, relations, nodes })
     }
 
-    /// Reads each of some records once, and the selections below them.
-    async fn level_of_ids(&mut self, plan: &RecordPlan, mut ids: Vec<DocumentId>) -> Result<Level, TransactionError> {
+    /// Reads the records of all parents, each of them once, and the selections below them.
+    async fn level_of_ids(
+        &mut self,
+        plan: &RecordPlan,
+        of_parents: &[Vec<DocumentId>],
+        parents: &Weights,
+    ) -> Result<Level, TransactionError> {
+        let mut ids = of_parents.concat();
         ids.sort_unstable();
         ids.dedup();
         let found = self.reader.records(plan.collection, &ids).await?;
+        let pairs = of_parents.iter().enumerate().flat_map(|(parent, ids)| ids.iter().map(move |id| (parent, *id)));
+        let weights =
+            parents.below(found.len(), pairs.filter_map(|(parent, id)| Some((parent, place_of(&found, id)?))));
         // Boxed, because the plan is recursive.
-        Box::pin(self.level(plan, found)).await
+        Box::pin(self.level(plan, found, &weights)).await
     }
 
     /// Reads the records that group keys refer to, and the selections below them.
@@ -53,6 +66,7 @@ impl Resolver<'_> {
         &mut self,
         plan: &AggregateNode,
         aggregated: &[Vec<AggregateRow>],
+        parents: &Weights,
     ) -> Result<Vec<Level>, TransactionError> {
         let bound = self.bound.aggregate(plan.slot);
         let mut levels = Vec::with_capacity(plan.relations.len());
@@ -62,8 +76,9 @@ impl Resolver<'_> {
                 Some(Value::Uuid(id)) => Some(*id),
                 _ => None,
             };
-            let ids = aggregated.iter().flatten().filter_map(referred).collect();
-            levels.push(self.level_of_ids(&relation.record, ids).await?);
+            let ids: Vec<Vec<DocumentId>> =
+                aggregated.iter().map(|rows| rows.iter().filter_map(referred).collect()).collect();
+            levels.push(self.level_of_ids(&relation.record, &ids, parents).await?);
         }
         Ok(levels)
     }

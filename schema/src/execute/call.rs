@@ -3,6 +3,7 @@
 use super::json::{JsonWriter, Written};
 use super::level::{Child, Level, Resolver, references};
 use super::roots::RootLevel;
+use super::weights::Weights;
 use crate::plan::call::CallPlan;
 use crate::plan::tree::{ChildPlan, RecordField};
 use crate::view::Record;
@@ -21,11 +22,21 @@ impl Resolver<'_> {
         returned: Returned,
     ) -> BoxFuture<'f, Result<RootLevel, TransactionError>> {
         Box::pin(async move {
+            let records_max = self.bound.call(plan.slot).records_max;
+            let weights = Weights::result(self.bound, records_max);
             let level = match returned {
-                Ok(record) => self.level(&plan.result, vec![record]).await?,
+                Ok(record) => self.level(&plan.result, vec![record], &weights).await?,
                 Err(failure) => return Ok(RootLevel::Function(Err(failure))),
             };
-            Ok(RootLevel::Function(self.check_found(plan, &level).map(|()| level).map_err(Box::new)))
+            if let Err(failure) = self.check_found(plan, &level) {
+                return Ok(RootLevel::Function(Err(Box::new(failure))));
+            }
+            let records = match level.records[0].document().field(plan.field) {
+                ValueRef::List(elements) => elements.iter().take(records_max).count(),
+                _ => 1,
+            };
+            self.bound.count(records as f64)?;
+            Ok(RootLevel::Function(Ok(level)))
         })
     }
 

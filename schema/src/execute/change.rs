@@ -6,6 +6,7 @@
 use super::change_links::{RelationWrites, Relinked};
 use super::json::{JsonWriter, Written};
 use super::level::{Child, Resolver};
+use super::weights::Weights;
 use crate::catalog::{AccessOperation, ChangeKind};
 use crate::filter::Filter;
 use crate::plan::change::{ChangeField, ChangePlan};
@@ -90,6 +91,7 @@ pub(crate) async fn write_changes(
     let Root::Changes(plan) = &root.kind else { unreachable!("a change stream has no other root field") };
     let bound = resolver.bound.changes(plan.slot);
     let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
+    resolver.bound.reset_count();
     let level = resolver.commit(plan, writes, purpose).await?;
     level.warnings.iter().for_each(|warning| out.answer.warn(warning.clone()));
     for change in &level.changes {
@@ -196,9 +198,12 @@ impl Resolver<'_> {
             old.take_if(|_| new.is_none() && write != Some(WriteKind::Deleted));
             changes.push(Change { kind, id, before: before.push(old), after: after.push(new) });
         }
+        if !changes.is_empty() {
+            self.bound.count(1.0)?;
+        }
         let differing = differing_fields(plan, &changes, [&before, &after]);
-        self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose).await?;
-        self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose).await?;
+        self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose, changes.len()).await?;
+        self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose, changes.len()).await?;
         Ok(CommitLevel { version, changes, before, after, relinked, warnings })
     }
 
@@ -243,13 +248,14 @@ impl Resolver<'_> {
         Ok(ids.iter().map(|id| seen.next_if(|(record, _)| Some(record.id) == *id)).collect())
     }
 
-    /// Reads what the plan selects below the records of one side.
+    /// Reads what the plan selects below the records of one side of a commit, whose `changes` cost their average.
     async fn read_below(
         &mut self,
         plan: &ChangePlan,
         (state, differing): (&mut State, &[FieldId]),
         (side, version): (Side, Version),
         purpose: Purpose<'_>,
+        changes: usize,
     ) -> Result<(), TransactionError> {
         if state.records.is_empty() {
             return Ok(());
@@ -265,10 +271,11 @@ impl Resolver<'_> {
         let reader =
             Reader { view: view.including_expired(), analysis: *analysis, deadline: *deadline, memory: memory.clone() };
         let mut resolver = Resolver { reader, bound: self.bound };
+        let weights = Weights::shared(self.bound, state.records.len(), changes);
         for field in &plan.fields {
             state.children.push(match (&field.kind, side) {
                 (ChangeField::Previous(record), Side::Before) | (ChangeField::Record(record), Side::After) => {
-                    resolver.children(record, &state.records).await?
+                    resolver.children(record, &state.records, &weights).await?
                 }
                 // References to hidden records all read as null, so they do not differ.
                 (ChangeField::ChangedFields(_), _) => {

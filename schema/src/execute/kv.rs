@@ -19,12 +19,14 @@ impl Resolver<'_> {
         };
         match operation {
             Operation::Get { key } => {
+                self.bound.count(1.0)?;
                 let entry = kv::get(&mut self.reader.view, bucket, key).await?;
                 self.reader.memory.keep_bytes(bytes(entry.as_slice()))?;
                 Ok(Outcome::Entry(entry))
             }
             Operation::List(list) => {
                 let page = kv::list(&mut self.reader.view, bucket, list).await?;
+                self.bound.count(page.entries.len() as f64)?;
                 self.reader.memory.keep_bytes(bytes(&page.entries))?;
                 Ok(Outcome::Page(page))
             }
@@ -38,6 +40,7 @@ impl MutationAttempt<'_> {
         let BoundKv { bucket, operation: Operation::Write(write) } = self.bound.kv(plan.slot) else {
             unreachable!("every field of Mutation writes")
         };
+        self.bound.count(1.0)?;
         let written = kv::write(&mut self.view, bucket, write, self.now_micros).await?;
         Ok(out.kv(plan, &Outcome::Written(written)))
     }

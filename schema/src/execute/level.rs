@@ -2,6 +2,7 @@
 
 use super::abstract_type::AbstractTypeLevel;
 use super::aggregate::AggregateLevel;
+use super::weights::Weights;
 use crate::TransactionError;
 use crate::filter::Derivation;
 use crate::plan::bound::Bound;
@@ -59,7 +60,7 @@ pub(crate) struct ConnectionLevel {
 impl Level {
     /// The index of a record in a level that is sorted by id.
     pub(crate) fn place(&self, id: DocumentId) -> Option<usize> {
-        self.records.binary_search_by(|record| record.id.cmp(&id)).ok()
+        place_of(&self.records, id)
     }
 }
 
@@ -77,10 +78,15 @@ impl<'a> Resolver<'a> {
     }
 
     /// Reads the selections nested below records.
-    pub(super) async fn level(&mut self, plan: &RecordPlan, records: Vec<Record>) -> Result<Level, TransactionError> {
+    pub(super) async fn level(
+        &mut self,
+        plan: &RecordPlan,
+        records: Vec<Record>,
+        weights: &Weights,
+    ) -> Result<Level, TransactionError> {
         self.reader.memory.keep(&records, &[])?;
         let began = self.reader.start_step();
-        let children = self.children(plan, &records).await?;
+        let children = self.children(plan, &records, weights).await?;
         self.reader.record_step(plan, records.len(), began);
         Ok(Level { records, children })
     }
@@ -89,16 +95,17 @@ impl<'a> Resolver<'a> {
         &mut self,
         plan: &RecordPlan,
         records: &[Record],
+        weights: &Weights,
     ) -> Result<Vec<Child>, TransactionError> {
         let mut children = Vec::with_capacity(plan.children.len());
         for child in &plan.children {
-            children.push(self.child(child, records).await?);
+            children.push(self.child(child, records, weights).await?);
         }
         Ok(children)
     }
 
     // Boxed: the plan's depth is not known to the compiler.
-    fn child<'f>(&'f mut self, plan: &'f ChildPlan, records: &'f [Record]) -> Reading<'f, Child> {
+    fn child<'f>(&'f mut self, plan: &'f ChildPlan, records: &'f [Record], weights: &'f Weights) -> Reading<'f, Child> {
         Box::pin(async move {
             Ok(match plan {
                 ChildPlan::Reference { path, record } => {
@@ -111,13 +118,14 @@ impl<'a> Resolver<'a> {
                     if selects_only_id(record)
                         && let Some(targets) = self.reader.view.unread_targets(record.collection, &ids)?
                     {
-                        return Ok(Child::Reference(self.level(record, targets).await?));
+                        return Ok(Child::Reference(self.level(record, targets, &Weights::none()).await?));
                     }
                     let found = self
                         .reader
                         .records_unless_mutant(mutant("reference-shows-hidden-record"), record.collection, &ids)
                         .await?;
-                    Child::Reference(self.level(record, found).await?)
+                    let weights = weights.referred(records, path, &found);
+                    Child::Reference(self.level(record, found, &weights).await?)
                 }
                 ChildPlan::OneToOne { index, record } => {
                     let mut parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
@@ -131,22 +139,27 @@ impl<'a> Resolver<'a> {
                         .reader
                         .records_unless_mutant(mutant("reference-shows-hidden-record"), record.collection, &ids)
                         .await?;
-                    let level = self.level(record, found).await?;
-                    let place = |record: &Record| level.place(referring[parents.binary_search(&record.id).ok()?]?);
-                    let of = records.iter().map(place).collect();
-                    Child::OneToOne { level, of }
+                    let place = |record: &Record| place_of(&found, referring[parents.binary_search(&record.id).ok()?]?);
+                    let of: Vec<Option<usize>> = records.iter().map(place).collect();
+                    let pairs = of.iter().enumerate().filter_map(|(parent, child)| Some((parent, (*child)?)));
+                    let weights = weights.below(found.len(), pairs);
+                    Child::OneToOne { level: self.level(record, found, &weights).await?, of }
                 }
                 ChildPlan::Connection(connection) => {
                     let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
                     let (bound, began) = (self.bound, self.reader.start_step());
-                    let list = bound.list(connection.slot);
-                    let selection = self.reader.read_related(list, &parents).await?;
-                    let level = self.connection(connection, selection).await?;
+                    let selection = if weights.is_empty() {
+                        self.reader.read_related(bound.list(connection.slot), &parents).await?
+                    } else {
+                        Box::pin(self.read_counted(connection, &parents, weights)).await?
+                    };
+                    let level = self.connection(connection, selection, weights).await?;
                     self.reader.record_step(connection, level.records.len(), began);
                     Child::Connection(level)
                 }
                 ChildPlan::Merged(merged, combination) => {
-                    Child::Merged(Box::new(Box::pin(self.merged_related(merged, *combination, records)).await?))
+                    let level = Box::pin(self.merged_related(merged, *combination, records, weights)).await?;
+                    Child::Merged(Box::new(level))
                 }
                 ChildPlan::Derived(derivation) => Child::Derived(Box::pin(self.derived(derivation, records)).await?),
             })
@@ -165,20 +178,23 @@ impl<'a> Resolver<'a> {
         Ok(values)
     }
 
-    /// Reads the selections nested below a connection's records, once for each selection of them.
+    /// Reads the selections nested below a connection's records, once for each selection of them. The selection has
+    /// been counted.
     pub(super) async fn connection(
         &mut self,
         plan: &ConnectionPlan,
         selection: Selection,
+        parents: &Weights,
     ) -> Result<ConnectionLevel, TransactionError> {
         let pages = selection.pages;
         let mut views = Vec::with_capacity(plan.views.len());
         for view in &plan.views {
-            views.push(self.children(view, &pages.records).await?);
+            let weights = parents.on_pages(pages.records.len(), &pages.pages);
+            views.push(self.children(view, &pages.records, &weights).await?);
         }
         let mut aggregates = Vec::with_capacity(plan.aggregates.len());
         for (node, rows) in plan.aggregates.iter().zip(selection.aggregates) {
-            aggregates.push(self.aggregate_level(node, rows).await?);
+            aggregates.push(self.aggregate_level(node, rows, parents).await?);
         }
         let Pages { records, keys, pages } = pages;
         Ok(ConnectionLevel {
@@ -192,6 +208,11 @@ impl<'a> Resolver<'a> {
             aggregates,
         })
     }
+}
+
+/// The index of a record among records that are sorted by id.
+pub(super) fn place_of(records: &[Record], id: DocumentId) -> Option<usize> {
+    records.binary_search_by(|record| record.id.cmp(&id)).ok()
 }
 
 /// Whether a reference to a record holds all that the plan selects of it.

@@ -8,6 +8,7 @@ mod aggregate;
 mod call;
 mod change;
 mod change_links;
+mod counted_pages;
 mod json;
 mod json_aggregate;
 mod json_commit;
@@ -18,6 +19,7 @@ mod level;
 pub(crate) mod mutation;
 mod roots;
 mod unchanged_since;
+mod weights;
 
 pub(crate) use call::Returned;
 pub(crate) use change::{CommitWrites, write_changes};

@@ -4,6 +4,7 @@ use super::call::Returned;
 use super::json::{JsonWriter, Null};
 use super::level::{Child, Level, Resolver};
 use super::roots::{RootLevel, read_roots};
+use super::weights::Weights;
 use crate::catalog::Collection;
 use crate::plan::bind::AFFECTED_MAX;
 use crate::plan::bind_write::BoundWrite;
@@ -252,6 +253,7 @@ impl MutationAttempt<'_> {
             let failure = ApiError::new(Code::AffectedLimitExceeded, message).with("affected", matching);
             return Err(failure.with("limit", limit).with("inputPath", vec!["maxAffected"]).into());
         }
+        bound.count(found.records.len() as f64)?;
         Ok(found.records)
     }
 
@@ -292,22 +294,24 @@ impl MutationAttempt<'_> {
 
     /// Reads what a payload selects of its records.
     async fn levels(&mut self, plan: &WritePlan, ids: &[DocumentId]) -> Result<Vec<PayloadLevel>, TransactionError> {
+        let bound = self.bound;
         let mut levels = Vec::with_capacity(plan.payload.len());
         for field in &plan.payload {
             levels.push(match &field.kind {
                 PayloadField::Record(record) | PayloadField::Records(record) => {
                     let mut resolver = self.resolver();
                     let records = resolver.payload_records(record.collection, ids).await?;
-                    PayloadLevel::Records(resolver.level(record, records).await?)
+                    let weights = Weights::shared(bound, records.len(), records.len());
+                    PayloadLevel::Records(resolver.level(record, records, &weights).await?)
                 }
                 PayloadField::Edge { views, order, .. } => {
-                    let bound = self.bound;
                     let mut resolver = self.resolver();
                     let records = resolver.payload_records(plan.collection, ids).await?;
                     let keys = resolver.reader.sort_keys(bound.order(*order), &records).await?;
+                    let weights = Weights::shared(bound, records.len(), records.len());
                     let mut below = Vec::with_capacity(views.len());
                     for view in views {
-                        below.push(resolver.level(view, records.clone()).await?.children);
+                        below.push(resolver.level(view, records.clone(), &weights).await?.children);
                     }
                     PayloadLevel::Edge { records, keys, views: below }
                 }

@@ -3,7 +3,8 @@
 use super::abstract_type::AbstractTypeLevel;
 use super::call::Returned;
 use super::change::HistoryLevel;
-use super::level::{ConnectionLevel, Level, Resolver};
+use super::level::{ConnectionLevel, Level, Resolver, place_of};
+use super::weights::Weights;
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
 use crate::view::IndexRef;
@@ -61,6 +62,7 @@ impl Resolver<'_> {
                 RootLevel::Unanswered
             }
             Root::Get { slot, record } => {
+                bound.count(1.0)?;
                 let mut found = self.reader.view.resolve(record.collection, bound.key(*slot)).await?;
                 // A planted bug: a lookup that misses returns the next entry.
                 if found.is_none() && mutant("absent-unique-lookup-finds-next") {
@@ -70,13 +72,16 @@ impl Resolver<'_> {
                     .reader
                     .records_unless_mutant(mutant("lookup-finds-hidden-record"), record.collection, found.as_slice())
                     .await?;
-                RootLevel::Get(self.level(record, records).await?)
+                let weights = Weights::shared(bound, records.len(), 1);
+                RootLevel::Get(self.level(record, records, &weights).await?)
             }
             Root::List(connection) => {
                 let began = self.reader.start_step();
                 // Boxed, to keep the future of a lookup by key small.
                 let selection = Box::pin(self.reader.read(bound.list(connection.slot))).await?;
-                let level = Box::pin(self.connection(connection, selection)).await?;
+                let weights = Weights::root(bound);
+                self.count_selection(connection, &selection, &weights, 0)?;
+                let level = Box::pin(self.connection(connection, selection, &weights)).await?;
                 self.reader.record_step(connection, level.records.len(), began);
                 RootLevel::List(level)
             }
@@ -109,6 +114,7 @@ impl Resolver<'_> {
         ids: &[Option<GlobalId>],
         variants: &[crate::plan::tree::RecordPlan],
     ) -> Result<RootLevel, TransactionError> {
+        self.bound.count(ids.len() as f64)?;
         let mut levels = Vec::with_capacity(variants.len());
         for variant in variants {
             let own = |id: &Option<GlobalId>| id.filter(|id| id.collection == variant.collection).map(|id| id.document);
@@ -119,7 +125,9 @@ impl Resolver<'_> {
                 .reader
                 .records_unless_mutant(mutant("lookup-finds-hidden-record"), variant.collection, &wanted)
                 .await?;
-            levels.push(self.level(variant, records).await?);
+            let pairs = ids.iter().filter_map(own).filter_map(|id| Some((0, place_of(&records, id)?)));
+            let weights = Weights::root(self.bound).below(records.len(), pairs);
+            levels.push(self.level(variant, records, &weights).await?);
         }
         let variant_of =
             |collection: CollectionId| variants.iter().position(|variant| variant.collection == collection);

@@ -305,7 +305,7 @@ impl<'d> Builder<'d> {
                 (_, Some(known)) => match known.kind {
                     FieldKind::ToOne { target, .. } => {
                         let target = catalog.collection(target).expect("a catalog resolves its own relations");
-                        let record = self.referred(target, field)?;
+                        let record = self.record(target, &field.selections())?;
                         relations.push(RelationPlan { field: known.id, record });
                         KeyField::Record { field: known.id, relation: relations.len() - 1 }
                     }

@@ -58,6 +58,7 @@ impl Binder<'_> {
         let mut bound = Bound {
             slots: Vec::with_capacity(plan.slots.len()),
             cost: 0,
+            counter: None,
             warnings: self.variables.warnings.clone(),
             analysis: None,
             signature: None,
@@ -82,7 +83,7 @@ impl Binder<'_> {
                 if write.action == Action::Restore && self.catalog.login_of(write.collection).is_some())
         };
         bound.warnings.extend(plan.roots.iter().any(restores_logins).then(|| RESTORED_USERS.to_owned()));
-        bound.cost = cardinality::of(plan, &bound.slots, None);
+        bound.cost = cardinality::of(plan, &bound.slots);
         Ok(bound)
     }
 
@@ -417,7 +418,8 @@ impl Binder<'_> {
         let limit = IDS_MAX.min(self.limits.page_max);
         match template.bind(self.variables).as_deref() {
             Some(Input::List(list)) if list.len() > limit => {
-                let message = format!("At most {limit} records can be asked for by id at once.");
+                let setting = if limit < IDS_MAX { " (limits.page_max)" } else { "" };
+                let message = format!("At most {limit} records can be asked for by id at once{setting}.");
                 Err(ApiError::new(Code::PageTooLarge, message).with("limit", limit))
             }
             Some(Input::List(list)) => Ok(list.iter().map(id).collect()),

@@ -1,16 +1,14 @@
 //! A plan's slots with the variables filled in: the selects and keys that one execution reads.
 
 use super::call::BoundCall;
-use super::cardinality;
-use super::cardinality::Sizes;
 use super::change::{BoundChanges, BoundHistory};
+use super::cost_counter::CostCounter;
 use super::kv::BoundKv;
-use super::tree::Plan;
 use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
-use crate::{ApiError, Code, GlobalId, ResumeToken};
+use crate::{ApiError, GlobalId, ResumeToken};
 use std::sync::Arc;
 use vivarium_storage::{CollectionId, Version};
 
@@ -18,8 +16,10 @@ use vivarium_storage::{CollectionId, Version};
 #[derive(Debug)]
 pub(crate) struct Bound {
     pub(crate) slots: Vec<BoundSlot>,
-    /// The maximum number of records in the response.
+    /// The number of records in the response if all pages are full.
     pub(crate) cost: u64,
+    /// Set if that estimate exceeds the limit on cost.
+    pub(crate) counter: Option<Box<CostCounter>>,
     /// Filters and orders that no index serves.
     pub(crate) warnings: Vec<String>,
     /// Measurements for `EXPLAIN ANALYZE`.
@@ -65,21 +65,29 @@ pub(crate) struct BoundAbstractType {
 }
 
 impl Bound {
-    /// Lowers the cost to what the real sizes of the collections allow.
-    pub(crate) fn count(&mut self, plan: &Plan, sizes: &Sizes) {
-        self.cost = self.cost.min(cardinality::of(plan, &self.slots, Some(sizes)));
+    /// Counts records that the response gets, if the estimate leaves open whether they are too many.
+    ///
+    /// # Errors
+    /// `QUERY_TOO_COMPLEX` once they exceed the limit.
+    pub(crate) fn count(&self, records: f64) -> Result<(), ApiError> {
+        self.counter.as_ref().map_or(Ok(()), |counter| counter.add(records))
     }
 
-    /// # Errors
-    /// `QUERY_TOO_COMPLEX` when it costs more than `limit`, the value of `setting`.
-    pub(crate) fn check_cost(&self, limit: u64, setting: &str) -> Result<(), ApiError> {
-        let cost = self.cost;
-        if cost <= limit {
-            return Ok(());
+    /// Forgets the count of an earlier attempt, or of an earlier commit of a change stream.
+    pub(crate) fn reset_count(&self) {
+        if let Some(counter) = &self.counter {
+            counter.reset();
         }
-        let message =
-            format!("The operation may return {cost} records, more than {limit} ({setting}): ask for smaller pages.");
-        Err(ApiError::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
+    }
+
+    /// How many pages of this size can be read before they must be counted.
+    pub(crate) fn pages_at_once(&self, page: usize) -> usize {
+        self.counter.as_ref().map_or(usize::MAX, |counter| counter.pages_at_once(page))
+    }
+
+    /// The value of `extensions.cost`: the estimate if it is within the limit, and otherwise the count.
+    pub(crate) fn reported_cost(&self) -> u64 {
+        self.counter.as_ref().map_or(self.cost, |counter| counter.cost())
     }
 
     /// The collection and the `after` argument, if the operation is a change stream.

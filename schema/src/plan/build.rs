@@ -33,8 +33,6 @@ pub(super) struct Builder<'d> {
     pub(super) followed: Vec<IndexId>,
     /// The slots of the connections that enclose the current field.
     pub(super) within: Vec<usize>,
-    /// The current records were reached by a reference, so several parents may share one.
-    pub(super) shared: bool,
     introspection: Vec<Node<Field>>,
     names_user: Cell<bool>,
     services: Vec<(String, Vec<Selected<ServiceField>>)>,
@@ -74,7 +72,6 @@ impl<'d> Builder<'d> {
             slots: Vec::new(),
             followed: Vec::new(),
             within: Vec::new(),
-            shared: false,
             introspection: Vec::new(),
             names_user: Cell::new(false),
             services: Vec::new(),
@@ -98,7 +95,8 @@ impl<'d> Builder<'d> {
         }
         if roots.len() > self.limits.root_fields_max {
             let limit = self.limits.root_fields_max;
-            let message = format!("The operation has more than {limit} root fields (limits.root_fields_max).");
+            let setting = self.limits.setting_of_fields(limit, "limits.root_fields_max");
+            let message = format!("The operation has more than {limit} root fields ({setting}).");
             return Err(vec![ApiError::new(Code::QueryTooComplex, message).with("limit", limit)]);
         }
         let is_action = super::call::is_action(operation, &roots).map_err(|failure| vec![failure])?;

@@ -13,7 +13,7 @@ use crate::function::arguments_json;
 use crate::{ApiError, Code, Input};
 use apollo_compiler::executable::Operation;
 use std::borrow::Cow;
-use vivarium_storage::CollectionId;
+use vivarium_storage::{CollectionId, FieldId};
 
 /// Larger data belongs into records, which a function can read.
 const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
@@ -27,6 +27,8 @@ pub(crate) struct CallPlan {
     pub(crate) slot: usize,
     pub(crate) required: bool,
     pub(crate) is_action: bool,
+    /// The field of `result`.
+    pub(crate) field: FieldId,
     /// It has one field. A `ToOne` may hold a list.
     pub(crate) result: RecordPlan,
 }
@@ -45,8 +47,8 @@ pub(crate) struct CallSlot {
 pub(crate) struct BoundCall {
     /// A JSON object.
     pub(crate) arguments: String,
-    /// What its result counts as in the cost. The length of a list is not known before the call.
-    pub(super) records: u64,
+    /// The most that its result counts as in the cost. The length of a list is not known before the call.
+    pub(crate) records_max: usize,
 }
 
 impl<'d> Builder<'d> {
@@ -85,7 +87,14 @@ impl<'d> Builder<'d> {
         let result =
             RecordPlan { collection: CollectionId(0), fields: vec![selected(self.lines, field, 0, kind?)], children };
         let is_action = function.is_action;
-        Ok(Root::Function(Box::new(CallPlan { name, slot, required: declared.required, is_action, result })))
+        Ok(Root::Function(Box::new(CallPlan {
+            name,
+            slot,
+            required: declared.required,
+            is_action,
+            field: declared.id,
+            result,
+        })))
     }
 }
 
@@ -124,6 +133,6 @@ impl Binder<'_> {
             let message = format!("The arguments of {} take more than {ARGUMENTS_BYTES_MAX} bytes as JSON.", slot.name);
             return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", ARGUMENTS_BYTES_MAX));
         }
-        Ok(BoundCall { arguments, records: function.field.list.map_or(1, |_| self.limits.page_default as u64) })
+        Ok(BoundCall { arguments, records_max: function.field.list.map_or(1, |_| self.limits.page_default) })
     }
 }

@@ -32,7 +32,7 @@ pub struct Limits {
     pub page_max: usize,
     /// The default page size.
     pub page_default: usize,
-    /// Cost of an operation: see docs/reference/limits.md.
+    /// Records that an operation returns: see docs/reference/limits.md.
     pub cost_max: u64,
     /// Time for one operation, retries on conflict included, in milliseconds.
     pub timeout_ms: u64,

@@ -14,6 +14,7 @@ pub(crate) mod call;
 mod cardinality;
 pub(crate) mod change;
 mod collect;
+pub(crate) mod cost_counter;
 mod derived;
 mod did_you_mean;
 pub(crate) mod document;
@@ -37,7 +38,6 @@ pub(crate) mod template;
 pub(crate) mod tree;
 pub(crate) mod variables;
 
-pub(crate) use cardinality::Sizes;
 pub use document::validate;
 pub use limits::Limits;
 pub use rules::without_commas;

@@ -90,7 +90,7 @@ impl<'d> Builder<'d> {
                 }
             }
             (FieldKind::ToOne { target, .. }, _) => {
-                let record = self.referred(of(target), field)?;
+                let record = self.record(of(target), &field.selections())?;
                 let child = push(children, ChildPlan::Reference { path: path(), record });
                 RecordField::ToOne { field: id, child, required }
             }
@@ -109,18 +109,6 @@ impl<'d> Builder<'d> {
                 RecordField::Connection { child: push(children, ChildPlan::Connection(connection)) }
             }
         })
-    }
-
-    /// A selection over records that others refer to.
-    pub(super) fn referred(
-        &mut self,
-        target: &'d Collection,
-        field: &CollectedField<'d>,
-    ) -> Result<RecordPlan, ApiError> {
-        let before = std::mem::replace(&mut self.shared, true);
-        let record = self.record(target, &field.selections());
-        self.shared = before;
-        record
     }
 
     pub(super) fn leaf(&self, field: &Field) -> Leaf {
@@ -211,12 +199,10 @@ impl<'d> Builder<'d> {
     ) -> Result<ConnectionPlan, ApiError> {
         let slot = self.slot(Slot::List(Box::new(slot)));
         self.within.push(slot);
-        let shared = std::mem::replace(&mut self.shared, false);
         let mut outputs = Outputs::default();
         let (mut views, mut aggregates) = (Vec::new(), Vec::new());
         let fields = self.connection_fields(field, (slot, collection), &mut outputs, &mut views, &mut aggregates)?;
         self.within.pop();
-        self.shared = shared;
         if let Slot::List(list) = &mut self.slots[slot] {
             list.outputs = outputs;
         }
@@ -236,7 +222,6 @@ impl<'d> Builder<'d> {
             via,
             declared: None,
             within: self.within.last().copied(),
-            shared: self.shared,
             name: field.key.into(),
             location: location(self.lines, field),
             filter: argument("where"),

@@ -142,8 +142,6 @@ pub(crate) struct ListSlot {
     pub(crate) declared: Option<Box<Declared>>,
     /// The slot of the connection that this one is nested in, for the cost of an operation.
     pub(crate) within: Option<usize>,
-    /// A reference leads from the records of that connection to those that have this one.
-    pub(crate) shared: bool,
     pub(crate) name: Box<str>,
     pub(crate) location: (u32, u32),
     pub(crate) filter: Option<Template>,

@@ -94,7 +94,7 @@ impl Execution<'_> {
         };
         let mut caller = if ask.is_admin { self.caller.unrestricted() } else { self.caller.clone() };
         caller.user_id_text = self.user_id_text(&request);
-        let prepared = PreparedOperation::new(self.database, caller, &request).await;
+        let prepared = PreparedOperation::new(self.database, caller, &request);
         let ready = prepared.map_err(|failures| self.unprepared(&request, failures, ask.is_admin))?;
         check(&ready, purpose).map_err(Refusal::Misuse)?;
         let ready = Box::pin(ready.with_history(self.database, &request, transaction)).await.map_err(refusal)?;

@@ -42,6 +42,8 @@ struct Rendered {
     data: ResponseData,
     changes: usize,
     through: Version,
+    /// The cost of its costliest commit.
+    cost: u64,
 }
 
 impl Batch {
@@ -55,7 +57,7 @@ impl Batch {
         check_reach(&caller, after, transaction.watermark())?;
         let today = caller.schema.clone();
         let caller = database.reach_back(caller, (request, &[]), after, &mut transaction).await?;
-        let ready = PreparedOperation::new(database, caller, request).await?;
+        let ready = PreparedOperation::new(database, caller, request)?;
         let Some((collection, _)) = ready.bound.change_stream() else { return Err(changed_kind().into()) };
         database.check_not_replaced(&today, collection, after, &mut transaction).await?;
         let limit = if runtime::buggify("one commit for each message") { 1 } else { CHANGES_MAX };
@@ -72,7 +74,7 @@ impl Batch {
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
         let erased = erased_records((subscriber, &ready.caller), &transaction, collection, &related, after)?;
         let rendered = render(subscriber, &ready, &mut transaction, &page, &related, erased).await;
-        let Rendered { data, changes, mut through } =
+        let Rendered { data, changes, mut through, cost } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
         if runtime::buggify("buggify: a message of a change stream is slow to render") {
             runtime::sleep(Duration::from_millis(20)).await;
@@ -81,7 +83,7 @@ impl Batch {
             through = database.node().store()?.position().version;
         }
         let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
-        let extensions = Extensions { token: Some(token), ..ready.extensions(request) };
+        let extensions = Extensions { token: Some(token), cost: Some(cost), ..ready.extensions(request) };
         let is_empty = changes == 0 && data.warnings.is_empty();
         let body = response::executed(request, data, &extensions, through, false).body;
         let event_id = if ready.caller.principal.claims.is_some() { token } else { through.into() };
@@ -148,6 +150,7 @@ async fn render(
     let mut out = new_json_writer(&ready.bound, transaction.version(), &[], limits);
     out.answer.data.extend_from_slice(format!("{{\"{}\":[", root.key).as_bytes());
     let (mut changes, mut through) = (0, page.through);
+    let mut cost = ready.bound.reported_cost();
     for commit in &page.commits {
         let complete = (changes, out.answer.data.len(), out.answer.failures.len());
         let view = ready.caller.view(database, transaction).with_erased(erased);
@@ -163,7 +166,7 @@ async fn render(
         };
         let written = if out.too_large { Err(too_large(limits).into()) } else { written };
         match written {
-            Ok(()) => {}
+            Ok(()) => cost = cost.max(ready.bound.reported_cost()),
             Err(abort) if commit.version == page.commits[0].version => return Err(naming(commit.version, abort)),
             // Delivers the earlier commits. The next message starts with this one, and with fresh limits.
             Err(_) => {
@@ -180,7 +183,7 @@ async fn render(
         }
     }
     out.answer.data.extend_from_slice(b"]}");
-    Ok(Rendered { data: out.answer, changes, through })
+    Ok(Rendered { data: out.answer, changes, through, cost })
 }
 
 /// Names the commit that exceeds a limit, so that the client can resume after it.

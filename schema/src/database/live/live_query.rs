@@ -116,7 +116,7 @@ impl LiveQuery {
 async fn restart(subscriber: Arc<Subscriber>, at_least: Version) -> Result<(LiveQuery, Message), Interruption> {
     let (caller, transaction) = subscriber.authorize(at_least).await?;
     let at_least = caller.user_version().map_or(at_least, |written| written.max(at_least));
-    let ready = PreparedOperation::new(&subscriber.database, caller, &subscriber.request).await?;
+    let ready = PreparedOperation::new(&subscriber.database, caller, &subscriber.request)?;
     if ready.bound.change_stream().is_some() {
         return Err(changed_kind().into());
     }

@@ -170,7 +170,7 @@ async fn start(
     let mut reserved =
         vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];
     let (caller, mut transaction) = database.authorize_newest(session, deadline).await?;
-    let ready = PreparedOperation::new(database, caller, request).await?;
+    let ready = PreparedOperation::new(database, caller, request)?;
     if !ready.prepared.operation.is_subscription() {
         let message = "This operation is not a subscription: send it as an ordinary request.";
         return Err(ApiError::new(Code::OperationNotAllowed, message).into());

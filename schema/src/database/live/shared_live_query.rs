@@ -41,6 +41,7 @@ struct LiveQueryKey {
     rights: Rights,
     diagnostics: bool,
     cost_max: Option<u64>,
+    cost_setting: Option<&'static str>,
 }
 
 pub(super) struct SharedLiveQuery {
@@ -161,6 +162,7 @@ impl LiveQueryKey {
             rights: if mutant("live-result-shared-across-rights") { Rights { policy: None, ..rights } } else { rights },
             diagnostics: caller.has_diagnostics() || mutant("live-result-shared-across-rights"),
             cost_max: request.cost_max,
+            cost_setting: request.cost_setting,
         }
     }
 }
@@ -241,7 +243,7 @@ impl Query {
         if schema.version != self.caller.schema.version {
             return Ok(None);
         }
-        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request).await?;
+        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request)?;
         self.evaluate(ready, transaction).await.map(Some)
     }
 

@@ -31,7 +31,7 @@ pub(in crate::database) async fn begin_as_of(
     let today = caller.schema.catalog.version;
     let caller = move_back(database, (caller, request), version, &mut transaction).await?;
     let then = caller.schema.catalog.version;
-    let ready = match PreparedOperation::new(database, caller, request).await {
+    let ready = match PreparedOperation::new(database, caller, request) {
         Ok(ready) => ready,
         Err(mut failures) => {
             for failure in

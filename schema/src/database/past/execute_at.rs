@@ -43,7 +43,7 @@ impl Database {
         transaction.read_only();
         let schema = self.schema_served_at(version, &mut transaction).await?;
         let caller = self.authorize_under(schema, session, &mut transaction).await?;
-        let mut ready = match PreparedOperation::new(self, caller, request).await {
+        let mut ready = match PreparedOperation::new(self, caller, request) {
             Ok(ready) => ready,
             Err(failures) => return Ok(Some(response::refused(request, false, failures))),
         };

@@ -170,7 +170,7 @@ impl PreparedOperation {
             self.caller.upgrades = caller.upgrades;
             return Ok(self);
         }
-        PreparedOperation::new(database, caller, request).await.map_err(|mut failures| failures.swap_remove(0).into())
+        PreparedOperation::new(database, caller, request).map_err(|mut failures| failures.swap_remove(0).into())
     }
 }
 

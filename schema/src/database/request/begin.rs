@@ -64,7 +64,7 @@ impl Start<'_> {
             local.read_only();
         }
         let drafted = match self.database.authorize_under(schema, self.session, &mut local).await {
-            Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
+            Ok(caller) => PreparedOperation::new(self.database, caller, self.request),
             Err(TransactionError::Failed(failure)) => Err(vec![*failure]),
             Err(abort) => return Err(abort),
         };
@@ -178,7 +178,7 @@ impl Start<'_> {
         let caller = self.database.authorize(self.session, transaction).await?;
         Ok(match drafted {
             Some(ready) if ready.caller.is_equivalent(&caller) => Ok(ready),
-            _ => PreparedOperation::new(self.database, caller, self.request).await,
+            _ => PreparedOperation::new(self.database, caller, self.request),
         })
     }
 

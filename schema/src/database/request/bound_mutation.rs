@@ -62,6 +62,7 @@ impl<'a> BoundMutation<'a> {
         quoted: Quoted,
     ) -> BoxFuture<'f, Result<(ResponseData, Quoted), TransactionError>> {
         Box::pin(async move {
+            self.ready.bound.reset_count();
             let limits = execution.database.limits();
             let mut out = new_json_writer(&self.ready.bound, transaction.version(), &[], limits);
             (out.shown, out.quoted) = (Transaction::OWN, quoted);

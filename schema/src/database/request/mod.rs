@@ -49,8 +49,12 @@ pub struct Request {
     pub read_only: bool,
     /// The timeout. Defaults to the configured limit.
     pub timeout: Option<Duration>,
+    /// The setting that `timeout` comes from, which an error names.
+    pub timeout_setting: Option<&'static str>,
     /// Lowers `limits.cost_max` for this request.
     pub cost_max: Option<u64>,
+    /// The setting that `cost_max` comes from, which an error names.
+    pub cost_setting: Option<&'static str>,
     /// For a request of a visitor: the part of the memory of requests that all visitors may hold.
     pub visitor_percent: Option<usize>,
     /// Wait until this version can be read (`Prefer-Version`).

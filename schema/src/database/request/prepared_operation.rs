@@ -6,15 +6,16 @@ use super::{Explain, Request};
 use super::{operation, preview, response};
 use crate::access::Principal;
 use crate::api::federation;
+use crate::database::Database;
 use crate::database::authorize::Authorization;
-use crate::database::{Database, size};
-use crate::plan::Plan;
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
+use crate::plan::cost_counter::{CostCounter, CostLimit};
 use crate::plan::document::PreparedDocument;
 use crate::plan::explain::Explainer;
 use crate::plan::tree::{Selected, ServiceField};
 use crate::plan::variables::Variables;
+use crate::plan::{Limits, Plan};
 use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
 use crate::view::Statistics;
@@ -43,7 +44,7 @@ pub(in crate::database) struct PreparedOperation {
 
 impl PreparedOperation {
     /// Parses, validates, plans and binds a request. The box keeps the futures small that the result passes through.
-    pub(in crate::database) async fn new(
+    pub(in crate::database) fn new(
         database: &Database,
         caller: Authorization,
         request: &Request,
@@ -79,17 +80,9 @@ impl PreparedOperation {
             let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
             Ok((variables, plan, bound))
         })?;
-        let (cost_max, setting) = if operation.is_subscription() && limits.subscription_cost_max < limits.cost_max {
-            (limits.subscription_cost_max, "limits.subscription_cost_max")
-        } else {
-            (limits.cost_max, "limits.cost_max")
-        };
-        let cost_max = cost_max.min(request.cost_max.unwrap_or(u64::MAX));
-        if bound.cost > cost_max {
-            if let Ok(sizes) = Box::pin(size::of_plan(database, &plan, caller.planner_policy())).await {
-                bound.count(&plan, &sizes);
-            }
-            bound.check_cost(cost_max, setting).map_err(|failure| vec![failure])?;
+        let cost_limit = cost_limit(limits, request, &plan);
+        if bound.cost > cost_limit.records_max && request.explain != Some(Explain::Plan) {
+            bound.counter = Some(Box::new(CostCounter::new(cost_limit)));
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
         let staleness_max = request.staleness_max.filter(|_| operation.is_query());
@@ -119,11 +112,12 @@ impl PreparedOperation {
 
     /// The response extensions that are known so far.
     pub(in crate::database) fn extensions(&self, request: &Request) -> Extensions {
+        let cost = Some(self.bound.reported_cost());
         if !self.has_diagnostics() {
-            return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
+            return Extensions { cost, ..Extensions::default() };
         }
         let plan = request.explain.map(|_| self.explained().tree().json());
-        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan, ..Extensions::default() }
+        Extensions { cost, warnings: self.bound.warnings.clone(), plan, ..Extensions::default() }
     }
 
     pub(super) fn explained(&self) -> Explainer<'_> {
@@ -164,6 +158,20 @@ impl PreparedOperation {
         let object: serde_json::Value = fields.iter().map(|field| (field.key.to_string(), value(field))).collect();
         object.to_string().into_bytes()
     }
+}
+
+/// The lowest of the limits on cost that apply to a request.
+fn cost_limit(limits: &Limits, request: &Request, plan: &Plan) -> CostLimit {
+    let mut lowest = CostLimit { records_max: limits.cost_max, setting: "limits.cost_max" };
+    if plan.subscription && limits.subscription_cost_max < lowest.records_max {
+        lowest = CostLimit { records_max: limits.subscription_cost_max, setting: "limits.subscription_cost_max" };
+    }
+    if let Some(records_max) = request.cost_max
+        && records_max < lowest.records_max
+    {
+        lowest = CostLimit { records_max, setting: request.cost_setting.unwrap_or("the limit of this request") };
+    }
+    lowest
 }
 
 /// Binds arguments in a section of the meter.

@@ -9,7 +9,7 @@ use crate::view::Record;
 use vivarium_storage::Version;
 
 /// A page and aggregates for each parent, addressed by the parent's position. A select without parents has position 0 only.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Selection {
     pub(crate) pages: Pages,
     /// One for each record of a search, and otherwise none.
@@ -35,7 +35,7 @@ pub struct Page {
 }
 
 /// The rows of one aggregate.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct AggregateRows {
     /// For each parent, its position in `aggregated`.
     pub(crate) of: Vec<usize>,
@@ -71,5 +71,35 @@ impl Selection {
     /// The rows of each of the select's aggregates, for one parent.
     pub fn aggregates(&self, parent: usize) -> impl Iterator<Item = &[AggregateRow]> {
         self.aggregates.iter().map(move |rows| rows.aggregated[rows.of[parent]].as_slice())
+    }
+
+    /// Adds the result of the same select for further parents.
+    pub(crate) fn append(&mut self, more: Selection) {
+        let Selection { pages: Pages { records, keys, pages }, ranks, corrections, depths, aggregates } = more;
+        let earlier = self.pages.records.len();
+        self.pages.pages.extend(pages.into_iter().map(|page| Page { start: earlier + page.start, ..page }));
+        self.pages.records.extend(records);
+        self.pages.keys.extend(keys);
+        self.ranks.extend(ranks);
+        self.corrections.extend(corrections);
+        self.depths.extend(depths);
+        self.aggregates.resize_with(aggregates.len(), AggregateRows::default);
+        for (all, AggregateRows { of, aggregated, totals }) in self.aggregates.iter_mut().zip(aggregates) {
+            let earlier = all.aggregated.len();
+            all.of.extend(of.into_iter().map(|place| earlier + place));
+            all.aggregated.extend(aggregated);
+            all.totals.extend(totals);
+        }
+    }
+
+    /// Makes it the result for other parents, each of which is one of the present ones.
+    pub(crate) fn repeat_parents(&mut self, places: &[usize]) {
+        self.pages.pages = places.iter().map(|at| self.pages.pages[*at]).collect();
+        if !self.corrections.is_empty() {
+            self.corrections = places.iter().map(|at| self.corrections[*at].clone()).collect();
+        }
+        for rows in &mut self.aggregates {
+            rows.of = places.iter().map(|at| rows.of[*at]).collect();
+        }
     }
 }

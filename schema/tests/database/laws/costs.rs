@@ -35,6 +35,14 @@ const ROOT_LISTS: [(&str, &str); 4] = [("lanes", "Lane"), ("cards", "Card"), ("t
 const LANE_LISTS: [(&str, &str); 4] = [("cards", "Card"), ("tags", "Tag"), ("usedTags", "Tag"), ("parts", "Part")];
 const TAG_LISTS: [(&str, &str); 2] = [("cards", "Card"), ("lanes", "Lane")];
 
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "laws::costs::";
+        cost_assumes_full_pages: "an_operation_is_answered_exactly_if_its_response_is_within_the_limit",
+        shared_record_costs_once: "an_operation_is_answered_exactly_if_its_response_is_within_the_limit",
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Way {
     Query,

@@ -49,8 +49,6 @@ async fn wrong_answer(past: &Past<'_>, step: &LoggedStep) -> Result<Option<Strin
         let right = past.answer(version, &call.request, &step.session).await?;
         let is_comparable = match &right {
             Answer::Unknown => false,
-            // A query's cost is estimated from the newest sizes.
-            Answer::Refused { code, .. } if code == "QUERY_TOO_COMPLEX" => false,
             // A later page of a pinned snapshot obeys the caller's newest rights.
             _ => !call.request.query.contains("SNAPSHOT"),
         };
