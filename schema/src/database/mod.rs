@@ -81,6 +81,7 @@ pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use memory_use::{CacheEntries, SharedMemory};
 pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
+pub use request::response::naming_timeout;
 pub use request::syntax::Moment;
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 #[doc(hidden)]

@@ -195,7 +195,7 @@ impl Context {
         match turn.cost_max.filter(|(limit, _)| turn.cost > *limit) {
             Some((limit, name)) => Err(Error::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("the statement reads more than {limit} rows, {name}"),
+                format!("the statement reads more than {limit} rows ({name})"),
             )),
             None => Ok(()),
         }

@@ -142,6 +142,8 @@ pub(crate) fn cancelled_by_admin() -> Error {
 }
 
 pub(crate) fn timed_out() -> Error {
-    Error::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")
-        .with_hint("statement_timeout and the server's limits.timeout_ms limit it. Use a cursor to read a long result.")
+    Error::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout").with_hint(
+        "statement_timeout and the server's limits.timeout_ms limit it, and for public also \
+         rate_limits.public_timeout_ms. Use a cursor to read a long result.",
+    )
 }

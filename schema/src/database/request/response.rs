@@ -12,6 +12,8 @@ use vivarium_storage::{Error as StorageError, Version, runtime};
 pub(super) const DATA: &[u8] = b"{\"data\":";
 /// The retry hint while a node reopens: enough time to rename two folders and open them.
 const REOPENING_MS: u64 = 500;
+/// The code that finds a deadline exceeded does not know which setting it comes from. [`naming_timeout`] adds that.
+const PAST_DEADLINE: &str = "The operation exceeded its deadline";
 
 /// The `extensions` of a response.
 #[derive(Clone, Debug, Default)]
@@ -186,7 +188,10 @@ fn error(request: &Request, failure: &ApiError) -> Value {
         let message = format!("An internal error occurred. See the server log for request {}.", request.request_id);
         error.insert("message".to_owned(), message.into());
     } else {
-        error.insert("message".to_owned(), failure.message.clone().into());
+        let setting = if request.timeout.is_some() { request.timeout_setting } else { Some("limits.timeout_ms") };
+        let message =
+            setting.map_or_else(|| failure.message.clone(), |setting| naming_timeout(&failure.message, setting));
+        error.insert("message".to_owned(), message.into());
     }
     let known = |(line, _): &&(u32, u32)| *line > 0;
     let locations: Vec<Value> = failure
@@ -210,6 +215,14 @@ fn error(request: &Request, failure: &ApiError) -> Value {
     }
     error.insert("extensions".to_owned(), extensions.into());
     Value::Object(error)
+}
+
+/// The message of an error. If the error is an exceeded deadline, it names `setting` as the cause.
+pub fn naming_timeout(message: &str, setting: &str) -> String {
+    match message.strip_prefix(PAST_DEADLINE) {
+        Some(rest) => format!("{PAST_DEADLINE} ({setting}){rest}"),
+        None => message.to_owned(),
+    }
 }
 
 /// Whether the same request may succeed later without a change.
@@ -292,7 +305,7 @@ pub fn failure(abort: TransactionError) -> ApiError {
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",
         )
         .with("outcome", "UNKNOWN"),
-        Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline."),
+        Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, format!("{PAST_DEADLINE}.")),
         Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
             format!(

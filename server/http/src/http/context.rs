@@ -52,6 +52,20 @@ pub enum Limit<'a> {
     Database { id: DatabaseId, per_second: u32, public: bool },
 }
 
+impl Limit<'_> {
+    /// The setting that has its rate.
+    fn setting(self) -> &'static str {
+        match self {
+            Limit::Failures => "rate_limits.failures_per_minute",
+            Limit::SignIns => "rate_limits.sign_ins_per_minute",
+            Limit::AccountSignIns(..) => "rate_limits.account_sign_ins_per_minute",
+            Limit::Public => "rate_limits.public_requests_per_second",
+            Limit::User(..) => "rate_limits.user_requests_per_second",
+            Limit::Database { .. } => "requestsPerSecond",
+        }
+    }
+}
+
 impl<'a> RequestContext<'a> {
     /// The context of a request, or `None` if no route matches its path.
     pub fn of(service: &'a HttpService, request: &Request, request_id: &'a str) -> Option<RequestContext<'a>> {
@@ -223,7 +237,7 @@ impl<'a> RequestContext<'a> {
         }
         let (.., counted) = self.describe(limit);
         self.audit("rate-limited", counted);
-        let message = format!("Too many {counted}. Try again later.");
+        let message = format!("Too many {counted} ({}). Try again later.", limit.setting());
         Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited, message)
             .with_header(header::RETRY_AFTER, retry_after(wait)))
     }

@@ -18,13 +18,17 @@ use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 use tracing::Instrument;
+use vivarium_schema::database::naming_timeout;
 use vivarium_schema::{Code, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd};
 use vivarium_storage::runtime::BoxFuture;
 
 /// The limits of one operation of a caller.
 pub struct Allowance {
     pub timeout: Duration,
-    pub cost_max: Option<u64>,
+    /// The setting that `timeout` comes from.
+    pub timeout_setting: &'static str,
+    /// The lower of the limits on cost of `public` and of the database, and its name.
+    pub cost_max: Option<(u64, &'static str)>,
     pub visitor_percent: Option<usize>,
     /// Enforces the database's quota of concurrent operations.
     pub quota: Option<Arc<Lane>>,
@@ -42,9 +46,16 @@ impl Allowance {
         let is_public = guard::is_public(caller);
         let public = |limit: u64| (limit > 0 && is_public).then_some(limit);
         let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
+        let timeout_setting =
+            if timeout < options.operation_max { "rate_limits.public_timeout_ms" } else { "limits.timeout_ms" };
+        let cost_limits = [
+            quotas.cost.map(|limit| (limit, "the database's cost quota")),
+            public(options.rate_limits.public_cost_max).map(|limit| (limit, "rate_limits.public_cost_max")),
+        ];
         Allowance {
             timeout: timeout.min(options.operation_max),
-            cost_max: [public(options.rate_limits.public_cost_max), quotas.cost].into_iter().flatten().min(),
+            timeout_setting,
+            cost_max: cost_limits.into_iter().flatten().min_by_key(|(limit, _)| *limit),
             visitor_percent: is_public.then(|| options.rate_limits.public_percent()),
             quota: quotas.concurrent_operations.map(|slots| service.admission().database_lane(database.id(), slots)),
         }
@@ -57,6 +68,21 @@ impl Allowance {
             allowance.timeout = allowance.timeout.saturating_sub(body.since.elapsed());
         }
         allowance
+    }
+
+    /// Puts its limits into a request, which keeps a shorter timeout of its own. Returns the timeout.
+    fn apply(&self, request: &mut Request) -> Duration {
+        let timeout = request.timeout.map_or(self.timeout, |asked| asked.min(self.timeout));
+        request.timeout = Some(timeout);
+        request.timeout_setting = Some(self.timeout_setting);
+        (request.cost_max, request.cost_setting) = self.cost_max.unzip();
+        request.visitor_percent = self.visitor_percent;
+        timeout
+    }
+
+    /// Names its timeout's setting in an error, if that is an exceeded deadline.
+    pub fn explain(&self, error: HttpError) -> HttpError {
+        HttpError { message: naming_timeout(&error.message, self.timeout_setting).into(), ..error }
     }
 
     /// Waits for a slot of the database's quota, then for one of the server.
@@ -99,11 +125,10 @@ pub fn subscribe<'a>(
         let slots = guard::hold(context, caller, database)?;
         let allowance = Allowance::of(service, caller, database);
         let (_within_quota, slot) = allowance.admit(service).await?;
-        (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
-        request.visitor_percent = allowance.visitor_percent;
+        let timeout = allowance.apply(&mut request);
         context.request_id.clone_into(&mut request.request_id);
         let start = || Box::pin(database.subscribe(request.clone(), &caller.session));
-        let started = service.admission().run_query(slot, Instant::now() + allowance.timeout, start).await?;
+        let started = service.admission().run_query(slot, Instant::now() + timeout, start).await?;
         if let Err(refused) = &started {
             service.counters().failed(&refused.errors);
             audit_errors(context, caller, &refused.errors);
@@ -128,9 +153,7 @@ pub async fn execute(
     let allowance = Allowance::left(context, caller, database);
     let (_within_quota, slot) = allowance.admit(service).await?;
     let asked_timeout = request.timeout;
-    let timeout = asked_timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
-    (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
-    request.visitor_percent = allowance.visitor_percent;
+    let timeout = allowance.apply(&mut request);
     request_id.clone_into(&mut request.request_id);
     request.trace.clone_from(&context.trace);
     let request = Arc::new(request);

@@ -58,7 +58,7 @@ pub async fn handle(
     if code == Some(Code::Unauthenticated) {
         context.audit("hook.refused", &format!("the request to {name} was not verified"));
     }
-    let answer = answer.map_err(refusal)?;
+    let answer = answer.map_err(|failure| allowance.explain(refusal(failure)))?;
     tracing::debug!(context.request_id, hook = name, duration_ms = elapsed.as_secs_f64() * 1e3, "hook answered");
     Ok(respond(answer, context.request_id))
 }

@@ -132,7 +132,7 @@ async fn execute(
     let _slots = allowance.admit(service).await?;
     call.timeout = Some(allowance.timeout);
     let began = Instant::now();
-    let answer = database.kv(&call, &caller.session).await.map_err(HttpError::from);
+    let answer = database.kv(&call, &caller.session).await.map_err(|abort| allowance.explain(abort.into()));
     let elapsed = began.elapsed();
     service.counters().answered(matches!(call.operation, Operation::Write(_)), elapsed, &[]);
     database.counters().count_operation(elapsed, answer.is_err());

@@ -242,11 +242,7 @@ impl Guard for SqlGuard {
     fn allowance(&self) -> Allowance {
         let (caller, database) = self.caller();
         let execution::Allowance { timeout, cost_max, .. } = execution::Allowance::of(&self.service, caller, database);
-        let name = |limit| match database.quotas().cost {
-            Some(quota) if quota == limit => "the database's cost quota",
-            _ => "the limit of public (rate_limits.public_cost_max)",
-        };
-        Allowance { timeout, cost_max: cost_max.map(|limit| (limit, name(limit))) }
+        Allowance { timeout, cost_max }
     }
 
     fn visitor_percent(&self) -> Option<usize> {

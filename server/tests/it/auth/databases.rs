@@ -51,7 +51,8 @@ fn quotas_bound_their_own_database() {
     }
     set(r#"{ cost: "2", concurrency: 1 }"#);
     data(&ask("{ notices(first: 2) { nodes { id } } }"));
-    refused(&ask("{ notices(first: 3) { nodes { id } } }"), 200, "QUERY_TOO_COMPLEX");
+    let message = refused(&ask("{ notices(first: 3) { nodes { id } } }"), 200, "QUERY_TOO_COMPLEX");
+    assert!(message.contains("(the database's cost quota)"), "{message}");
     set("{ requestsPerSecond: 1 }");
     assert!((0..20).any(|_| ask("{ __typename }").status == 429));
     data(&app.post("/graphql", None, &query("{ __typename }")));

@@ -15,6 +15,7 @@ fn invalid_tokens_are_throttled_and_counted_while_valid_ones_pass() {
     });
     assert_eq!(replies.each_ref().map(|reply| reply.status), [401, 401, 429]);
     assert!(replies[2].header("retry-after").is_some());
+    assert!(refused(&replies[2], 429, "RATE_LIMITED").contains("(rate_limits.failures_per_minute)"));
     assert_eq!([&ada, &app.admin].map(|token| app.get("/auth/session", Some(token)).status), [200, 200]);
     let (_, log) = app.server.stop();
     let lines: Vec<_> = log.lines().filter(|line| line.contains("token.refused")).collect();
@@ -58,7 +59,8 @@ fn requests_are_limited_by_address_or_user_and_admins_are_not() {
     let is_limited = |token| (0..20).any(|_| ask(token, "192.0.2.1", "{ __typename }").status == 429);
     let costly = "{ a: notices(first: 1) { nodes { id } } b: notices(first: 1) { nodes { id } } }";
     assert!(is_limited(None));
-    refused(&ask(None, "192.0.2.2", costly), 200, "QUERY_TOO_COMPLEX");
+    let message = refused(&ask(None, "192.0.2.2", costly), 200, "QUERY_TOO_COMPLEX");
+    assert!(message.contains("(rate_limits.public_cost_max)"), "{message}");
     data(&ask(Some(&ada), "192.0.2.1", costly));
     assert!(is_limited(Some(&ada)) && !is_limited(Some(&app.admin)));
 }

@@ -29,6 +29,14 @@ fn an_endless_loop_and_a_memory_bomb_fail_alone() {
 }
 
 #[test]
+fn an_exceeded_deadline_names_the_setting_that_the_caller_has() {
+    let limits = "public_timeout_ms = 500\n[limits]\nfunction_interrupts_max = 4000000000\nfunction_time_ms = 600000";
+    let app = Application::with(&format!("{UNLIMITED}{limits}"), &[]);
+    let message = refused(&app.ask(r#"mutation { misbehave(how: "loop") }"#), 504, "DEADLINE_EXCEEDED");
+    assert!(message.contains("(rate_limits.public_timeout_ms)"), "{message}");
+}
+
+#[test]
 fn calls_that_wait_for_an_engine_hold_no_slot() {
     const CALLS: usize = 12;
     let limits = "[limits]\nengines_max = 1\nfunction_interrupts_max = 4000000000\nfunction_time_ms = 600000\n";

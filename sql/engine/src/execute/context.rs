@@ -145,7 +145,10 @@ impl Reservation {
         self.bytes += bytes;
         let total = self.memory.bytes.fetch_add(bytes, Relaxed) + bytes;
         if total > self.memory.bytes_max {
-            let message = format!("the statement needs more than {} MiB of memory", self.memory.bytes_max >> 20);
+            let setting =
+                if self.memory.bytes_max < crate::MEMORY_BYTES_MAX { " (limits.memory_bytes_max)" } else { "" };
+            let message =
+                format!("the statement needs more than {} MiB of memory{setting}", self.memory.bytes_max >> 20);
             return Err(Error::new(SqlState::OUT_OF_MEMORY, message)
                 .with_hint("Sort, group or join fewer rows or columns, or add a LIMIT."));
         }
