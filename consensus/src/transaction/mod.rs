@@ -131,6 +131,16 @@ impl Transaction {
         self.budget.rows()
     }
 
+    /// How many further rows count against [`ReadLimit::speculative_rows_max`].
+    pub fn speculative_rows_read(&self) -> u64 {
+        self.budget.speculative_rows()
+    }
+
+    /// See [`ReadLimit::allows_attempts`].
+    pub fn allows_attempts(&self) -> bool {
+        self.budget.allows_attempts()
+    }
+
     /// Moves the reads since [`Transaction::rows_read`] was `since` to [`ReadLimit::speculative_rows_max`], as far as
     /// that has room. They stay in the read set.
     pub fn count_as_speculative(&mut self, since: u64) {

@@ -31,6 +31,8 @@ pub struct ReadLimit {
     pub rows_max: u64,
     /// Further rows: see [`crate::Transaction::count_as_speculative`].
     pub speculative_rows_max: u64,
+    /// Whether its reader may try access paths that can give up.
+    pub allows_attempts: bool,
     /// The deadline for all reads.
     pub deadline: Instant,
 }
@@ -115,7 +117,15 @@ impl ReadBudget {
     }
 
     pub fn rows(&self) -> u64 {
-        self.shared_rows.get().map_or(self.rows, |shared| *shared.lock().unwrap_or_else(PoisonError::into_inner)).read
+        self.counts().read
+    }
+
+    pub fn speculative_rows(&self) -> u64 {
+        self.counts().speculative
+    }
+
+    pub fn allows_attempts(&self) -> bool {
+        self.limit.is_none_or(|limit| limit.allows_attempts)
     }
 
     pub fn count_as_speculative(&mut self, since: u64) {
@@ -126,6 +136,10 @@ impl ReadBudget {
             rows.read -= moved;
             rows.speculative += moved;
         });
+    }
+
+    fn counts(&self) -> RowCounts {
+        self.shared_rows.get().map_or(self.rows, |shared| *shared.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn update_rows<T>(&mut self, update: impl FnOnce(&mut RowCounts) -> T) -> T {

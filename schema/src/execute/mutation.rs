@@ -162,7 +162,7 @@ impl MutationAttempt<'_> {
                 touched
             }
             Action::UpdateMany => {
-                let records = self.bulk_targets(plan).await?;
+                let records = Box::pin(self.bulk_targets(plan)).await?;
                 let touched = AffectedRecords::existing(ids(&records));
                 self.writer().update_read(collection, records, &bound.edit).await?;
                 touched
@@ -176,7 +176,7 @@ impl MutationAttempt<'_> {
                 return self.write_payload(plan, &touched, before, out).await;
             }
             Action::DeleteMany => {
-                let records = self.bulk_targets(plan).await?;
+                let records = Box::pin(self.bulk_targets(plan)).await?;
                 let touched = AffectedRecords::existing(ids(&records));
                 self.writer().delete_read(collection, records, &path("where")).await?;
                 touched

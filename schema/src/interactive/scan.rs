@@ -12,7 +12,7 @@ use crate::query::planner::access_path::AccessPath;
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::search::distance::Origin;
-use crate::view::{IndexRef, Record, Statistics};
+use crate::view::{IndexRef, PathAttempt, Record, Statistics};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
@@ -112,7 +112,7 @@ impl Interactive {
     /// no index has that order, or if [`Interactive::scan`] fails.
     pub fn scan_leading(&self, query: &Query) -> Option<Scan> {
         let mut scan = self.scan(query).ok().filter(Scan::is_ordered)?;
-        if !scan.parts.iter().all(|part| part.plan.access_path.has_cheap_pages()) {
+        if !scan.parts.iter().all(|part| part.plan.has_cheap_pages()) {
             return None;
         }
         // The caller may reject most records, so an index for the criteria is safer than one for the order alone.
@@ -146,8 +146,8 @@ impl Interactive {
         };
         if self.database.limits().refuse_scans {
             let binder = self::binder(&self.database, &self.caller, &variables, &statistics);
-            for SelectPlan { access_path, order, .. } in scan.parts.iter().map(|part| &part.plan) {
-                binder.warn_of_scans(access_path, Some(order), &collection.plural, &mut Vec::new())?;
+            for part in &scan.parts {
+                binder.warn_of_scans(&part.plan, &collection.plural, &mut Vec::new())?;
             }
         }
         Ok(scan)
@@ -166,12 +166,23 @@ impl Interactive {
 
     /// The records and index entries that it has read, hidden ones included. For planning; it must not be shown.
     pub fn rows_read(&self) -> u64 {
-        self.transaction.rows_read()
+        self.transaction.rows_read() + self.transaction.speculative_rows_read()
     }
 
-    /// Counts the reads since [`Interactive::rows_read`] was `since` against `limits.speculative_rows_max` instead.
-    pub fn count_as_speculative(&mut self, since: u64) {
-        self.transaction.count_as_speculative(since);
+    /// How many more `limits.rows_read_max` allows. For planning; it must not be shown.
+    pub fn reads_left(&self) -> u64 {
+        self.database.limits().rows_read_max.saturating_sub(self.transaction.rows_read())
+    }
+
+    /// Begins reads that may turn out to be speculative; `None` if they must not be tried.
+    pub fn attempt(&mut self) -> Option<PathAttempt> {
+        // The reads may be of catalogs alone, so this does not count as a use of records.
+        self.caller.view(&self.database, &mut self.transaction).attempt()
+    }
+
+    /// Counts the reads of an attempt against `limits.speculative_rows_max` instead of `limits.rows_read_max`.
+    pub fn count_as_speculative(&mut self, attempt: PathAttempt) {
+        attempt.refund(&mut self.caller.view(&self.database, &mut self.transaction));
     }
 
     /// Whether a search for the nearest is spared most records by the vector cache. For planning.

@@ -213,10 +213,10 @@ impl Binder<'_> {
             warn_of_cut("search", name, searched.search.exceeded_limit(), warnings);
             self.warn_of_search(&plan.access_path, name, warnings)?;
         } else if plan.reads_window() {
-            self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;
+            self.warn_of_scans(&plan, name, warnings)?;
         }
         if let Some(nearest) = plan.nearest() {
-            self.warn_of_scans(&nearest.access_path, Some(&nearest.order), name, warnings)?;
+            self.warn_of_scans(nearest, name, warnings)?;
         }
         Ok(plan)
     }

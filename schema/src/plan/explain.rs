@@ -11,6 +11,7 @@ use crate::counted;
 use crate::kv::{Change, Operation};
 use crate::query::order::{OrderLeaf, OrderStep};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
+use crate::query::planner::alternatives::Cutoff;
 use crate::query::planner::index_advice::suggestion;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Order, Outputs, SelectPlan};
@@ -255,7 +256,7 @@ impl Explainer<'_> {
         let list = self.bound.list(slot);
         let name = &self.collection(list.access_path.collection).name;
         let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.window.count));
-        self.selects().access_path(&list.access_path, None, &mut node.children);
+        self.selects().paths(list, None, &mut node.children);
         node
     }
 
@@ -298,10 +299,10 @@ impl SelectExplainer<'_> {
         if let Some(circles) = &list.circles {
             self.access_path(&circles.access_path, None, nodes);
             let mut otherwise = PlanNode::new("Otherwise", "if no circle holds the page:".to_owned());
-            self.access_path(&list.access_path, Some(&list.order), &mut otherwise.children);
+            self.paths(list, Some(&list.order), &mut otherwise.children);
             nodes.push(otherwise);
         } else {
-            self.access_path(&list.access_path, Some(&list.order), nodes);
+            self.paths(list, Some(&list.order), nodes);
         }
         if let Some(plan) = &list.search {
             let fields = Vec::from_iter(plan.search.fields.iter().map(|field| field.name.as_str())).join(", ");
@@ -320,7 +321,30 @@ impl SelectExplainer<'_> {
         }
     }
 
-    /// An access path and its fallback.
+    /// The access path of a list, and below each path the one that takes over from it.
+    fn paths(&self, list: &SelectPlan, order: Option<&Order>, nodes: &mut Vec<PlanNode>) {
+        let otherwise = |when: String, path: &AccessPath, later: Option<PlanNode>| {
+            let mut node = PlanNode::new("Otherwise", when);
+            self.access_path(path, order, &mut node.children);
+            node.children.extend(later);
+            // No scan warning: such a path runs only when many records match, so it stops early.
+            node.children.iter_mut().for_each(|child| child.warning = None);
+            node
+        };
+        let in_order = |index: &AccessPath| otherwise("in order, where there are many, by:".to_owned(), index, None);
+        let mut later = list.order_index.as_deref().map(in_order);
+        for alternative in list.expected_alternatives().iter().rev() {
+            let when = match alternative.cutoff {
+                Cutoff::FewMatches { .. } => "where few match, instead:".to_owned(),
+                cutoff => format!("beyond {} entries instead:", cutoff.most()),
+            };
+            later = Some(otherwise(when, &alternative.path, later));
+        }
+        self.access_path(&list.access_path, order, nodes);
+        nodes.extend(later);
+    }
+
+    /// An access path with its parts.
     fn access_path(&self, access_path: &AccessPath, order: Option<&Order>, nodes: &mut Vec<PlanNode>) {
         let collection = self.collection(access_path.collection);
         let (op, mut text) = self.access(access_path);
@@ -361,18 +385,6 @@ impl SelectExplainer<'_> {
         node.actual = self.analysis.and_then(|analysis| analysis.of(access_path));
         access_path.parts().into_iter().for_each(|part| self.access_path(part, None, &mut node.children));
         nodes.push(node);
-        if let Some((most, fallback)) = &access_path.fallback {
-            let when = match *most {
-                usize::MAX => "in order, where there are many, by:".to_owned(),
-                _ if access_path.sampled_records().is_some() => "where few match, instead:".to_owned(),
-                most => format!("beyond {most} entries instead:"),
-            };
-            let mut node = PlanNode::new("Otherwise", when);
-            self.access_path(fallback, order, &mut node.children);
-            // No scan warning: the fallback runs only when many records match, so it stops early.
-            node.children.iter_mut().for_each(|child| child.warning = None);
-            nodes.push(node);
-        }
     }
 
     fn access(&self, access_path: &AccessPath) -> (&'static str, String) {

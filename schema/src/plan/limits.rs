@@ -48,6 +48,9 @@ pub struct Limits {
     pub rows_read_max: u64,
     /// Further ones that it reads to try an access path whose cost is not known in advance.
     pub speculative_rows_max: u64,
+    /// Whether it tries such paths at all. Not a setting: tests compare the answers with and without them.
+    #[serde(skip)]
+    pub tries_optional_paths: bool,
     /// Bytes of read data that an operation holds in memory.
     pub memory_bytes_max: usize,
     /// Index entries that an unordered access collects before it falls back to an ordered one, if there is one.
@@ -94,7 +97,12 @@ impl Limits {
     pub const GROUPS_DEFAULT: usize = crate::catalog::limits::GROUPS_DEFAULT;
 
     pub(crate) fn read_limit(&self, deadline: Instant) -> ReadLimit {
-        ReadLimit { rows_max: self.rows_read_max, speculative_rows_max: self.speculative_rows_max, deadline }
+        ReadLimit {
+            rows_max: self.rows_read_max,
+            speculative_rows_max: self.speculative_rows_max,
+            allows_attempts: self.tries_optional_paths,
+            deadline,
+        }
     }
 
     /// The limits of an admin's mutation, which may change many records atomically, each with its own `ifVersion`.
@@ -142,6 +150,7 @@ impl Default for Limits {
             // Ten million records, plus the index entries that lead to them.
             rows_read_max: 30_000_000,
             speculative_rows_max: 30_000_000,
+            tries_optional_paths: true,
             // A million records of half a kilobyte.
             memory_bytes_max: 512 << 20,
             // About two milliseconds of work: cheap enough to waste on a wrong estimate.

@@ -2,9 +2,9 @@
 
 use super::bind::Binder;
 use crate::catalog::{Catalog, Collection};
-use crate::query::Order;
 use crate::query::planner::access_path::AccessPath;
 use crate::query::planner::index_advice::{missing_per, obstacle, suggestion};
+use crate::query::{Order, SelectPlan};
 use crate::{ApiError, Code};
 use vivarium_storage::CollectionId;
 
@@ -34,11 +34,11 @@ impl Binder<'_> {
     /// Warns of, or refuses, a full scan that is due to a missing index.
     pub(crate) fn warn_of_scans(
         &self,
-        access_path: &AccessPath,
-        order: Option<&Order>,
+        plan: &SelectPlan,
         name: &str,
         warnings: &mut Vec<String>,
     ) -> Result<(), ApiError> {
+        let access_path = &plan.access_path;
         if access_path.scans {
             let what = match access_path.residual {
                 Some(_) if access_path.leaves_only_read_rule() => "access rule",
@@ -46,9 +46,10 @@ impl Binder<'_> {
                 None => "order",
             };
             let what = format!("The {what} of \"{name}\"");
-            self.report_scan(&what, access_path, order, warnings)?;
+            self.report_scan(&what, access_path, Some(&plan.order), warnings)?;
         }
-        self.warn_of_parts(access_path, name, warnings)
+        self.warn_of_parts(access_path, name, warnings)?;
+        plan.further_paths().try_for_each(|path| self.warn_of_parts(path, name, warnings))
     }
 
     /// The same for a search, which scans without an equality on the `per` of its fields.
@@ -65,7 +66,7 @@ impl Binder<'_> {
         self.warn_of_parts(access_path, name, warnings)
     }
 
-    /// The same for subqueries and fallbacks.
+    /// The same for subqueries.
     pub(super) fn warn_of_parts(
         &self,
         access_path: &AccessPath,
@@ -79,8 +80,7 @@ impl Binder<'_> {
             }
             self.warn_of_parts(part, name, warnings)?;
         }
-        let Some((_, fallback)) = &access_path.fallback else { return Ok(()) };
-        self.warn_of_parts(fallback, name, warnings)
+        Ok(())
     }
 
     pub(super) fn report_scan(

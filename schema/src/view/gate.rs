@@ -167,8 +167,11 @@ impl<'a> View<'a> {
     fn satisfying<'f>(&'f mut self, rule: &'f Filter, ids: &'f [DocumentId]) -> Evaluation<'f, Vec<DocumentId>> {
         Box::pin(async move {
             let mut found = Vec::new();
-            for ids in ids.chunks(BATCH) {
-                let records = self.including_hidden().visible(rule.collection, ids).await?;
+            let mut rest = ids;
+            while !rest.is_empty() {
+                let batch = &rest[..rest.len().min(BATCH)];
+                let (records, count) = self.including_hidden().first_visible(rule.collection, batch).await?;
+                rest = &rest[count..];
                 let matches = self.evaluate(rule, &records).await?;
                 found.extend(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id));
             }

@@ -1,14 +1,16 @@
 //! Work on records, under the meter of the view's transaction: it ends at the deadline, and lets other requests run.
 
-use super::View;
+use super::{Record, View};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, Key, Space};
+use vivarium_storage::{Cell, CollectionId, DocumentId, Key, Space, key};
 
 /// So many documents are read without a look at their size.
 pub(super) const DOCUMENTS_AT_ONCE: usize = 64;
+/// A batch of candidates ends once its documents take this part of the operation's memory.
+const BATCH_SHARE: usize = 8;
 
 impl View<'_> {
     /// Runs synchronous work as a section of the meter.
@@ -54,6 +56,64 @@ impl View<'_> {
         let mut cells = self.transaction.get_first(keys).await?;
         while cells.len() < keys.len() {
             hold_documents(cells.iter().flatten().map(|cell| cell.value.len()).sum()).await?;
+            let rest = &keys[cells.len()..];
+            cells.extend(self.transaction.get_first(rest).await?);
+        }
+        Ok(cells)
+    }
+
+    /// As [`View::visible`], for a caller that reads on: long documents end the batch before `ids` end. Also returns how
+    /// many of `ids` the batch covers.
+    pub(crate) async fn first_visible(
+        &mut self,
+        collection: CollectionId,
+        mut ids: &[DocumentId],
+    ) -> Result<(Vec<Record>, usize), TransactionError> {
+        if ids.len() > DOCUMENTS_AT_ONCE && !self.policy.is_some_and(|policy| policy.hides_past(collection)) {
+            if let Some(batch) = Box::pin(self.sorted_batch(collection, ids)).await? {
+                return Ok(batch);
+            }
+            ids = &ids[..DOCUMENTS_AT_ONCE];
+        }
+        Ok((self.fetch(collection, ids).await?, ids.len()))
+    }
+
+    /// As [`View::first_visible`], reading in the order of the keys. `None` if the batch ends early and `ids` have
+    /// another order, so that it does not cover their beginning.
+    async fn sorted_batch(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Option<(Vec<Record>, usize)>, TransactionError> {
+        let mut sorted = ids.to_vec();
+        sorted.sort_unstable();
+        sorted.dedup();
+        let is_ascending = sorted == ids;
+        let keys: Vec<Key> = sorted.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let cells = self.first_documents(&keys).await?;
+        if cells.len() < keys.len() && !is_ascending {
+            return Ok(None);
+        }
+        let count = cells.len();
+        let mut stored = Vec::with_capacity(count);
+        stored.extend(sorted.into_iter().zip(cells).filter_map(|(id, cell)| Some((id, cell?))));
+        let found = self.admit(self.collection(collection), stored).await?;
+        if is_ascending {
+            return Ok(Some((found, count)));
+        }
+        let place = |id: &DocumentId| found.binary_search_by_key(id, |record| record.id).ok();
+        Ok(Some((ids.iter().filter_map(place).map(|at| found[at].clone()).collect(), ids.len())))
+    }
+
+    /// As [`View::documents`], but the cells end before the keys once they fill a batch.
+    async fn first_documents(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>, TransactionError> {
+        let mut cells = self.transaction.get_first(keys).await?;
+        while cells.len() < keys.len() {
+            let bytes: usize = cells.iter().flatten().map(|cell| cell.value.len()).sum();
+            self.transaction.claim().hold(Holding::Documents, bytes).await?;
+            if self.transaction.claim().exceeds_limit(bytes.saturating_mul(BATCH_SHARE)) {
+                break;
+            }
             let rest = &keys[cells.len()..];
             cells.extend(self.transaction.get_first(rest).await?);
         }

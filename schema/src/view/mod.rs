@@ -6,6 +6,7 @@
 //! planner uses those alone only where the index proves the rule.
 
 mod any_relative;
+mod attempt;
 mod columns;
 mod derive;
 mod erasure;
@@ -50,6 +51,8 @@ use crate::{Input, PathItem, TransactionError};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Version, key};
 
+pub use attempt::PathAttempt;
+pub(crate) use attempt::Tried;
 pub(crate) use columns::{ColumnBatch, ColumnScan};
 pub(crate) use derive::{Derived, overflow};
 pub(crate) use erasure::ErasedRecords;
@@ -141,16 +144,6 @@ impl<'a> View<'a> {
     /// How many batches have been read so far.
     pub(crate) fn batches(&self) -> u64 {
         self.transaction.batches()
-    }
-
-    /// See [`Transaction::rows_read`].
-    pub(crate) fn rows_read(&self) -> u64 {
-        self.transaction.rows_read()
-    }
-
-    /// See [`Transaction::count_as_speculative`].
-    pub(crate) fn count_as_speculative(&mut self, since: u64) {
-        self.transaction.count_as_speculative(since);
     }
 
     /// How long the reads so far have waited for other nodes.

@@ -219,6 +219,11 @@ impl RowBatch {
         self.len() == 0
     }
 
+    /// Whether [`RowBatch::records`] has no documents to fetch.
+    pub(crate) fn has_documents(&self) -> bool {
+        matches!(self.source, ScanSource::Collection(_)) && self.ids.is_empty()
+    }
+
     pub(crate) fn truncate(&mut self, len: usize) {
         self.rows.truncate(len);
         self.ids.truncate(len);

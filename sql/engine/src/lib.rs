@@ -35,7 +35,7 @@ pub use parse::{
 };
 pub use source::{
     Column, Comparison, DataSource, Explained, Filter, Index, LockStrength, LockWait, Lookup, MemoryAccount, Order,
-    Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,
+    Reads, Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, Supplied, prepare};

@@ -71,6 +71,15 @@ impl Session for TimeZone {
     }
 }
 
+/// How the reads of a [`DataSource::attempt`] count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reads {
+    /// They replace reads that the statement would otherwise make.
+    Needed,
+    /// The statement could have done without them, so they must not make it exceed the source's limit on reads.
+    Speculative,
+}
+
 /// The tables and functions that a statement sees.
 pub trait DataSource: Session + Send + Sync {
     /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.
@@ -97,14 +106,10 @@ pub trait DataSource: Session + Send + Sync {
         0
     }
 
-    /// Reports that the reads since [`DataSource::rows_read`] was `since` only served to choose a plan.
-    fn count_as_speculative(&self, _since: u64) -> Result<()> {
+    /// Runs work that may make the statement quicker, at most once. The work says how its reads count.
+    fn attempt(&self, work: &mut dyn FnMut() -> Reads) -> Result<()> {
+        work();
         Ok(())
-    }
-
-    /// Whether the statement may read a table, drop that work, and read it again.
-    fn may_read_twice(&self, _table: &Table) -> bool {
-        true
     }
 
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row,
+    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Reads, Result, Row,
     RowLock, Rows, Scan, Scanned, Session, Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type,
     Value,
 };
@@ -92,7 +92,7 @@ impl TableSource {
 
     /// How many records and index entries the transaction may still read.
     pub(super) fn reads_left(&self) -> u64 {
-        self.context.database.limits().rows_read_max.saturating_sub(self.rows_read())
+        self.with(|transaction| Ok(transaction.reads_left())).unwrap_or(0)
     }
 
     /// `pg_dump` turns `row_security` off, so that it fails rather than write a part of a table.
@@ -307,15 +307,14 @@ impl DataSource for TableSource {
         self.size(self.schema.table(&[&table.schema, &table.name]).ok()?.collection)
     }
 
-    fn count_as_speculative(&self, since: u64) -> Result<()> {
-        self.with(|transaction| {
-            transaction.count_as_speculative(since);
-            Ok(())
-        })
-    }
-
-    fn may_read_twice(&self, table: &Table) -> bool {
-        self.estimate(table).is_some_and(|rows| rows < self.reads_left() / 2)
+    fn attempt(&self, work: &mut dyn FnMut() -> Reads) -> Result<()> {
+        let Some(attempt) = lock(&self.transaction).as_mut().and_then(Interactive::attempt) else { return Ok(()) };
+        if work() == Reads::Speculative
+            && let Some(open) = lock(&self.transaction).as_mut()
+        {
+            open.count_as_speculative(attempt);
+        }
+        Ok(())
     }
 
     fn refuses_scans(&self) -> bool {

@@ -97,7 +97,7 @@ async fn forks_share_the_limit_on_speculative_reads() {
     let (_dir, node) = new_node().await;
     let version = write(&node, "a", "1").await;
     let mut parent = begin(&node).await;
-    parent.limit_reads(ReadLimit { rows_max: 1, speculative_rows_max: 3, deadline: soon() });
+    parent.limit_reads(ReadLimit { rows_max: 1, speculative_rows_max: 3, allows_attempts: true, deadline: soon() });
     get(&mut parent, "a").await;
     parent.count_as_speculative(0);
     for counted in [0, 0, 1] {
@@ -114,7 +114,7 @@ async fn forks_share_the_read_limit_and_stay_within_the_snapshot() {
     let (_dir, node) = new_node().await;
     let version = write(&node, "a", "1").await;
     let (mut parent, later) = (begin(&node).await, Version(version.0 + 1));
-    parent.limit_reads(ReadLimit { rows_max: 3, speculative_rows_max: 0, deadline: soon() });
+    parent.limit_reads(ReadLimit { rows_max: 3, speculative_rows_max: 0, allows_attempts: true, deadline: soon() });
     get(&mut parent, "a").await;
     for _ in 0..2 {
         get(&mut parent.at(version).unwrap(), "a").await;

@@ -84,14 +84,24 @@ async fn reads_end_at_their_limit() {
     fill(&node).await;
     let all = Scan { range: range("row", "s"), reverse: false, limit: usize::MAX };
     let mut transaction = begin(&node).await;
-    transaction.limit_reads(ReadLimit { rows_max: 13_000, speculative_rows_max: 0, deadline: soon() });
+    transaction.limit_reads(ReadLimit {
+        rows_max: 13_000,
+        speculative_rows_max: 0,
+        allows_attempts: true,
+        deadline: soon(),
+    });
     assert_eq!(transaction.scan_many(ROWS, std::slice::from_ref(&all)).await.unwrap()[0].len(), ROWS_THERE);
     assert!(matches!(
         transaction.scan_many(ROWS, std::slice::from_ref(&all)).await,
         Err(Error::ReadsTooMuch { limit: 13_000 })
     ));
     let mut transaction = begin(&node).await;
-    transaction.limit_reads(ReadLimit { rows_max: 13_000, speculative_rows_max: 0, deadline: now() });
+    transaction.limit_reads(ReadLimit {
+        rows_max: 13_000,
+        speculative_rows_max: 0,
+        allows_attempts: true,
+        deadline: now(),
+    });
     assert!(matches!(transaction.scan_many(ROWS, &[all]).await, Err(Error::DeadlineExceeded)));
 }
 

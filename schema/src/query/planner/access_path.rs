@@ -30,13 +30,10 @@ pub(crate) struct AccessPath {
     pub(crate) scans: bool,
     /// It is a subquery of a rule, which sees all records.
     pub(crate) is_of_rule: bool,
-    /// It is tried without an estimate in its favour, so the search for its ids counts as speculative reads.
+    /// It is tried without an estimate in its favour, so the search for its ids is an attempt of its own.
     pub(crate) is_speculative: bool,
     pub(crate) rows: f64,
     pub(crate) cost: f64,
-    /// The path that is used instead if this one collects more than that many entries, selected records or ties. With
-    /// fewer entries, its index may still supply the order. See also [`AccessPath::sampled_records`].
-    pub(crate) fallback: Option<(usize, Box<AccessPath>)>,
 }
 
 /// An access method.
@@ -138,14 +135,6 @@ impl AccessPath {
     /// True if it streams in exactly the requested order.
     pub(crate) fn needs_no_sort(&self) -> bool {
         self.streams() && !self.sorts_ties
-    }
-
-    /// True if no page has to sort all matches, or a run of ties.
-    pub(crate) fn has_cheap_pages(&self) -> bool {
-        match &self.fallback {
-            Some((_, fallback)) => !self.sorts_ties && fallback.has_cheap_pages(),
-            None => self.needs_no_sort(),
-        }
     }
 
     /// True if it streams for a page with these outputs: the matches of a filter can be counted only by reading all.

@@ -1,6 +1,7 @@
 //! Planning an aggregate: from the ends of indexes or from a covering index if that is cheaper, else from the records.
 
 use super::access_path::{Access, AccessPath, Element};
+use super::alternatives::{Alternative, Paths};
 use super::optimizer::Requirements;
 use super::{Planner, SelectPlan};
 use crate::catalog::{Collection, Field, Index};
@@ -15,6 +16,8 @@ use vivarium_storage::{FieldId, meter};
 #[derive(Debug)]
 pub(crate) struct AggregatePlan {
     pub(crate) access_path: AccessPath,
+    /// The paths that take over, in order, if the access path gives up.
+    pub(crate) alternatives: Vec<Alternative>,
     /// For a covering index, the role of each element up to the last one that is needed.
     pub(crate) columns: Option<Vec<Column>>,
     /// If only minima and maxima are wanted: selects of the records that have them, which are all that is aggregated.
@@ -39,7 +42,8 @@ impl AggregatePlan {
     /// An aggregate that is fed with records.
     pub(super) fn of_records(access_path: AccessPath, aggregate: Aggregate) -> AggregatePlan {
         let Aggregate { aggregations, keys, groups, .. } = aggregate;
-        AggregatePlan { access_path, columns: None, ends: Vec::new(), aggregations, keys, groups }
+        let alternatives = Vec::new();
+        AggregatePlan { access_path, alternatives, columns: None, ends: Vec::new(), aggregations, keys, groups }
     }
 
     pub(super) fn new(
@@ -61,10 +65,10 @@ impl AggregatePlan {
         };
         let covering =
             AccessPath::covering(planner, collection, requirements, &fields).filter(|_| !fields.iter().any(is_masked));
-        let fetching = AccessPath::of(planner, collection, requirements);
-        let covering = covering.filter(|covering| covering.cost <= fetching.cost && !has_nodes);
+        let fetching = Paths::new(planner, collection, requirements);
+        let covering = covering.filter(|covering| covering.cost <= fetching.first.cost && !has_nodes);
         let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
-        let access_path = covering.unwrap_or(fetching);
+        let Paths { first: access_path, alternatives, .. } = covering.map_or(fetching, Paths::of);
         let of_field = |aggregation| ends(planner, collection, requirements, aggregation);
         let ends = aggregations.iter().filter(|_| is_uncounted).map(of_field).collect::<Option<Vec<_>>>();
         let ends = Vec::from_iter(ends.into_iter().flatten().flatten());
@@ -73,9 +77,10 @@ impl AggregatePlan {
         let cost: f64 = ends.iter().map(|end| end.access_path.cost).sum();
         if let Some(first) = ends.first().filter(|_| are_seeks || cost < access_path.cost) {
             let access_path = first.access_path.clone();
-            return AggregatePlan { access_path, columns: None, ends, aggregations, keys, groups };
+            let alternatives = Vec::new();
+            return AggregatePlan { access_path, alternatives, columns: None, ends, aggregations, keys, groups };
         }
-        AggregatePlan { access_path, columns, ends: Vec::new(), aggregations, keys, groups }
+        AggregatePlan { access_path, alternatives, columns, ends: Vec::new(), aggregations, keys, groups }
     }
 
     /// The selections of each group's records. They need a pass over the records.

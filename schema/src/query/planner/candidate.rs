@@ -262,7 +262,6 @@ impl<'a> PathEnumerator<'a> {
             rows,
             cost,
             is_speculative: false,
-            fallback: None,
         }
     }
 

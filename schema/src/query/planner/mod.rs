@@ -1,15 +1,15 @@
 //! The planner: chooses the cheapest access path for a select.
 //!
 //! `filter_to_index_range` finds the bounds that a filter puts on indexed fields, `candidate` and `combine` enumerate access paths,
-//! `index_order` tells which of them have the order, `cost` prices them, `optimizer` picks one and `fallback` a second,
-//! `subquery_path` adds one whose estimate says little, and `key_ranges` encodes their bounds as ranges of keys.
+//! `index_order` tells which of them have the order, `cost` prices them, `optimizer` picks one, `subquery_path` adds one
+//! whose estimate says little, `alternatives` puts them in order, and `key_ranges` encodes their bounds as ranges of keys.
 
 pub(crate) mod access_path;
 pub(crate) mod aggregate;
+pub(crate) mod alternatives;
 mod candidate;
 mod combine;
 pub(crate) mod cost;
-mod fallback;
 mod filter_to_index_range;
 pub(crate) mod index_advice;
 mod index_order;
@@ -29,6 +29,7 @@ use crate::search::{Search, TypoScope};
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
+use alternatives::{Alternative, Cutoff, Paths};
 use optimizer::Requirements;
 use place::Circles;
 use std::sync::Arc;
@@ -60,7 +61,12 @@ pub struct Planner<'a> {
 /// A select with its access paths chosen.
 #[derive(Debug)]
 pub struct SelectPlan {
+    /// The path that is tried first.
     pub(crate) access_path: AccessPath,
+    /// The paths that take over, in order, if the access path gives up.
+    pub(crate) alternatives: Vec<Alternative>,
+    /// For a page that counts the ids of its access path: an index along which it may find those ids in order.
+    pub(crate) order_index: Option<Box<AccessPath>>,
     /// Tried before the access path, which remains for pages that no circle holds.
     pub(crate) circles: Option<Box<Circles>>,
     pub(crate) via: Option<RelationPath>,
@@ -109,14 +115,16 @@ impl Planner<'_> {
             });
             let typo_scope = self.typo_scope(collection, via, &search);
             let search = Some(SearchPlan { search, is_indexed, nearest, typo_scope });
-            return SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates, search };
+            let plan = SelectPlan::new(Paths::of(access_path), via, order, window, outputs);
+            return SelectPlan { aggregates, search, ..plan };
         }
         // One extra record shows whether there is a next page.
         let limit = Some(window.offset + window.count + 1);
         let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
         let planner = Planner { policy: self.policy.filter(|_| !mutant("page-plan-ignores-rules")), ..*self };
-        let mut access_path = AccessPath::of(&planner, collection, &page);
-        let circles = Circles::of(&planner, collection, &page, &access_path).filter(|_| !window.backward).map(Box::new);
+        let mut paths = Paths::new(&planner, collection, &page);
+        let access_path = &mut paths.first;
+        let circles = Circles::of(&planner, collection, &page, access_path).filter(|_| !window.backward).map(Box::new);
         // No index could serve the nearest of all vectors, so that scan is not due to a missing one.
         let is_unfiltered = |rest: &Filter| rest.root.is_only_balls() && !self.hides(collection.id);
         let is_intended = access_path.residual.as_ref().is_none_or(is_unfiltered)
@@ -125,7 +133,7 @@ impl Planner<'_> {
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
-        SelectPlan { access_path, circles, via, order, window, outputs, aggregates, search: None }
+        SelectPlan { circles, aggregates, ..SelectPlan::new(paths, via, order, window, outputs) }
     }
 
     /// `None` also if it would scan the collection, for lack of an equality on a `per`.
@@ -147,8 +155,8 @@ impl Planner<'_> {
         assert!(search.is_none(), "a search is read at once");
         let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
         let all = Requirements { order: &order, ..Requirements::unordered(predicate.as_ref(), via) };
-        let access_path = AccessPath::of(self, collection, &all);
-        SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates: Vec::new(), search: None }
+        let paths = Paths::new(self, collection, &all);
+        SelectPlan::new(paths, via, order, window, outputs)
     }
 
     /// Whether some records of the collection may be hidden.
@@ -163,6 +171,21 @@ impl Planner<'_> {
 }
 
 impl SelectPlan {
+    fn new(paths: Paths, via: Option<RelationPath>, order: Order, window: Window, outputs: Outputs) -> SelectPlan {
+        SelectPlan {
+            access_path: paths.first,
+            alternatives: paths.alternatives,
+            order_index: paths.order_index,
+            circles: None,
+            via,
+            order,
+            window,
+            outputs,
+            aggregates: Vec::new(),
+            search: None,
+        }
+    }
+
     /// True if the access path yields records in the select's order, so that nothing is sorted.
     pub fn is_ordered(&self) -> bool {
         self.access_path.ordered
@@ -173,6 +196,7 @@ impl SelectPlan {
         let mut found = Vec::new();
         if self.reads_window() {
             add_indexes(&self.access_path, &mut found);
+            self.further_paths().for_each(|path| add_indexes(path, &mut found));
             self.circles.iter().for_each(|circles| add_indexes(&circles.access_path, &mut found));
         }
         found.extend(self.nearest().into_iter().flat_map(SelectPlan::indexes));
@@ -181,6 +205,32 @@ impl SelectPlan {
             found.extend(aggregate.ends.iter().flat_map(SelectPlan::indexes));
         }
         found
+    }
+
+    /// Its alternatives, without a last one that serves only where the operation would otherwise be refused.
+    pub(crate) fn expected_alternatives(&self) -> &[Alternative] {
+        match self.alternatives.split_last() {
+            Some((last, others)) if last.cutoff == Cutoff::Limits => others,
+            _ => &self.alternatives,
+        }
+    }
+
+    /// The paths that it expects to read besides its first.
+    pub(crate) fn further_paths(&self) -> impl Iterator<Item = &AccessPath> {
+        let alternatives = self.expected_alternatives().iter().map(|alternative| &alternative.path);
+        alternatives.chain(self.order_index.as_deref())
+    }
+
+    /// True if no page has to sort all matches, or a run of ties.
+    pub(crate) fn has_cheap_pages(&self) -> bool {
+        let alternatives = self.expected_alternatives();
+        let last = alternatives.last().map_or(&self.access_path, |alternative| &alternative.path);
+        last.needs_no_sort() && !self.access_path.sorts_ties && self.further_paths().all(|path| !path.sorts_ties)
+    }
+
+    /// Replaces its access path, which has given up, with the first alternative.
+    pub(crate) fn fall_back(&mut self) {
+        self.access_path = self.alternatives.remove(0).path;
     }
 
     /// The select whose records are fused with those of its search.
@@ -193,11 +243,13 @@ impl SelectPlan {
         self.outputs != Outputs::default()
     }
 
-    /// The same access path for the first `count` records, without aggregates.
+    /// The same access paths for the first `count` records, without aggregates.
     pub(crate) fn with_limit(&self, count: usize) -> SelectPlan {
         let (access_path, order) = (self.access_path.clone(), self.order.clone());
         SelectPlan {
             access_path,
+            alternatives: self.alternatives.clone(),
+            order_index: self.order_index.clone(),
             circles: self.circles.clone(),
             order,
             window: Window { count, ..self.window.clone() },
@@ -222,7 +274,4 @@ fn add_indexes(access_path: &AccessPath, found: &mut Vec<IndexId>) {
         Access::Intersection(_) | Access::Union { .. } => {}
     }
     access_path.parts().into_iter().for_each(|part| add_indexes(part, found));
-    if let Some((_, fallback)) = &access_path.fallback {
-        add_indexes(fallback, found);
-    }
 }

@@ -1,7 +1,8 @@
-//! Picks the cheapest access path, and a fallback in case its estimate is wrong.
+//! Picks the cheapest access path, and alternatives in case its estimate is wrong.
 
 use super::Planner;
 use super::access_path::{Access, AccessPath};
+use super::alternatives::Paths;
 use super::candidate::{Candidate, PathEnumerator};
 use crate::catalog::{AccessOperation, Collection};
 use crate::filter::Filter;
@@ -35,9 +36,9 @@ impl<'a> Requirements<'a> {
     }
 }
 
-impl AccessPath {
-    /// The cheapest access path.
-    pub(crate) fn of(planner: &Planner<'_>, collection: &Collection, requirements: &Requirements<'_>) -> AccessPath {
+impl Paths {
+    /// The cheapest access path, with its alternatives.
+    pub(super) fn new(planner: &Planner<'_>, collection: &Collection, requirements: &Requirements<'_>) -> Paths {
         let joined = with_rules(planner, collection.id, requirements.filter);
         let given = requirements.filter;
         let requirements = &Requirements { filter: joined.as_deref(), ..*requirements };
@@ -65,11 +66,14 @@ impl AccessPath {
         {
             access_path.rows = access_path.rows.min(limit as f64);
         }
-        access_path.fallback = enumerator.fallback(&access_path, &mut candidates);
-        match by_subqueries {
-            Some(other) => enumerator.with_subquery_path(access_path, other),
-            None => access_path,
-        }
+        enumerator.ordered_paths(access_path, by_subqueries, candidates)
+    }
+}
+
+impl AccessPath {
+    /// The path that would be tried first, for a reader that tries no other.
+    fn of(planner: &Planner<'_>, collection: &Collection, requirements: &Requirements<'_>) -> AccessPath {
+        AccessPath { is_speculative: false, ..Paths::new(planner, collection, requirements).first }
     }
 
     /// The access path of a search, and whether it reads the indexes of words: see [`super::SearchPlan`].

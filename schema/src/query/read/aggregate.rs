@@ -1,18 +1,19 @@
 //! Feeds a select's aggregators: from a covering index, from columns, or else from the records.
 
 use super::accumulator::AggregateBudget;
+use super::fetch::Fetch;
 use super::groups::Aggregator;
-use super::index_ids::CandidateIds;
 use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
 use super::{BATCH, Reader};
 use crate::TransactionError;
-use crate::filter::{Derivation, Filter};
+use crate::filter::Derivation;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
+use crate::query::planner::alternatives::Alternative;
 use crate::query::planner::key_ranges::key_ranges;
-use crate::view::{Record, ScanSource};
+use crate::view::{Record, ScanSource, Tried};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
@@ -27,6 +28,7 @@ const ENTRIES_AT_ONCE: usize = 1_000_000;
 #[derive(Clone, Copy)]
 struct Pass<'p> {
     access_path: &'p AccessPath,
+    alternatives: &'p [Alternative],
     fields: &'p [FieldId],
     /// Those of the fields that are derived.
     derivations: &'p [Derivation],
@@ -74,7 +76,12 @@ impl Reader<'_> {
             let fields: Vec<FieldId> =
                 plans.iter().flat_map(|plan| fields_to_read(&plan.keys, &plan.aggregations)).collect();
             let derivations = self.view.derivations(first.access_path.collection, &fields)?;
-            let pass = Pass { access_path: &first.access_path, fields: &fields, derivations: &derivations };
+            let pass = Pass {
+                access_path: &first.access_path,
+                alternatives: &first.alternatives,
+                fields: &fields,
+                derivations: &derivations,
+            };
             match hits {
                 Some(hits) => Box::pin(self.aggregate_hits(pass, hits, &mut aggregators, &mut budget)).await?,
                 None => self.aggregate_records(pass, distinct.as_deref(), &mut aggregators, &mut budget).await?,
@@ -234,20 +241,20 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The records that match a filter. Of its fields, they have the derived ones, and null in references to hidden records.
+    /// The matching records of the next batch; `None` after the last batch. Of the fields of the pass, they have the
+    /// derived ones, and null in references to hidden records.
     async fn aggregate_inputs(
         &mut self,
-        Pass { access_path, fields, derivations }: Pass<'_>,
-        filter: Option<&Filter>,
-        found: Vec<Record>,
-    ) -> Result<Vec<Record>, TransactionError> {
-        let mut records = self.matching(filter, found).await?;
+        Pass { access_path, fields, derivations, .. }: Pass<'_>,
+        fetch: &mut Fetch<'_>,
+    ) -> Result<Option<Vec<Record>>, TransactionError> {
+        let Some(mut records) = self.fetch_matching(fetch).await? else { return Ok(None) };
         if !derivations.is_empty() {
             Box::pin(self.view.fill_derived(derivations, &mut records)).await?;
         }
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
-        Ok(records)
+        Ok(Some(records))
     }
 
     /// Feeds the hits of each parent to its aggregators.
@@ -259,10 +266,9 @@ impl Reader<'_> {
         budget: &mut AggregateBudget,
     ) -> Result<(), TransactionError> {
         for (parent, hits) in hits.iter().enumerate() {
-            for ids in hits.chunks(BATCH) {
-                self.check_deadline()?;
-                let found = self.records(pass.access_path.collection, ids).await?;
-                for record in self.aggregate_inputs(pass, None, found).await? {
+            let mut fetch = Fetch::of_ids(pass.access_path.collection, hits, None);
+            while let Some(records) = self.aggregate_inputs(pass, &mut fetch).await? {
+                for record in records {
                     aggregates.iter_mut().try_for_each(|each| each[parent].record(&record, budget))?;
                 }
                 self.rank_nodes(aggregates).await?;
@@ -293,47 +299,39 @@ impl Reader<'_> {
             let elements = self.resolved_elements(access_path).await?;
             let pairs = self.related_pairs(access_path, &elements, parents).await?;
             for pairs in pairs.chunks(BATCH) {
-                self.check_deadline()?;
                 let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
                 ids.dedup();
-                let found = self.records(access_path.collection, &ids).await?;
-                let matched = self.aggregate_inputs(pass, access_path.residual.as_ref(), found).await?;
-                for (id, parent) in pairs {
-                    if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                        add(aggregates, *parent, &matched[at], budget)?;
+                let mut fetch = Fetch::of_ids(access_path.collection, &ids, access_path.residual.as_ref());
+                while let Some(matched) = self.aggregate_inputs(pass, &mut fetch).await? {
+                    for (id, parent) in pairs {
+                        if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
+                            add(aggregates, *parent, &matched[at], budget)?;
+                        }
                     }
+                    self.rank_nodes(aggregates).await?;
                 }
-                self.rank_nodes(aggregates).await?;
             }
             return Ok(());
         }
-        if let Access::Documents { .. } = access_path.access {
-            let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
-            if uncovered.iter().all(|each| each.bound.nodes().is_empty())
-                && Box::pin(self.aggregate_columns((access_path, fields), &mut uncovered, budget)).await?
-            {
-                return Ok(());
-            }
-            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
-            stream.narrow(&mut self.view, access_path.residual.as_ref()).await;
-            loop {
-                let rows = stream.next_piece(&mut self.view, BATCH).await?;
-                self.record_step(access_path, rows.len(), None);
-                if rows.is_empty() {
+        let mut path = access_path;
+        let mut alternatives = pass.alternatives.iter();
+        let mut fetch = loop {
+            if let Access::Documents { .. } = path.access {
+                let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
+                if uncovered.iter().all(|each| each.bound.nodes().is_empty())
+                    && Box::pin(self.aggregate_columns((path, fields), &mut uncovered, budget)).await?
+                {
                     return Ok(());
                 }
-                let found = rows.records(&mut self.view).await?;
-                for record in self.aggregate_inputs(pass, access_path.residual.as_ref(), found).await? {
-                    add(aggregates, 0, &record, budget)?;
-                }
-                self.rank_nodes(aggregates).await?;
+                break self.fetch_collection(path).await;
             }
-        }
-        let CandidateIds { ids, complete } = self.all_candidate_ids(access_path).await?;
-        for ids in ids.chunks(BATCH) {
-            self.check_deadline()?;
-            let found = self.records(access_path.collection, ids).await?;
-            for record in self.aggregate_inputs(pass, access_path.remaining_filter(complete), found).await? {
+            match self.collect_ids(path, usize::MAX).await? {
+                Tried::Done(candidates) => break Fetch::of_candidates(path, candidates),
+                Tried::GaveUp => path = &alternatives.next().expect("the last path does not give up").path,
+            }
+        };
+        while let Some(records) = self.aggregate_inputs(pass, &mut fetch).await? {
+            for record in records {
                 add(aggregates, 0, &record, budget)?;
             }
             self.rank_nodes(aggregates).await?;

@@ -4,7 +4,8 @@
 //! the predicate, and that have any of the words. Typos may be decided by more records that the caller may read. Both are
 //! the same with and without an index.
 
-use super::{BATCH, Reader};
+use super::Reader;
+use super::fetch::Fetch;
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::{SearchPlan, SelectPlan};
@@ -163,10 +164,10 @@ impl Reader<'_> {
         search: &Search,
         hits: &mut [(DocumentId, f64)],
     ) -> Result<(), TransactionError> {
-        for hits in hits.chunks_mut(BATCH) {
-            self.check_deadline()?;
-            let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
-            for record in self.records(list.access_path.collection, &ids).await? {
+        let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
+        let mut fetch = Fetch::of_ids(list.access_path.collection, &ids, None);
+        while let Some(records) = self.fetch_matching(&mut fetch).await? {
+            for record in records {
                 hits[ids.partition_point(|id| *id < record.id)].1 *= search.boost(record.document());
             }
         }
@@ -205,10 +206,8 @@ impl Reader<'_> {
             None
         };
         let (mut passing, untested) = tested.map_or((Vec::new(), ids), |passing| (passing, Vec::new()));
-        for ids in untested.chunks(BATCH) {
-            self.check_deadline()?;
-            let found = self.records(access_path.collection, ids).await?;
-            let records = self.matching(access_path.residual.as_ref(), found).await?;
+        let mut fetch = Fetch::of_ids(access_path.collection, &untested, access_path.residual.as_ref());
+        while let Some(records) = self.fetch_matching(&mut fetch).await? {
             let add = |at: usize| {
                 let record = &records[at];
                 if let Source::Records(_) | Source::Reached(_) = source {

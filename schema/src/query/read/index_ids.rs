@@ -2,11 +2,12 @@
 //!
 //! The ids are sorted, distinct and a superset of the matches. The residual filter is applied to their records.
 
+use super::fetch::Fetch;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
 use crate::query::planner::key_ranges::key_ranges;
-use crate::view::{IndexRef, ScanSource};
+use crate::view::{IndexRef, ScanSource, Tried};
 use std::collections::BTreeSet;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
@@ -28,6 +29,12 @@ pub(super) struct CandidateIds {
     pub(super) complete: bool,
 }
 
+impl CandidateIds {
+    fn at_most(self, most: usize) -> Tried<CandidateIds> {
+        if self.ids.len() <= most { Tried::Done(self) } else { Tried::GaveUp }
+    }
+}
+
 impl Reader<'_> {
     /// The elements of a path through an index, with their subqueries resolved. Other paths have none.
     pub(super) async fn resolved_elements(&mut self, path: &AccessPath) -> Result<Vec<Element>, TransactionError> {
@@ -39,28 +46,29 @@ impl Reader<'_> {
 
     /// Runs the subqueries among the bounds and replaces them with their ids.
     pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, TransactionError> {
-        Ok(self.resolve_within(elements, usize::MAX).await?.expect("nothing is more than the most"))
+        Ok(self.resolve_within(elements, usize::MAX).await?.without_cutoff())
     }
 
-    /// As [`Reader::resolve_subqueries`]; `None` if one of them is too large for `most`.
+    /// As [`Reader::resolve_subqueries`], but gives up if one of them is too large for `most`.
     pub(super) async fn resolve_within(
         &mut self,
         elements: &[Element],
         most: usize,
-    ) -> Result<Option<Vec<Element>>, TransactionError> {
+    ) -> Result<Tried<Vec<Element>>, TransactionError> {
         let mut resolved = Vec::with_capacity(elements.len());
         for element in elements {
             let bound = match &element.bound {
                 ElementBound::Selected(access_path) => {
                     let mut reader = self.subquery_reader(access_path);
-                    let Some(ids) = Box::pin(reader.matching_ids(access_path, most)).await? else { return Ok(None) };
+                    let selected = Box::pin(reader.matching_ids(access_path, most)).await?;
+                    let Tried::Done(ids) = selected else { return Ok(Tried::GaveUp) };
                     ElementBound::Values(ids.into_iter().map(Value::Uuid).collect())
                 }
                 other => other.clone(),
             };
             resolved.push(Element { encoder: element.encoder.clone(), bound });
         }
-        Ok(Some(resolved))
+        Ok(Tried::Done(resolved))
     }
 
     /// The reader for a subquery. Its ids are transient, so nothing is charged to this reader's budget.
@@ -71,76 +79,66 @@ impl Reader<'_> {
 
     /// The sorted ids of all records that match an access path and its filter.
     pub(super) async fn all_matching_ids(&mut self, path: &AccessPath) -> Result<Vec<DocumentId>, TransactionError> {
-        Ok(self.matching_ids(path, usize::MAX).await?.expect("nothing is more than the most"))
+        Ok(self.matching_ids(path, usize::MAX).await?.without_cutoff())
     }
 
-    /// As [`Reader::all_matching_ids`]; `None` if an index leads to more than `most` of them, or to far more
+    /// As [`Reader::all_matching_ids`], but gives up if an index leads to more than `most` of them, or to far more
     /// candidates.
     async fn matching_ids(
         &mut self,
         access_path: &AccessPath,
         most: usize,
-    ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
-        if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
-            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
-            stream.narrow(&mut self.view, filter.as_ref()).await;
-            let mut ids = Vec::new();
-            loop {
-                let began = self.start_step();
-                let rows = stream.next_piece(&mut self.view, BATCH).await?;
-                self.record_step(access_path, rows.len(), began);
-                if rows.is_empty() {
-                    return Ok(Some(ids));
-                }
-                let records = rows.records(&mut self.view).await?;
-                let records = self.matching(filter.as_ref(), records).await?;
-                ids.extend(records.iter().map(|record| record.id));
+    ) -> Result<Tried<Vec<DocumentId>>, TransactionError> {
+        let is_scan = matches!(access_path.access, Access::Documents { .. });
+        let mut fetch = if is_scan {
+            self.fetch_collection(access_path).await.timed()
+        } else {
+            let began = self.start_step();
+            let slack = if access_path.residual.is_some() { CANDIDATES_FOR_EACH_MATCH } else { 1 };
+            let candidates = self.candidate_ids(access_path, most.saturating_mul(slack)).await?;
+            self.record_step(access_path, 0, began);
+            let Tried::Done(candidates) = candidates else { return Ok(Tried::GaveUp) };
+            if access_path.remaining_filter(candidates.complete).is_none() {
+                return Ok(Tried::Done(candidates.ids));
             }
-        }
-        let began = self.start_step();
-        let slack = if access_path.residual.is_some() { CANDIDATES_FOR_EACH_MATCH } else { 1 };
-        let candidates = self.candidate_ids(access_path, most.saturating_mul(slack)).await?;
-        self.record_step(access_path, 0, began);
-        let Some(CandidateIds { ids, complete }) = candidates else { return Ok(None) };
-        let Some(filter) = access_path.remaining_filter(complete) else { return Ok(Some(ids)) };
+            Fetch::of_candidates(access_path, candidates)
+        };
         let mut matching = Vec::new();
-        for ids in ids.chunks(BATCH) {
-            self.check_deadline()?;
-            let records = self.records(access_path.collection, ids).await?;
-            let records = self.matching(Some(filter), records).await?;
+        while let Some(records) = self.fetch_matching(&mut fetch).await? {
             matching.extend(records.iter().map(|record| record.id));
-            if matching.len() > most {
-                return Ok(None);
+            if !is_scan && matching.len() > most {
+                return Ok(Tried::GaveUp);
             }
         }
-        Ok(Some(matching))
+        Ok(Tried::Done(matching))
     }
 
-    /// All ids that an access yields, before any filter.
-    pub(super) async fn all_candidate_ids(
+    /// As [`Reader::candidate_ids`], for one of a select's own paths. The search of a speculative path is an attempt, so
+    /// all of `limits.rows_read_max` is left for its records.
+    pub(super) async fn collect_ids(
         &mut self,
         access_path: &AccessPath,
-    ) -> Result<CandidateIds, TransactionError> {
-        let read_before = self.view.rows_read();
-        let candidates = self.candidate_ids(access_path, usize::MAX).await?.expect("nothing is more than the most");
-        if access_path.is_speculative {
-            self.view.count_as_speculative(read_before);
-        }
-        Ok(candidates)
+        most: usize,
+    ) -> Result<Tried<CandidateIds>, TransactionError> {
+        let Some(attempt) = self.view.attempt_if(access_path.is_speculative) else { return Ok(Tried::GaveUp) };
+        let candidates = self.candidate_ids(access_path, most).await;
+        attempt.finish(&mut self.view, candidates)
     }
 
-    /// The sorted, distinct ids that an access yields before filtering. `None` if there are more than `most` ids or
+    /// The sorted, distinct ids that an access yields before filtering. It gives up if there are more than `most` ids or
     /// index entries.
     pub(super) async fn candidate_ids(
         &mut self,
         access_path: &AccessPath,
         most: usize,
-    ) -> Result<Option<CandidateIds>, TransactionError> {
+    ) -> Result<Tried<CandidateIds>, TransactionError> {
         let mut complete = true;
         let mut ids = match &access_path.access {
             Access::Ids(ids) => self.view.screened(access_path.collection, ids.clone()).await?,
             Access::Index { index, unique, elements, rest, .. } => {
-                let Some(elements) = self.resolve_within(elements, most).await? else { return Ok(None) };
+                let Tried::Done(elements) = self.resolve_within(elements, most).await? else {
+                    return Ok(Tried::GaveUp);
+                };
                 let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
                     self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
@@ -152,25 +150,31 @@ impl Reader<'_> {
                 // The scan was cut short, so the result is incomplete even if few distinct ids remain.
                 if ids.len() > most {
                     self.record_step(access_path, ids.len(), None);
-                    return Ok(None);
+                    return Ok(Tried::GaveUp);
                 }
                 ids
             }
             Access::SemiJoin { relation, from } => {
                 let mut reader = self.subquery_reader(from);
-                let Some(selected) = Box::pin(reader.matching_ids(from, most)).await? else { return Ok(None) };
+                let Tried::Done(selected) = Box::pin(reader.matching_ids(from, most)).await? else {
+                    return Ok(Tried::GaveUp);
+                };
                 let ids = reader.semi_join(relation, from.collection, &selected, access_path.collection).await?;
                 self.view.screened(access_path.collection, ids).await?
             }
             Access::Intersection(parts) => {
-                let Some(candidates) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };
+                let Tried::Done(candidates) = Box::pin(self.intersect(parts, most)).await? else {
+                    return Ok(Tried::GaveUp);
+                };
                 complete = candidates.complete;
                 candidates.ids
             }
             Access::Union { parts, .. } => {
                 let mut ids = Vec::new();
                 for part in parts {
-                    let Some(candidates) = Box::pin(self.candidate_ids(part, most)).await? else { return Ok(None) };
+                    let Tried::Done(candidates) = Box::pin(self.candidate_ids(part, most)).await? else {
+                        return Ok(Tried::GaveUp);
+                    };
                     ids.extend(candidates.ids);
                     complete &= candidates.complete;
                 }
@@ -183,13 +187,13 @@ impl Reader<'_> {
         ids.sort_unstable();
         ids.dedup();
         self.record_step(access_path, ids.len(), None);
-        Ok((ids.len() <= most).then_some(CandidateIds { ids, complete }))
+        Ok(CandidateIds { ids, complete }.at_most(most))
     }
 
     /// Intersects the ids of the parts. A part that is too large is left to the filter.
-    async fn intersect(&mut self, parts: &[AccessPath], most: usize) -> Result<Option<CandidateIds>, TransactionError> {
+    async fn intersect(&mut self, parts: &[AccessPath], most: usize) -> Result<Tried<CandidateIds>, TransactionError> {
         let (first, others) = parts.split_first().expect("an intersection has parts");
-        let Some(mut candidates) = self.candidate_ids(first, most).await? else { return Ok(None) };
+        let Tried::Done(mut candidates) = self.candidate_ids(first, most).await? else { return Ok(Tried::GaveUp) };
         for part in others {
             let (Some(least), Some(greatest)) = (candidates.ids.first(), candidates.ids.last()) else { break };
             let most = candidates.ids.len() * NARROWING + NARROWING_MIN;
@@ -208,11 +212,11 @@ impl Reader<'_> {
                 Some(range) => {
                     let ids = self.entries(part.index(), vec![range], most).await?;
                     self.record_step(part, ids.len(), None);
-                    (ids.len() <= most).then_some(CandidateIds { ids, complete: true })
+                    CandidateIds { ids, complete: true }.at_most(most)
                 }
                 None => self.candidate_ids(part, most).await?,
             };
-            let Some(found) = found else {
+            let Tried::Done(found) = found else {
                 candidates.complete = false;
                 continue;
             };
@@ -230,7 +234,7 @@ impl Reader<'_> {
                 others.peek() == Some(id)
             });
         }
-        Ok(Some(candidates))
+        Ok(Tried::Done(candidates))
     }
 
     /// The range of an access that reads one word or one trigram.
@@ -355,9 +359,12 @@ impl Reader<'_> {
             match *relation {
                 SemiJoinRelation::Route(ref inverse) => ids.extend(self.view.spread(inverse, selected.to_vec()).await?),
                 SemiJoinRelation::Reference(field) => {
-                    for record in self.records(collection, selected).await? {
-                        if let ValueRef::Uuid(id) = record.document().field(field) {
-                            ids.insert(id);
+                    let mut fetch = Fetch::of_ids(collection, selected, None);
+                    while let Some(records) = self.fetch_matching(&mut fetch).await? {
+                        for record in records {
+                            if let ValueRef::Uuid(id) = record.document().field(field) {
+                                ids.insert(id);
+                            }
                         }
                     }
                 }

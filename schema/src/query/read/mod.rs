@@ -8,6 +8,7 @@ mod column_groups;
 mod column_page;
 mod cursor_seek;
 mod deviation;
+mod fetch;
 mod followed;
 mod group_nodes;
 pub(crate) mod groups;
@@ -32,7 +33,6 @@ mod typos;
 
 use super::planner::SelectPlan;
 use crate::TransactionError;
-use crate::filter::Filter;
 use crate::view::{Record, View};
 use analysis::{Analysis, StepStart};
 use memory::MemoryBudget;
@@ -139,18 +139,5 @@ impl<'a> Reader<'a> {
         ids: &[DocumentId],
     ) -> Result<Vec<Record>, TransactionError> {
         self.view.unless_mutant(is_active).visible(collection, ids).await
-    }
-
-    /// The records that match a filter.
-    pub(crate) async fn matching(
-        &mut self,
-        filter: Option<&Filter>,
-        mut records: Vec<Record>,
-    ) -> Result<Vec<Record>, TransactionError> {
-        let Some(filter) = filter.filter(|filter| !filter.is_trivial()) else { return Ok(records) };
-        let matches = self.view.matches(filter, &records).await?;
-        let mut matches = matches.into_iter();
-        records.retain(|_| matches.next().unwrap_or(false));
-        Ok(records)
     }
 }

@@ -2,19 +2,19 @@
 //!
 //! Invariant: reading stops only when the page, and one more record, are nearer than every record that was not read.
 
+use super::Reader;
+use super::fetch::Fetch;
 use super::index_ids::CandidateIds;
-use super::selection::Page;
+use super::page::PageRecords;
 use super::top_k::TopK;
-use super::{BATCH, Reader};
 use crate::TransactionError;
-use crate::filter::Filter;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, Element, ElementBound};
 use crate::query::planner::key_ranges::key_ranges;
 use crate::query::planner::place::Circles;
 use crate::search::cell;
 use crate::search::point::METERS_MAX;
-use crate::view::Record;
+use crate::view::Tried;
 use std::collections::BTreeSet;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
@@ -58,12 +58,12 @@ impl<'a> Neighbours<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads ever larger circles. `None` if the page may have nulls, or the plan's own access path reads less.
+    /// Reads ever larger circles. It gives up if the page may have nulls, or the plan's own access path reads less.
     pub(super) async fn page_by_circles(
         &mut self,
         list: &SelectPlan,
         circles: &Circles,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+    ) -> Result<Tried<PageRecords>, TransactionError> {
         let (mut neighbours, mut read) = (Neighbours::new(list), BTreeSet::new());
         let wanted = neighbours.needed();
         let mut guess = self.guessed_meters(circles, wanted).await?;
@@ -76,22 +76,23 @@ impl Reader<'_> {
             let found = self.candidate_ids(&circle, most).await;
             self.analysis = analysis;
             let mut ids = match found? {
-                Some(CandidateIds { ids, .. }) => ids,
-                None if is_guessed => {
+                Tried::Done(CandidateIds { ids, .. }) => ids,
+                Tried::GaveUp if is_guessed => {
                     meters = FIRST_METERS;
                     continue;
                 }
-                None => return Ok(None),
+                Tried::GaveUp => return Ok(Tried::GaveUp),
             };
             ids.retain(|id| read.insert(*id));
-            self.add_neighbours(&mut neighbours, circle.residual.as_ref(), &ids).await?;
+            self.add_neighbours(&mut neighbours, Fetch::of_ids(circle.collection, &ids, circle.residual.as_ref()))
+                .await?;
             self.record_step(&circles.access_path, ids.len(), began);
             let reach = neighbours.reach();
             if reach <= meters || reach.is_finite() && mutant("nearest-stops-at-the-cover") {
-                return self.page_of_neighbours(neighbours).await.map(Some);
+                return self.page_of_neighbours(neighbours).await.map(Tried::Done);
             }
             if meters >= METERS_MAX {
-                return Ok(None);
+                return Ok(Tried::GaveUp);
             }
             meters = reach.min(meters * GROWTH);
         }
@@ -138,40 +139,25 @@ impl Reader<'_> {
     pub(super) async fn add_neighbours(
         &mut self,
         neighbours: &mut Neighbours<'_>,
-        filter: Option<&Filter>,
-        ids: &[DocumentId],
-    ) -> Result<(), TransactionError> {
-        for ids in ids.chunks(BATCH) {
-            self.check_deadline()?;
-            let found = self.records(neighbours.list.access_path.collection, ids).await?;
-            self.offer_neighbours(neighbours, filter, found).await?;
-        }
-        Ok(())
-    }
-
-    /// Keeps those of the records that match.
-    pub(super) async fn offer_neighbours(
-        &mut self,
-        neighbours: &mut Neighbours<'_>,
-        filter: Option<&Filter>,
-        found: Vec<Record>,
+        mut fetch: Fetch<'_>,
     ) -> Result<(), TransactionError> {
         let Neighbours { list, top_k, distances } = neighbours;
-        let records = self.matching(filter, found).await?;
-        let keys = self.sort_keys(&list.order, &records).await?;
-        let later = keys.iter().filter(|key| list.window.after.as_ref().is_none_or(|after| **key > after.position));
-        distances.extend(later.filter_map(|key| list.order.distance(key)).filter(|distance| !distance.is_nan()));
-        distances.sort_by(f64::total_cmp);
-        distances.truncate(top_k.wanted() + 1);
-        top_k.add(records, keys);
-        Ok(self.memory.check(top_k.bytes())?)
+        while let Some(records) = self.fetch_matching(&mut fetch).await? {
+            let keys = self.sort_keys(&list.order, &records).await?;
+            let later = keys.iter().filter(|key| list.window.after.as_ref().is_none_or(|after| **key > after.position));
+            distances.extend(later.filter_map(|key| list.order.distance(key)).filter(|distance| !distance.is_nan()));
+            distances.sort_by(f64::total_cmp);
+            distances.truncate(top_k.wanted() + 1);
+            self.keep_best(top_k, records, keys)?;
+        }
+        Ok(())
     }
 
     /// The page, whose total counts only what was read.
     pub(super) async fn page_of_neighbours(
         &mut self,
         neighbours: Neighbours<'_>,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
+    ) -> Result<PageRecords, TransactionError> {
         let mut records = Vec::new();
         let page = neighbours.top_k.page(&mut records);
         Ok((self.with_documents(neighbours.list.access_path.collection, records).await?, page))

@@ -2,10 +2,11 @@
 //!
 //! Invariant: columns and bounds only decide which records are read. Those pass the view and the whole filter.
 
+use super::Reader;
+use super::fetch::Fetch;
 use super::memory::bytes_of;
 use super::nearest::Neighbours;
 use super::selection::Page;
-use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::filter::{Filter, Operator, Predicate};
 use crate::query::planner::SelectPlan;
@@ -99,7 +100,7 @@ impl Reader<'_> {
             VectorCandidates::new(&mut self.view, bounds, scope.or(by_columns.as_deref()), distance_max).await?;
         let (mut read, mut count) = (Vec::new(), neighbours.needed());
         while let Some(ids) = candidates.next(&mut self.view, count, neighbours.reach()).await? {
-            self.add_neighbours(&mut neighbours, filter, &ids).await?;
+            self.add_neighbours(&mut neighbours, Fetch::of_ids(list.access_path.collection, &ids, filter)).await?;
             self.record_step(&list.access_path, if scope.is_none() { ids.len() } else { 0 }, None);
             read.extend(ids);
             count = count.saturating_mul(2);
@@ -115,14 +116,9 @@ impl Reader<'_> {
             }
         }
         let uncached = if scope.is_none() && by_columns.is_none() { bounds.uncached(&self.view) } else { Vec::new() };
-        for mut scan in uncached {
+        for scan in uncached {
             sometimes("vectors beyond the cache are read from their records");
-            while !scan.has_ended() {
-                let rows = scan.next_piece(&mut self.view, BATCH).await?;
-                self.record_step(&list.access_path, rows.len(), None);
-                let found = rows.records(&mut self.view).await?;
-                self.offer_neighbours(&mut neighbours, filter, found).await?;
-            }
+            self.add_neighbours(&mut neighbours, Fetch::of_range(&list.access_path, scan)).await?;
         }
         self.page_of_neighbours(neighbours).await
     }

@@ -1,5 +1,6 @@
 //! The page of a select: streamed from an ordered access path, or sorted from an unordered one.
 
+use super::fetch::Fetch;
 use super::index_ids::CandidateIds;
 use super::memory::bytes_of;
 use super::merge::{input_outputs, input_window, merge};
@@ -14,10 +15,10 @@ use crate::filter::Filter;
 use crate::query::order::Order;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
+use crate::query::planner::alternatives::{Alternative, Cutoff};
 use crate::query::select::Outputs;
 use crate::query::window::Window;
-use crate::view::{RangeScan, Record, ScanSource};
-use vivarium_consensus::Error;
+use crate::view::{PathAttempt, RangeScan, Record, Tried};
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
@@ -36,6 +37,9 @@ pub(crate) struct Pages {
     pub(crate) pages: Vec<Page>,
 }
 
+/// The records of one page, and what surrounds them.
+pub(super) type PageRecords = (Vec<Record>, Page);
+
 /// The records of a slice.
 pub(super) struct SliceRecords {
     pub(super) records: Vec<Record>,
@@ -52,6 +56,8 @@ pub(super) struct Slice {
     pub(super) count: usize,
     /// Whether to find out if more records follow.
     pub(super) more: bool,
+    /// When the scan gives up.
+    cutoff: Cutoff,
 }
 
 /// The order, window and outputs of a page.
@@ -60,6 +66,15 @@ pub(super) struct PageRequest<'a> {
     pub(super) order: &'a Order,
     pub(super) window: &'a Window,
     pub(super) outputs: Outputs,
+    /// When the path that reads it gives up.
+    pub(super) cutoff: Cutoff,
+}
+
+impl<'a> PageRequest<'a> {
+    /// The page of a list, from a path without a cutoff.
+    pub(super) fn new(list: &'a SelectPlan, outputs: Outputs) -> PageRequest<'a> {
+        PageRequest { order: &list.order, window: &list.window, outputs, cutoff: Cutoff::Limits }
+    }
 }
 
 impl Reader<'_> {
@@ -68,25 +83,18 @@ impl Reader<'_> {
         if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
-        let request = PageRequest { order: &list.order, window: &list.window, outputs };
-        let (mut access_path, began) = (&list.access_path, self.start_step());
-        let read_before = self.view.rows_read();
+        let began = self.start_step();
+        let mut path = &list.access_path;
+        let mut alternatives = list.alternatives.iter();
         let (mut records, mut page) = loop {
-            let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
-            let streams = access_path.streams_for(outputs);
-            let mut found = if streams { self.streamed_page(request, access_path, most).await } else { Ok(None) };
-            if matches!(found, Ok(None)) && !(streams && access_path.fallback.is_some()) {
-                found = self.sorted_page(list, access_path, outputs, most).await;
-            }
-            match (found, &access_path.fallback) {
-                (Ok(Some(found)), _) => break found,
-                (Ok(None) | Err(TransactionError::Consensus(Error::ReadsTooMuch { .. })), Some((_, fallback))) => {
-                    self.view.count_as_speculative(read_before);
-                    access_path = fallback;
+            let next = alternatives.next();
+            if let Some(attempt) = self.view.attempt_if(next.is_some()) {
+                let found = self.page_by(list, outputs, path, next).await;
+                if let Tried::Done(found) = self.finish_page(attempt, found)? {
+                    break found;
                 }
-                (Err(error), _) => return Err(error),
-                (Ok(None), None) => unreachable!("nothing is more than the most"),
             }
+            path = &next.expect("the last path does not give up").path;
         };
         self.record_step(&list.access_path, 0, began);
         page.count = records.len();
@@ -97,23 +105,53 @@ impl Reader<'_> {
         Ok(Pages { records, keys, pages: vec![page] })
     }
 
-    /// A page of rows that come in one sorted stream or in several; `None` if it would collect more than `most` of them.
+    /// Ends an attempt to read a page.
+    pub(super) fn finish_page(
+        &mut self,
+        attempt: PathAttempt,
+        found: Result<Tried<PageRecords>, TransactionError>,
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let returned = if let Ok(Tried::Done((records, _))) = &found { records.len() } else { 0 };
+        attempt.returning(returned).finish(&mut self.view, found)
+    }
+
+    /// The page from one of a list's paths. It gives up only if there is a `next` one.
+    async fn page_by(
+        &mut self,
+        list: &SelectPlan,
+        outputs: Outputs,
+        path: &AccessPath,
+        next: Option<&Alternative>,
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let cutoff = next.map_or(Cutoff::Limits, |next| next.cutoff.buggified());
+        let request = PageRequest { cutoff, ..PageRequest::new(list, outputs) };
+        if path.streams_for(outputs) {
+            let found = self.streamed_page(request, path).await?;
+            // A merge that would hold too much sorts the same candidates, unless another path takes over.
+            if next.is_some() || matches!(found, Tried::Done(_)) {
+                return Ok(found);
+            }
+        }
+        let order_index = next.map(|next| &next.path).or(list.order_index.as_deref());
+        self.sorted_page(list, request, path, order_index).await
+    }
+
+    /// A page of rows that come in one sorted stream or in several.
     async fn streamed_page(
         &mut self,
         request: PageRequest<'_>,
         access_path: &AccessPath,
-        most: usize,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+    ) -> Result<Tried<PageRecords>, TransactionError> {
         let elements = match &access_path.access {
-            Access::Union { parts, .. } => return Box::pin(self.union_page(request, parts, most)).await,
-            Access::Index { elements, .. } => self.resolve_within(elements, most).await?,
-            _ => Some(Vec::new()),
+            Access::Union { parts, .. } => return Box::pin(self.union_page(request, parts)).await,
+            Access::Index { elements, .. } => self.resolve_within(elements, request.cutoff.most()).await?,
+            _ => Tried::Done(Vec::new()),
         };
-        let Some(elements) = elements else { return Ok(None) };
+        let Tried::Done(elements) = elements else { return Ok(Tried::GaveUp) };
         if access_path.is_one_stream(&elements) {
             return self.ordered_page(request, access_path, &elements, None, None).await;
         }
-        Box::pin(self.merged_page(request, access_path, &elements, None, most)).await
+        Box::pin(self.merged_page(request, access_path, &elements, None)).await
     }
 
     /// Merges a page of each part.
@@ -121,31 +159,31 @@ impl Reader<'_> {
         &mut self,
         request: PageRequest<'_>,
         parts: &[AccessPath],
-        most: usize,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
-        let PageRequest { order, window, outputs } = request;
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let PageRequest { order, window, outputs, cutoff } = request;
         let part_window = input_window(window);
-        let wanted = PageRequest { order, window: &part_window, outputs: input_outputs(outputs) };
+        let wanted = PageRequest { order, window: &part_window, outputs: input_outputs(outputs), cutoff };
         let mut pages = Vec::with_capacity(parts.len());
         for part in parts {
             let found = if part.streams() {
-                self.streamed_page(wanted, part, most).await?
-            } else if let Some(candidates) = self.candidate_ids(part, most).await? {
-                Some(self.page_of_candidates(wanted, part, candidates).await?)
+                self.streamed_page(wanted, part).await?
+            } else if let Tried::Done(candidates) = self.candidate_ids(part, cutoff.most()).await? {
+                Tried::Done(self.page_of_candidates(wanted, part, candidates).await?)
             } else {
-                None
+                Tried::GaveUp
             };
-            let Some((records, page)) = found else { return Ok(None) };
+            let Tried::Done((records, page)) = found else { return Ok(Tried::GaveUp) };
+            let records = if wanted.outputs.records { records } else { Vec::new() };
             let keys = self.sort_keys(order, &records).await?;
             pages.push(Pages { records, keys, pages: vec![page] });
         }
         let merged = merge(pages, true, window);
-        Ok(Some((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page)))
+        Ok(Tried::Done((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page)))
     }
 
     /// Seeks to the start of the page in an ordered range and reads only as far as needed. Each equality among
     /// `elements` has a single value. With `id_scan`, membership in that set replaces the residual filter.
-    /// `None` if it gives up because few records match.
+    /// It gives up if few records match and its cutoff says so, or if `id_scan` runs out of entries.
     pub(super) async fn ordered_page(
         &mut self,
         request: PageRequest<'_>,
@@ -153,10 +191,10 @@ impl Reader<'_> {
         elements: &[Element],
         parent: Option<DocumentId>,
         mut id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
-        let PageRequest { order, window, outputs } = request;
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let PageRequest { order, window, outputs, cutoff } = request;
         let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, parent) else {
-            return Ok(Some((Vec::new(), Page::default())));
+            return Ok(Tried::Done((Vec::new(), Page::default())));
         };
         let fixed = self.fixed_keys(access_path, elements, order);
         let mut places = [None, None];
@@ -175,15 +213,15 @@ impl Reader<'_> {
         if let Some(high) = high {
             range.end = high.at.clone().min(range.end);
         }
-        let mut stream = self.view.scan(ordered.source, range, ordered.reverse != window.backward);
+        let stream = self.view.scan(ordered.source, range, ordered.reverse != window.backward);
         let more = if window.backward { outputs.previous } else { outputs.next };
         let part = if outputs.records || outputs.next || outputs.previous {
-            let slice = Slice { offset: window.offset, count: window.count, more };
-            self.read_slice(&mut stream, access_path, id_scan.as_deref_mut(), slice).await?
+            let slice = Slice { offset: window.offset, count: window.count, more, cutoff };
+            self.read_slice(stream, access_path, id_scan.as_deref_mut(), slice).await?
         } else {
-            Some(SliceRecords { records: Vec::new(), skipped: 0, more: false })
+            Tried::Done(SliceRecords { records: Vec::new(), skipped: 0, more: false })
         };
-        let Some(part) = part else { return Ok(None) };
+        let Tried::Done(part) = part else { return Ok(Tried::GaveUp) };
         // The ranges above and below the cursors, in key order.
         let mut behind = high.as_ref().map_or_else(|| ordered.range.end.clone(), |high| high.at.clone());
         let mut in_front = low.as_ref().map_or_else(|| ordered.range.start.clone(), |low| low.behind.clone());
@@ -201,9 +239,11 @@ impl Reader<'_> {
             [(outputs.previous, &mut page.previous, earlier), (outputs.next, &mut page.next, later)]
         {
             if is_wanted && !*has_any {
-                let found = self.any(ordered.source, range, access_path, id_scan.as_deref_mut()).await?;
-                let Some(found) = found else { return Ok(None) };
-                *has_any = found;
+                let stream = self.view.scan(ordered.source, range, false);
+                let slice = Slice { offset: 0, count: 0, more: true, cutoff };
+                let found = self.read_slice(stream, access_path, id_scan.as_deref_mut(), slice).await?;
+                let Tried::Done(found) = found else { return Ok(Tried::GaveUp) };
+                *has_any = found.more;
             }
         }
         if outputs.total && id_scan.is_none() {
@@ -219,21 +259,21 @@ impl Reader<'_> {
         if window.backward {
             records.reverse();
         }
-        Ok(Some((records, page)))
+        Ok(Tried::Done((records, page)))
     }
 
-    /// Reads until there are enough matching records; `None` if it gives up.
+    /// Reads until there are enough matching records.
     async fn read_slice(
         &mut self,
-        stream: &mut RangeScan,
+        mut stream: RangeScan,
         access_path: &AccessPath,
         id_scan: Option<&mut OrderedIdScan<'_>>,
         slice: Slice,
-    ) -> Result<Option<SliceRecords>, TransactionError> {
+    ) -> Result<Tried<SliceRecords>, TransactionError> {
         if let Some(id_scan) = id_scan {
-            return self.slice_of_ids(stream, access_path.collection, id_scan, slice).await;
+            return self.slice_of_ids(&mut stream, access_path.collection, id_scan, slice).await;
         }
-        let Slice { offset, count, more: more_wanted } = slice;
+        let Slice { offset, count, more: more_wanted, cutoff } = slice;
         let Some(filter) = &access_path.residual else {
             let skipped = stream.skip(&mut self.view, offset).await?;
             let mut rows = stream.next(&mut self.view, count + usize::from(more_wanted)).await?;
@@ -241,16 +281,7 @@ impl Reader<'_> {
             let more = rows.len() > count;
             rows.truncate(count);
             let records = rows.records(&mut self.view).await?;
-            return Ok(Some(SliceRecords { records, skipped, more }));
-        };
-        let (mut records, mut skipped, mut scanned) = (Vec::new(), 0, 0);
-        let is_hasty = buggify_setting("buggify: a filtered scan turns to columns after two records");
-        let mut batch = if is_hasty {
-            2
-        } else if access_path.leaves_only_read_rule() {
-            (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
-        } else {
-            (2 * (count + 1)).clamp(16, BATCH)
+            return Ok(Tried::Done(SliceRecords { records, skipped, more }));
         };
         if mutant("filter-applied-after-page-limit") {
             let rows = stream.next(&mut self.view, offset + count + usize::from(more_wanted)).await?;
@@ -258,93 +289,84 @@ impl Reader<'_> {
             let found = rows.records(&mut self.view).await?;
             let mut records = self.matching(Some(filter), found).await?;
             records.truncate(count);
-            return Ok(Some(SliceRecords { records, skipped: offset, more }));
+            return Ok(Tried::Done(SliceRecords { records, skipped: offset, more }));
         }
-        stream.narrow(&mut self.view, Some(filter)).await;
-        loop {
-            let rows = stream.next_piece(&mut self.view, batch).await?;
-            self.record_step(access_path, rows.len(), None);
-            let Some(last) = rows.ids().next_back().transpose()? else {
-                return Ok(Some(SliceRecords { records, skipped, more: false }));
-            };
-            scanned += rows.len();
-            let mut found = rows.records(&mut self.view).await?;
-            if mutant("filtered-batch-loses-last-row") && found.len() == batch {
-                found.pop();
+        let is_hasty = buggify_setting("buggify: a filtered scan turns to columns after two records");
+        let size = if is_hasty {
+            2
+        } else if access_path.leaves_only_read_rule() {
+            (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
+        } else {
+            (2 * (count + 1)).clamp(16, BATCH)
+        };
+        let size_max = if filter.aggregates() { AGGREGATING_BATCH } else { BATCH };
+        let mut fetch = self.fetch_range(access_path, stream).await.sized(size, size_max);
+        let mut found = SliceRecords { records: Vec::new(), skipped: 0, more: false };
+        while let Some(mut matched) = self.fetch_matching(&mut fetch).await? {
+            found.skipped += matched.drain(..matched.len().min(offset - found.skipped)).len();
+            found.records.append(&mut matched);
+            found.more = found.records.len() > count;
+            found.records.truncate(count);
+            if found.more || found.skipped == offset && found.records.len() == count && !more_wanted {
+                break;
             }
-            let mut matched = self.matching(Some(filter), found).await?;
-            skipped += matched.drain(..matched.len().min(offset - skipped)).len();
-            records.append(&mut matched);
-            if records.len() > count {
-                records.truncate(count);
-                return Ok(Some(SliceRecords { records, skipped, more: true }));
-            }
-            if skipped == offset && records.len() == count && !more_wanted {
-                return Ok(Some(SliceRecords { records, skipped, more: false }));
-            }
-            if let Some(sampled) = access_path.sampled_records().filter(|_| !mutant("sparse-read-never-gives-way")) {
-                if is_hasty || scanned >= sampled.max((skipped + records.len()) * RECORDS_FOR_EACH_MATCH) {
-                    return Ok(None);
-                }
-            } else if stream.reads_collection_to_its_end(&self.view)
-                && (is_hasty || self.is_selective(records.len(), scanned))
-                && let Some(scan) = self.view.column_scan(access_path.collection, Some(filter), &[]).await?
+            let scan = fetch.scan().expect("a range is scanned");
+            if let Cutoff::FewMatches { sample } = cutoff
+                && !mutant("sparse-read-never-gives-way")
             {
-                let found = SliceRecords { records, skipped, more: false };
-                return Box::pin(self.finish_slice(scan.after(last), access_path, slice, found)).await.map(Some);
+                let matches = found.skipped + found.records.len();
+                if is_hasty || scan.rows >= sample.max(matches * RECORDS_FOR_EACH_MATCH) {
+                    return Ok(Tried::GaveUp);
+                }
+            } else if scan.range.reads_collection_to_its_end(&self.view)
+                && (is_hasty || self.is_selective(found.records.len(), scan.rows))
+                && let Some(last) = scan.last
+                && let Some(columns) = self.view.column_scan(access_path.collection, Some(filter), &[]).await?
+            {
+                let found = Box::pin(self.finish_slice(columns.after(last), access_path, slice, found)).await?;
+                return Ok(Tried::Done(found));
             }
-            batch = (batch * 2).min(if batch * 2 > BATCH && filter.aggregates() { AGGREGATING_BATCH } else { BATCH });
         }
+        Ok(Tried::Done(found))
     }
 
-    /// Whether a range has any matching record; `None` if the search gives up.
-    async fn any(
-        &mut self,
-        source: ScanSource,
-        range: KeyRange,
-        access_path: &AccessPath,
-        id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<Option<bool>, TransactionError> {
-        let mut stream = self.view.scan(source, range, false);
-        let slice = Slice { offset: 0, count: 0, more: true };
-        Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.map(|found| found.more))
-    }
-
-    /// The page of an unordered access: reads all matches and keeps the top k. `None` beyond `most` candidates.
+    /// The page of an unordered access: reads all matches and keeps the top k. If the ids alone tell which records match,
+    /// it tries to find the page along `order_index` instead.
     async fn sorted_page(
         &mut self,
         list: &SelectPlan,
+        request: PageRequest<'_>,
         access_path: &AccessPath,
-        outputs: Outputs,
-        most: usize,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+        order_index: Option<&AccessPath>,
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let outputs = request.outputs;
         if let Some(circles) = list.circles.as_deref().filter(|_| !outputs.total)
-            && let Some(found) = Box::pin(self.page_by_circles(list, circles)).await?
+            && let Some(attempt) = self.view.attempt()
         {
-            return Ok(Some(found));
+            let found = Box::pin(self.page_by_circles(list, circles)).await;
+            if let Tried::Done(found) = self.finish_page(attempt, found)? {
+                return Ok(Tried::Done(found));
+            }
         }
         if let Access::Documents { .. } = access_path.access {
-            return Box::pin(self.page_of_collection(list, access_path, outputs)).await.map(Some);
+            return Box::pin(self.page_of_collection(list, access_path, outputs)).await.map(Tried::Done);
         }
-        let request = PageRequest { order: &list.order, window: &list.window, outputs };
-        let read_before = self.view.rows_read();
-        let Some(candidates) = self.candidate_ids(access_path, most).await? else { return Ok(None) };
-        if access_path.is_speculative {
-            self.view.count_as_speculative(read_before);
-        }
+        let candidates = self.collect_ids(access_path, request.cutoff.most()).await?;
+        let Tried::Done(candidates) = candidates else { return Ok(Tried::GaveUp) };
         let filter = access_path.remaining_filter(candidates.complete);
         if list.order.nearest().is_some()
             && !outputs.total
             && let Some(found) = Box::pin(self.page_by_bounds(list, filter, Some(&candidates.ids))).await?
         {
-            return Ok(Some(found));
+            return Ok(Tried::Done(found));
         }
-        if let (Some((_, fallback)), None) = (&access_path.fallback, filter)
-            && let Some(found) = self.page_of_ids(request, fallback, &candidates.ids).await?
+        if filter.is_none()
+            && let Some(index) = order_index
+            && let Tried::Done(found) = self.page_of_ids(request, index, &candidates.ids).await?
         {
-            return Ok(Some(found));
+            return Ok(Tried::Done(found));
         }
-        self.page_of_candidates(request, access_path, candidates).await.map(Some)
+        self.page_of_candidates(request, access_path, candidates).await.map(Tried::Done)
     }
 
     /// Sorts the matching records among the candidates of an access.
@@ -352,32 +374,23 @@ impl Reader<'_> {
         &mut self,
         request: PageRequest<'_>,
         access_path: &AccessPath,
-        CandidateIds { mut ids, complete }: CandidateIds,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
-        let PageRequest { order, window, outputs } = request;
-        let (filter, mut top_k) = (access_path.remaining_filter(complete), TopK::new(window));
+        mut candidates: CandidateIds,
+    ) -> Result<PageRecords, TransactionError> {
+        let PageRequest { order, window, outputs, .. } = request;
+        let mut top_k = TopK::new(window);
         // In id order, fetching can stop when the page is full.
         let stops = access_path.ordered && order.by_id() && !outputs.total;
         if stops && (order.ids == Direction::Descending) != window.backward {
-            ids.reverse();
+            candidates.ids.reverse();
         }
-        let mut batch = if stops { (2 * (top_k.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
-        let mut left = ids.as_slice();
-        while let Some((ids, rest)) = left.split_at_checked(batch.min(left.len())).filter(|_| !left.is_empty()) {
-            (left, batch) = (rest, (2 * batch).min(BATCH));
-            self.check_deadline()?;
-            let found = self.records(access_path.collection, ids).await?;
-            let records = self.matching(filter, found).await?;
-            let keys = self.sort_keys(order, &records).await?;
-            top_k.add(records, keys);
-            self.memory.check(top_k.bytes())?;
+        let size = if stops { (2 * (top_k.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
+        let mut fetch = Fetch::of_candidates(access_path, candidates).sized(size, BATCH);
+        while self.offer(&mut fetch, order, &mut top_k).await? {
             if stops && top_k.within > top_k.wanted() {
                 break;
             }
         }
-        let mut records = Vec::new();
-        let page = top_k.page(&mut records);
-        Ok((self.with_documents(access_path.collection, records).await?, page))
+        self.page_of_best(access_path.collection, top_k, outputs).await
     }
 
     /// Sorts the matching records of a whole collection.
@@ -386,7 +399,7 @@ impl Reader<'_> {
         list: &SelectPlan,
         access_path: &AccessPath,
         outputs: Outputs,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
+    ) -> Result<PageRecords, TransactionError> {
         let (filter, mut top_k) = (access_path.residual.as_ref(), TopK::new(&list.window));
         if list.order.nearest().is_some()
             && !(outputs.total && filter.is_some())
@@ -396,35 +409,27 @@ impl Reader<'_> {
             return Ok((records, Page { total, ..page }));
         }
         if !Box::pin(self.sort_columns(list, access_path, &mut top_k)).await? {
-            self.sort_records(&list.order, access_path, &mut top_k).await?;
+            let aggregates = list.order.aggregates() || filter.is_some_and(Filter::aggregates);
+            let size = if aggregates { AGGREGATING_BATCH } else { BATCH };
+            let mut fetch = self.fetch_collection(access_path).await.sized(size, size);
+            while self.offer(&mut fetch, &list.order, &mut top_k).await? {}
         }
-        let mut records = Vec::new();
-        let page = top_k.page(&mut records);
-        Ok((self.with_documents(access_path.collection, records).await?, page))
+        self.page_of_best(access_path.collection, top_k, outputs).await
     }
 
-    /// Offers all matching records of a collection to `top_k`.
-    async fn sort_records(
+    /// The page of a top-k sort. Its records may lack their documents unless they are among the outputs.
+    pub(super) async fn page_of_best(
         &mut self,
-        order: &Order,
-        access_path: &AccessPath,
-        top_k: &mut TopK<'_>,
-    ) -> Result<(), TransactionError> {
-        let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
-        stream.narrow(&mut self.view, access_path.residual.as_ref()).await;
-        let aggregates = order.aggregates() || access_path.residual.as_ref().is_some_and(Filter::aggregates);
-        loop {
-            let rows = stream.next_piece(&mut self.view, if aggregates { AGGREGATING_BATCH } else { BATCH }).await?;
-            self.record_step(access_path, rows.len(), None);
-            if rows.is_empty() {
-                return Ok(());
-            }
-            let found = rows.records(&mut self.view).await?;
-            let records = self.matching(access_path.residual.as_ref(), found).await?;
-            let keys = self.sort_keys(order, &records).await?;
-            top_k.add(records, keys);
-            self.memory.check(top_k.bytes())?;
+        collection: CollectionId,
+        top_k: TopK<'_>,
+        outputs: Outputs,
+    ) -> Result<PageRecords, TransactionError> {
+        let mut records = Vec::new();
+        let page = top_k.page(&mut records);
+        if outputs.records {
+            records = self.with_documents(collection, records).await?;
         }
+        Ok((records, page))
     }
 
     /// Fetches the documents if the top-k sort has not kept them.

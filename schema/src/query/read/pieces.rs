@@ -60,9 +60,7 @@ impl Pieces {
             }
             self.read_piece(reader).await?;
         }
-        let ids: Vec<_> = self.ids.drain(self.ids.len().saturating_sub(count)..).rev().collect();
-        let records = reader.records(self.index.target, &ids).await?;
-        reader.matching(filter, records).await.map(Some)
+        reader.fetch_last(self.index.target, &mut self.ids, filter, count).await.map(Some)
     }
 
     async fn read_piece(&mut self, reader: &mut Reader<'_>) -> Result<(), TransactionError> {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: all cursors of one list carry the same bytes after their sort keys.
 
+use super::fetch::Fetch;
 use super::followed::depth_of;
 use super::hits::{Found, Part, Source};
 use super::memory::bytes_of;
@@ -149,18 +150,22 @@ impl Reader<'_> {
             self.check_deadline()?;
             let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
             match hits.iter().map(|(id, score)| list.order.score_key(*id, *score)).collect() {
-                Some(keys) => top_k.add(ids.into_iter().map(Record::without_document).collect(), keys),
+                Some(keys) => {
+                    self.keep_best(&mut top_k, ids.into_iter().map(Record::without_document).collect(), keys)?
+                }
                 None => {
-                    let records = self.records(collection, &ids).await?;
-                    let keys = self.scored_keys(&list.order, &records, hits).await?;
-                    top_k.add(records, keys);
+                    let mut fetch = Fetch::of_ids(collection, &ids, None);
+                    while let Some(records) = self.fetch_matching(&mut fetch).await? {
+                        let keys = self.scored_keys(&list.order, &records, hits).await?;
+                        self.keep_best(&mut top_k, records, keys)?;
+                    }
                 }
             }
-            self.memory.check(top_k.bytes())?;
         }
-        let mut records = Vec::new();
-        let page = top_k.page(&mut records);
-        let records = if outputs.records { self.with_documents(collection, records).await? } else { Vec::new() };
+        let (mut records, page) = self.page_of_best(collection, top_k, outputs).await?;
+        if !outputs.records {
+            records.clear();
+        }
         let keys = if outputs.cursors { self.scored_keys(&list.order, &records, hits).await? } else { Vec::new() };
         Ok(Pages { records, keys, pages: vec![page] })
     }

@@ -1,8 +1,9 @@
 //! The pages of a select over a relation: one for each parent, all read in the same batches.
 
+use super::fetch::Fetch;
 use super::memory::bytes_of;
 use super::ordered_range::OrderedRange;
-use super::page::{PageRequest, Pages, require_all};
+use super::page::{PageRecords, PageRequest, Pages, require_all};
 use super::selection::Page;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
@@ -12,7 +13,7 @@ use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::key_ranges::key_ranges;
 use crate::query::select::Outputs;
-use crate::view::Record;
+use crate::view::{Record, Tried};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{DocumentId, KeyRange, key};
@@ -47,12 +48,16 @@ impl Reader<'_> {
         let is_unfiltered = access_path.residual.is_none() || access_path.leaves_only_read_rule() && !outputs.total;
         let has_cursor = window.after.is_some() || window.before.is_some();
         let is_plain = access_path.ordered && access_path.is_one_stream(&elements) && is_unfiltered && !has_cursor;
-        let mut pages =
-            if is_plain && let Some(pages) = self.index_order_pages(list, outputs, &elements, &distinct).await? {
-                pages
-            } else {
-                self.filtered_pages(list, outputs, &elements, &distinct).await?
-            };
+        let mut found = Tried::GaveUp;
+        if is_plain && let Some(attempt) = self.view.attempt_if(access_path.residual.is_some()) {
+            let pages = self.index_order_pages(list, outputs, &elements, &distinct).await;
+            let returned = if let Ok(Tried::Done(pages)) = &pages { pages.records.len() } else { 0 };
+            found = attempt.returning(returned).finish(&mut self.view, pages)?;
+        }
+        let mut pages = match found {
+            Tried::Done(pages) => pages,
+            Tried::GaveUp => self.filtered_pages(list, outputs, &elements, &distinct).await?,
+        };
         self.record_step(&list.access_path, 0, began);
         if outputs.cursors {
             pages.keys = self.sort_keys(&list.order, &pages.records).await?;
@@ -66,14 +71,14 @@ impl Reader<'_> {
         Ok(pages)
     }
 
-    /// Pages that are the first or last entries under each parent; `None` if one of those records is hidden.
+    /// Pages that are the first or last entries under each parent. It gives up if one of those records is hidden.
     async fn index_order_pages(
         &mut self,
         list: &SelectPlan,
         outputs: Outputs,
         elements: &[Element],
         parents: &[DocumentId],
-    ) -> Result<Option<Pages>, TransactionError> {
+    ) -> Result<Tried<Pages>, TransactionError> {
         let (access_path, window) = (&list.access_path, &list.window);
         // One extra entry shows whether there is another page. Most totals are small enough for the same batch.
         let shown = window.offset + window.count + 1;
@@ -118,14 +123,14 @@ impl Reader<'_> {
         if !unfetched.is_empty() {
             let visible = self.view.permitted(access_path.collection, AccessOperation::Read, unfetched.clone()).await?;
             if unfetched.iter().any(|id| visible.binary_search(id).is_err()) {
-                return Ok(None);
+                return Ok(Tried::GaveUp);
             }
         }
         let found = if outputs.records { self.view.records(access_path.collection, &ids).await? } else { Vec::new() };
         if may_be_hidden && found.iter().any(Option::is_none) {
-            return Ok(None);
+            return Ok(Tried::GaveUp);
         }
-        Ok(Some(Pages { records: require_all(found)?, keys: Vec::new(), pages }))
+        Ok(Tried::Done(Pages { records: require_all(found)?, keys: Vec::new(), pages }))
     }
 
     /// Pages that need a filter, a sort or a cursor. Short lists are read whole and together, and a long one in order.
@@ -136,8 +141,10 @@ impl Reader<'_> {
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Pages, TransactionError> {
-        let (path, request) = (&list.access_path, PageRequest { order: &list.order, window: &list.window, outputs });
-        let long = if !path.streams_for(outputs) || mutant("nested-lists-are-read-whole") {
+        let path = &list.access_path;
+        let may_stream = path.streams_for(outputs) && !mutant("nested-lists-are-read-whole");
+        let attempt = if may_stream { self.view.attempt() } else { None };
+        let long = if attempt.is_none() {
             usize::MAX
         } else if buggify_setting("buggify: every nested list counts as long") {
             1
@@ -146,26 +153,26 @@ impl Reader<'_> {
             whole.max(TopK::new(&list.window).wanted().saturating_mul(2))
         };
         let mut related = self.related_ids(path, elements, parents, long).await?;
-        let (mut streamed, mut bytes) = (Vec::new(), 0);
-        for (at, ids) in related.iter_mut().enumerate() {
-            if ids.len() < long {
-                continue;
+        let long_lists = Vec::from_iter((0..related.len()).filter(|at| related[*at].len() >= long));
+        let mut streamed = Vec::new();
+        if let Some(attempt) = attempt
+            && !long_lists.is_empty()
+        {
+            let owners = Vec::from_iter(long_lists.iter().map(|at| parents[*at]));
+            let found = Box::pin(self.streamed_pages(PageRequest::new(list, outputs), path, elements, &owners)).await;
+            let returned = match &found {
+                Ok(Tried::Done(pages)) => pages.iter().map(|(records, _)| records.len()).sum::<usize>(),
+                _ => 0,
+            };
+            match attempt.returning(returned).finish(&mut self.view, found)? {
+                Tried::Done(pages) => {
+                    for (at, (records, page)) in long_lists.into_iter().zip(pages) {
+                        related[at].clear();
+                        streamed.push((at, records, page));
+                    }
+                }
+                Tried::GaveUp => related = self.related_ids(path, elements, parents, usize::MAX).await?,
             }
-            self.check_deadline()?;
-            let parent = Some(parents[at]);
-            let found = if path.is_one_stream(elements) {
-                Box::pin(self.ordered_page(request, path, elements, parent, None)).await?
-            } else {
-                Box::pin(self.merged_page(request, path, elements, parent, usize::MAX)).await?
-            };
-            let Some((records, page)) = found else {
-                *ids = self.related_ids(path, elements, &parents[at..=at], usize::MAX).await?.concat();
-                continue;
-            };
-            bytes += bytes_of(&records);
-            self.memory.check(bytes)?;
-            ids.clear();
-            streamed.push((at, records, page));
         }
         if list.order.nearest().is_some() && !outputs.total {
             streamed.extend(Box::pin(self.related_pages_by_bounds(list, &mut related)).await?);
@@ -176,6 +183,31 @@ impl Reader<'_> {
             pages.records.extend(records);
         }
         Ok(pages)
+    }
+
+    /// The page of each parent, read in order as that of a top-level list is.
+    async fn streamed_pages(
+        &mut self,
+        request: PageRequest<'_>,
+        path: &AccessPath,
+        elements: &[Element],
+        parents: &[DocumentId],
+    ) -> Result<Tried<Vec<PageRecords>>, TransactionError> {
+        let mut pages = Vec::with_capacity(parents.len());
+        let mut bytes = 0;
+        for parent in parents {
+            self.check_deadline()?;
+            let found = if path.is_one_stream(elements) {
+                self.ordered_page(request, path, elements, Some(*parent), None).await?
+            } else {
+                self.merged_page(request, path, elements, Some(*parent)).await?
+            };
+            let Tried::Done((records, page)) = found else { return Ok(Tried::GaveUp) };
+            bytes += bytes_of(&records);
+            self.memory.check(bytes)?;
+            pages.push((records, page));
+        }
+        Ok(Tried::Done(pages))
     }
 
     /// The page of each parent among these of its related records, which are all read.
@@ -191,19 +223,27 @@ impl Reader<'_> {
         let mut counts = vec![0; parents];
         pairs.iter().for_each(|(_, parent)| counts[*parent] += 1);
         let mut top_k = Vec::from_iter(counts.into_iter().map(|count| TopK::for_offers(&list.window, count)));
+        let mut fetched_bytes = 0;
         for pairs in pairs.chunks(BATCH) {
-            self.check_deadline()?;
             let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
             ids.dedup();
-            let found = self.records(access_path.collection, &ids).await?;
-            let matched = self.matching(access_path.residual.as_ref(), found).await?;
-            let keys = self.sort_keys(&list.order, &matched).await?;
-            let mut by_record = pairs.chunk_by(|(one, _), (next, _)| one == next);
-            for (record, key) in matched.into_iter().zip(keys) {
-                let pairs =
-                    by_record.find(|pairs| pairs[0].0 == record.id).expect("records are in the order of their ids");
-                pairs[1..].iter().for_each(|(_, parent)| top_k[*parent].offer(key.clone(), || record.clone()));
-                top_k[pairs[0].1].offer(key, || record);
+            let mut fetch = Fetch::of_ids(access_path.collection, &ids, access_path.residual.as_ref());
+            while let Some(matched) = self.fetch_matching(&mut fetch).await? {
+                let keys = self.sort_keys(&list.order, &matched).await?;
+                fetched_bytes += bytes_of(&matched);
+                let mut by_record = pairs.chunk_by(|(one, _), (next, _)| one == next);
+                for (record, key) in matched.into_iter().zip(keys) {
+                    let pairs =
+                        by_record.find(|pairs| pairs[0].0 == record.id).expect("records are in the order of their ids");
+                    pairs[1..].iter().for_each(|(_, parent)| top_k[*parent].offer(key.clone(), || record.clone()));
+                    top_k[pairs[0].1].offer(key, || record);
+                }
+                // Parents may share documents, so each of the two sizes is only an upper bound.
+                if self.memory.check(fetched_bytes).is_err()
+                    && self.memory.check(top_k.iter().map(TopK::bytes).sum()).is_err()
+                {
+                    top_k.iter_mut().for_each(TopK::discard_documents);
+                }
             }
         }
         let mut records = Vec::with_capacity(top_k.iter().map(|top_k| top_k.within.min(list.window.count)).sum());

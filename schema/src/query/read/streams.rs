@@ -3,15 +3,15 @@
 //! Entries are merged by their *position*: as much of their record's sort key as the entry tells. Only the records up to
 //! the end of the page are fetched, and those that tie with its last one unless the entries decide between them.
 
+use super::fetch::Fetch;
 use super::ordered_range::OrderedRange;
-use super::page::PageRequest;
-use super::selection::Page;
+use super::page::{PageRecords, PageRequest};
 use super::top_k::TopK;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::order::Order;
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
-use crate::view::Record;
+use crate::view::Tried;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction, successor};
 use vivarium_storage::runtime::{buggify_setting, mutant};
@@ -60,46 +60,53 @@ struct Merge<'a> {
 }
 
 impl Reader<'_> {
-    /// The page of an ordered index access whose subqueries are resolved. `None` if it has more than `most` streams, or
-    /// needs more entries than that at once.
+    /// The page of an ordered index access whose subqueries are resolved. It gives up if it has more streams than its
+    /// cutoff allows, or needs more entries than that at once.
     pub(super) async fn merged_page(
         &mut self,
         request: PageRequest<'_>,
         path: &AccessPath,
         elements: &[Element],
         parent: Option<DocumentId>,
-        most: usize,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
-        let PageRequest { order, window, outputs } = request;
-        let Some(streams) = self.streams(path, order, elements, parent, most) else { return Ok(None) };
+    ) -> Result<Tried<PageRecords>, TransactionError> {
+        let PageRequest { order, window, outputs, cutoff } = request;
+        let Some(streams) = self.streams(path, order, elements, parent, cutoff.most()) else {
+            return Ok(Tried::GaveUp);
+        };
         let [after, before] = [&window.after, &window.before].map(|cursor| Some(cursor.as_ref()?.position.as_slice()));
         let mut top_k = TopK::new(window);
         if outputs.records || outputs.next || outputs.previous {
             let more = if window.backward { outputs.previous } else { outputs.next };
             let wanted = top_k.wanted() + usize::from(more);
             let span = Span { from: after, to: before, backward: window.backward };
-            if !self.offer(&streams, span, &mut top_k, |top_k| wanted.saturating_sub(top_k.within)).await? {
-                return Ok(None);
+            if let Tried::GaveUp =
+                self.offer_span(&streams, span, &mut top_k, |top_k| wanted.saturating_sub(top_k.within)).await?
+            {
+                return Ok(Tried::GaveUp);
             }
         }
         let mut records = Vec::new();
         let mut page = top_k.page(&mut records);
         if outputs.previous && !page.previous && after.is_some() {
             let (span, mut beyond) = (Span { from: None, to: after, backward: true }, TopK::new(window));
-            if !self.offer(&streams, span, &mut beyond, |beyond| usize::from(beyond.earlier == 0)).await? {
-                return Ok(None);
+            if let Tried::GaveUp =
+                self.offer_span(&streams, span, &mut beyond, |beyond| usize::from(beyond.earlier == 0)).await?
+            {
+                return Ok(Tried::GaveUp);
             }
             page.previous = beyond.earlier > 0;
         }
         if outputs.next && !page.next && before.is_some() {
             let (span, mut beyond) = (Span { from: before.max(after), to: None, backward: false }, TopK::new(window));
-            if !self.offer(&streams, span, &mut beyond, |beyond| usize::from(beyond.later == 0)).await? {
-                return Ok(None);
+            if let Tried::GaveUp =
+                self.offer_span(&streams, span, &mut beyond, |beyond| usize::from(beyond.later == 0)).await?
+            {
+                return Ok(Tried::GaveUp);
             }
             page.next = beyond.later > 0;
         }
         page.total = if outputs.total { self.count_streams(&streams).await? } else { 0 };
-        Ok(Some((self.with_documents(path.collection, records).await?, page)))
+        Ok(Tried::Done((self.with_documents(path.collection, records).await?, page)))
     }
 
     fn streams<'s>(
@@ -129,37 +136,33 @@ impl Reader<'_> {
         Some(Streams { path, order, all, known, most })
     }
 
-    /// Offers the matching records of a span in batches, until none are `missing`. False if the merge gave up.
-    async fn offer(
+    /// Offers the matching records of a span in batches, until none are `missing`.
+    async fn offer_span(
         &mut self,
         streams: &Streams<'_>,
         span: Span<'_>,
         top_k: &mut TopK<'_>,
         missing: impl Fn(&TopK<'_>) -> usize + Send + Sync,
-    ) -> Result<bool, TransactionError> {
+    ) -> Result<Tried<()>, TransactionError> {
         let (path, mut merge) = (streams.path, Merge::new(self, streams, span));
         let cursors = usize::from(if span.backward { span.to } else { span.from }.is_some());
         let mut batch = (missing(top_k) + cursors).min(BATCH);
         while missing(top_k) > 0 {
-            let Some(ids) = merge.next(self, batch).await? else { return Ok(false) };
+            let Tried::Done(ids) = merge.next(self, batch).await? else { return Ok(Tried::GaveUp) };
             if ids.is_empty() && merge.has_ended() {
                 break;
             }
             // A few ties are not worth a batch of their own.
-            for ids in ids.chunks(if ids.len() <= 2 * batch { 2 * batch } else { batch }) {
-                self.check_deadline()?;
-                let found = self.records(path.collection, ids).await?;
-                let records = self.matching(path.residual.as_ref(), found).await?;
-                let keys = self.sort_keys(streams.order, &records).await?;
-                top_k.add(records, keys);
-                self.memory.check(top_k.bytes())?;
+            let size = if ids.len() <= 2 * batch { 2 * batch } else { batch };
+            let mut fetch = Fetch::of_ids(path.collection, &ids, path.residual.as_ref()).sized(size, size);
+            while self.offer(&mut fetch, streams.order, top_k).await? {
                 if missing(top_k) == 0 && streams.tell_all_keys() {
                     break;
                 }
             }
             batch = (2 * batch).min(BATCH);
         }
-        Ok(true)
+        Ok(Tried::Done(()))
     }
 
     async fn count_streams(&mut self, streams: &Streams<'_>) -> Result<u64, TransactionError> {
@@ -237,12 +240,12 @@ impl<'a> Merge<'a> {
     }
 
     /// The ids of the next `wanted` entries and of those that tie with the last, in order as far as entries tell it.
-    /// `None` if too many would be held.
+    /// It gives up if too many would be held.
     async fn next(
         &mut self,
         reader: &mut Reader<'_>,
         wanted: usize,
-    ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
+    ) -> Result<Tried<Vec<DocumentId>>, TransactionError> {
         loop {
             let edge = self.held.get(wanted - 1).map(|(position, _)| position);
             let may_precede = |last: &Vec<u8>, edge: &Vec<u8>| last < edge || last == edge && !self.streams.are_total();
@@ -257,10 +260,10 @@ impl<'a> Merge<'a> {
                     None => self.held.len().min(wanted),
                 };
                 let entries = self.held.drain(..end).collect();
-                return Ok(Some(self.ids(entries)));
+                return Ok(Tried::Done(self.ids(entries)));
             }
             if self.held.len() > self.streams.most.saturating_add(wanted) {
-                return Ok(None);
+                return Ok(Tried::GaveUp);
             }
             reader.check_deadline()?;
             self.read(reader, &due, wanted).await?;

@@ -17,6 +17,8 @@ pub(super) struct TopK<'a> {
     kept: Vec<(Vec<u8>, Record)>,
     /// The size of `kept`.
     bytes: usize,
+    /// False once the documents are discarded.
+    keeps_documents: bool,
     /// The k-th sort key so far. Records beyond it are only counted.
     threshold: Option<Vec<u8>>,
     /// The number of records between the cursors.
@@ -28,7 +30,8 @@ pub(super) struct TopK<'a> {
 
 impl<'a> TopK<'a> {
     pub(super) fn new(window: &'a Window) -> TopK<'a> {
-        TopK { window, kept: Vec::new(), bytes: 0, threshold: None, within: 0, earlier: 0, later: 0 }
+        let keeps_documents = window.offset + window.count <= WHOLE_MAX;
+        TopK { window, kept: Vec::new(), bytes: 0, keeps_documents, threshold: None, within: 0, earlier: 0, later: 0 }
     }
 
     /// With room for the records that are kept of `count` offers.
@@ -73,7 +76,7 @@ impl<'a> TopK<'a> {
             return;
         }
         let mut record = record();
-        if wanted > WHOLE_MAX {
+        if !self.keeps_documents {
             record.discard_document();
         }
         self.bytes += bytes_of(&key, &record);
@@ -82,6 +85,14 @@ impl<'a> TopK<'a> {
         if self.kept.len() > self.most() {
             self.select(wanted);
         }
+    }
+
+    /// Frees the documents that it has, and keeps no further ones. Those of the page must be fetched again.
+    pub(super) fn discard_documents(&mut self) {
+        self.keeps_documents = false;
+        self.select(self.wanted());
+        self.kept.iter_mut().for_each(|(_, record)| record.discard_document());
+        self.bytes = self.kept.iter().map(|(key, record)| bytes_of(key, record)).sum();
     }
 
     /// Whether all records whose sort key begins with `prefix` lie between the cursors, and cannot be on the page.

@@ -10,12 +10,16 @@ use serde_json::{Value, json};
 use vivarium_schema::access::Principal;
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session};
+use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
 const POSTS: usize = 240;
 /// Only the first of the teams have posts.
 const TEAMS: usize = 300;
 const TEAMS_WITH_POSTS: usize = 20;
 const ROWS_READ_MAX: usize = 1_024;
+/// Less than the ids of most posts take, and more than a page does.
+const MEMORY_BYTES_MAX: usize = 3_000;
+const QUERIES: u64 = 60;
 const SCHEMA: &str = r#"
 type Pad @collection @access(to: [READ], role: "reader") { id: ID! n: Int }
 type Org @collection @access(to: [READ], role: "reader") { id: ID! n: Int! @unique }
@@ -116,6 +120,11 @@ impl World {
         self.app.runtime.block_on(Database::open(first.node().clone(), first.id(), limits)).unwrap()
     }
 
+    /// The same, without optional paths and with them.
+    fn plain_and_fast(&self, limits: Limits) -> [Database; 2] {
+        [false, true].map(|tries_optional_paths| self.under(Limits { tries_optional_paths, ..limits.clone() }))
+    }
+
     /// The answer to a query beside a field that reads `padding` rows and one more; `None` if a limit refuses it.
     fn ask(&self, database: &Database, query: &Query, padding: usize) -> Option<Value> {
         let mut fields = [query.field.as_str(), "pads(first: 1, offset: $padding) { nodes { n } }"];
@@ -137,6 +146,58 @@ impl World {
         self.ask(database, query, 0)?;
         let paddings = Vec::from_iter(1..ROWS_READ_MAX);
         Some(paddings.partition_point(|padding| self.ask(database, query, *padding).is_some()))
+    }
+}
+
+#[test]
+fn no_limit_on_rows_refuses_what_the_plain_path_answers() {
+    for seed in law_seeds(1, QUERIES) {
+        let mut rng = Rng::new(seed);
+        let world = World::new(&mut rng);
+        let pairs = [8, 5_000].map(|gather_max| {
+            world.plain_and_fast(Limits { rows_read_max: ROWS_READ_MAX as u64, gather_max, ..Limits::default() })
+        });
+        let mut answered = 0;
+        for _ in 0..QUERIES {
+            let query = Query::draw(&mut rng);
+            let [plain, fast] = rng.pick(&pairs);
+            let Some(padding) = world.padding_max(plain, &query) else { continue };
+            answered += 1;
+            let expected = world.ask(plain, &query, padding);
+            assert!(expected.is_some(), "seed {seed}: {}", query.field);
+            assert_eq!(world.ask(fast, &query, padding), expected, "seed {seed}, padding {padding}: {}", query.field);
+        }
+        assert!(answered > QUERIES / 2, "seed {seed}: the limit refuses most queries");
+    }
+}
+
+#[test]
+fn no_limit_on_memory_refuses_what_the_plain_path_answers() {
+    for seed in law_seeds(1, QUERIES) {
+        let mut rng = Rng::new(seed);
+        let world = World::new(&mut rng);
+        let [plain, fast] = world.plain_and_fast(Limits { memory_bytes_max: MEMORY_BYTES_MAX, ..Limits::default() });
+        let mut answered = 0;
+        for _ in 0..QUERIES {
+            let query = Query::draw(&mut rng);
+            let Some(expected) = world.ask(&plain, &query, 0) else { continue };
+            answered += 1;
+            assert_eq!(world.ask(&fast, &query, 0), Some(expected), "seed {seed}: {}", query.field);
+        }
+        assert!(answered > QUERIES / 4, "seed {seed}: the limit refuses most queries");
+    }
+}
+
+#[test]
+#[ignore = "make planted"]
+fn planted_bugs_are_detected() {
+    for (bug, limit) in [
+        ("attempt-is-not-refunded", "rows"),
+        ("successful-attempt-counts-as-read", "rows"),
+        ("attempt-fails-at-the-row-limit", "rows"),
+        ("attempt-fails-at-the-memory-limit", "memory"),
+    ] {
+        assert_killed(bug, &format!("laws::optional_paths::no_limit_on_{limit}_refuses_what_the_plain_path_answers"));
     }
 }
 

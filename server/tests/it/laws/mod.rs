@@ -5,6 +5,7 @@ mod erased;
 mod import;
 mod import_proxy;
 mod one_account;
+mod optional_paths;
 mod reports;
 mod schema_gate;
 mod writeback;

@@ -3,7 +3,7 @@
 
 use super::{Env, Pushdown, optional};
 use crate::{
-    Comparison, Filter, Result, Table,
+    Comparison, Filter, Reads, Result, Table,
     plan::{Aggregation, Expr, Node, Plan, Window},
 };
 
@@ -21,11 +21,13 @@ impl Env {
             let Some((table, column)) = indexed_column(input, *slot) else { continue };
             let many = FEW_ROWS.max(self.context.source.estimate(table).unwrap_or(0) / COLUMN_SPEEDUP);
             let probe = Pushdown { limit: Some(many), ..below.mapped(|each| (each == *slot).then_some(0)) };
-            let read_before = self.context.source.rows_read();
-            let rows = self.scan(table, &probe.scan(table, &[column]));
-            let count = rows.and_then(|rows| rows.take(many as usize).try_fold(0, |count, row| row.map(|_| count + 1)));
-            self.context.source.count_as_speculative(read_before)?;
-            if optional(count)?.is_some_and(|count| count < many) {
+            let count = self.attempt(Reads::Speculative, || {
+                let rows = self.scan(table, &probe.scan(table, &[column]));
+                optional(
+                    rows.and_then(|rows| rows.take(many as usize).try_fold(0, |count, row| row.map(|_| count + 1))),
+                )
+            })?;
+            if count.is_some_and(|count: u64| count < many) {
                 return Ok(below);
             }
         }

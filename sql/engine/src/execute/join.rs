@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use super::{Env, Pushdown, Reservation, Stream, hash_table::HashTable, optional};
 use crate::{
-    Filter, Result, Row, Value,
+    Filter, Reads, Result, Row, Value,
     plan::{FETCH_COST, Join, JoinKind, JoinMethod, KEY_COST},
     value::row_size,
 };
@@ -188,7 +188,8 @@ impl HashJoin {
         let bytes_max = self.env.context.bytes_left() / MEMORY_SHARE;
         if self.lookup_cost > cost_max.max(self.hash_cost_min) {
             let rows_max = self.lookup_cost.saturating_mul(HASHED_ROWS_PER_COST);
-            optional(self.read_right(&[], Bounds { bytes_max, rows_max }))?;
+            let env = self.env.clone();
+            env.attempt(Reads::Speculative, || optional(self.read_right(&[], Bounds { bytes_max, rows_max })))?;
             self.hash_cost_min = if self.right.count() as u64 > rows_max { rows_max } else { u64::MAX };
         }
         self.has_overflowed = false;

@@ -1,6 +1,7 @@
 //! Executes plans. Opening an operator returns an iterator that pulls from its inputs.
 
 mod aggregate;
+mod attempt;
 mod columnar;
 mod common;
 pub(crate) mod context;

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Env, Pushdown, Reservation, aggregate::Group, columnar::Pipeline, optional};
 use crate::{
-    BatchOrder, GroupSummary, MEMORY_BYTES_MAX, Measure, Result, Summarized, Summary, Table, Value, deeper,
+    BatchOrder, GroupSummary, MEMORY_BYTES_MAX, Measure, Reads, Result, Summarized, Summary, Table, Value, deeper,
     function::{Body, Fold},
     plan::{Aggregate, Aggregation, Expr, Join, JoinKind, JoinMethod, Node, Plan},
 };
@@ -123,10 +123,7 @@ impl Env {
         let early = Aggregation::by(leaf.own(used), width, plan.aggregates.clone());
         let pipeline = Pipeline::of(self, leaf.plan, &early.empty_row(), Pushdown::default())
             .filter(|pipeline| !pipeline.has_key_in(&early.keys) && pipeline.order_for(&early) == BatchOrder::Any);
-        // Too many groups may show only at the end of the table.
-        let Some(pipeline) = pipeline.filter(|_| self.context.source.may_read_twice(leaf.table)) else {
-            return Ok(None);
-        };
+        let Some(pipeline) = pipeline else { return Ok(None) };
         let groups_max = self.useful_groups(leaf.table, plan.aggregates.len()).max(FEW_GROUPS);
         let Some(found) = self.group_batches(&pipeline, &early, groups_max)? else { return Ok(None) };
         let summary = |Group { mut row, states }: Group| {
@@ -157,10 +154,15 @@ impl Env {
             if optional(memory.grow(summary.groups_max * group_bytes(summary.measures.len())))?.is_none() {
                 return Ok(Summarized::TooMany);
             }
-            let useful = match self.context.source.summarize(table, &summary)? {
-                Summarized::TooMany if !summary.keys.is_empty() => self.useful_groups(table, summary.measures.len()),
-                answer => return Ok(answer),
-            };
+            // Too many groups may show only at the end of the table.
+            let answer = self.attempt(Reads::Needed, || match self.context.source.summarize(table, &summary)? {
+                Summarized::TooMany => Ok(None),
+                answer => Ok(Some(answer)),
+            })?;
+            if let Some(answer) = answer {
+                return Ok(answer);
+            }
+            let useful = if summary.keys.is_empty() { 0 } else { self.useful_groups(table, summary.measures.len()) };
             if useful <= summary.groups_max {
                 return Ok(Summarized::TooMany);
             }

@@ -16,7 +16,7 @@ use super::{
     sorted::{Batch, Sorted},
 };
 use crate::{
-    Filter, Result, Row, Value,
+    Filter, Reads, Result, Row, Value,
     plan::{Expr, FETCH_COST, KEY_COST, Node, Plan, Search},
     value::row_size,
 };
@@ -157,12 +157,16 @@ impl Prefetcher {
         }
         let (filter, key_count, mut count) = (Filter::Among(slots, keys[..].into()), keys.len(), 0);
         let rows_max = key_count * ROWS_PER_KEY_MAX;
-        let (copy, cost) = env.metered(|| {
-            let mut rows = env.narrowed(search, vec![filter])?.take(rows_max + 1).inspect(|_| count += 1);
+        let read = || {
             let bytes_max = env.context.bytes_left() / MEMORY_SHARE;
-            env.sorted(search, &mut rows, Some(Batch { terms, keys }), bytes_max)
-        });
-        let copy = optional(copy)?.flatten().filter(|_| count <= rows_max).map(Arc::new);
+            let copy = env.narrowed(search, vec![filter]).and_then(|rows| {
+                let mut rows = rows.take(rows_max + 1).inspect(|_| count += 1);
+                env.sorted(search, &mut rows, Some(Batch { terms, keys }), bytes_max)
+            });
+            optional(copy).map(|copy| copy.flatten().filter(|_| count <= rows_max))
+        };
+        let (copy, cost) = env.metered(|| env.attempt(Reads::Needed, read));
+        let copy = copy?.map(Arc::new);
         let mut kept = lock(&searches.kept);
         // Once the relation is known not to fit, a scan is worth it only in place of single searches.
         if !kept.has_whole_failed {
@@ -175,10 +179,11 @@ impl Prefetcher {
     /// Scans the relation for the keys of the waiting rows.
     fn scan(&self, wanted: &Wanted) -> Result<()> {
         let mut count = 0;
-        let (copy, cost) = self.env.metered(|| optional(self.gather(wanted, &mut count)));
+        let read = || optional(self.gather(wanted, &mut count)).map(Option::flatten);
+        let (copy, cost) = self.env.metered(|| self.env.attempt(Reads::Speculative, read));
         wanted.searches.note_scan(cost.max(count).max(self.waiting.len() as u64));
         let mut kept = lock(&wanted.searches.kept);
-        kept.copy = copy?.flatten().map(Arc::new);
+        kept.copy = copy?.map(Arc::new);
         kept.has_lookup_failed |= kept.copy.is_some();
         Ok(())
     }

@@ -9,7 +9,7 @@ use std::sync::{
 
 use super::{Env, Pushdown, Stream, join::LOOKUPS_MIN, lock, optional, pushdown::probe_filters, sorted::Sorted};
 use crate::{
-    Result, Row, SqlState, Value,
+    Reads, Result, Row, SqlState, Value,
     plan::{FETCH_COST, OPEN_COST, Probe, Search},
 };
 
@@ -92,11 +92,17 @@ impl Env {
         }
         let search = &*searches.search;
         let bytes_max = if searches.needs_copy() { usize::MAX } else { self.context.bytes_left() / MEMORY_SHARE };
-        let rows = self.narrowed(search, Vec::new());
-        let copy = match rows.and_then(|mut rows| self.sorted(search, &mut rows, None, bytes_max)) {
-            Err(error) if searches.needs_copy() && error.code == SqlState::OUT_OF_MEMORY => return Err(error),
-            copy => optional(copy)?.flatten().map(Arc::new),
+        let read =
+            || self.narrowed(search, Vec::new()).and_then(|mut rows| self.sorted(search, &mut rows, None, bytes_max));
+        let copy = if searches.needs_copy() {
+            match read() {
+                Err(error) if error.code == SqlState::OUT_OF_MEMORY => return Err(error),
+                copy => optional(copy)?.flatten(),
+            }
+        } else {
+            self.attempt(Reads::Speculative, || optional(read()).map(Option::flatten))?
         };
+        let copy = copy.map(Arc::new);
         searches.note_scan(0);
         let mut kept = lock(&searches.kept);
         (kept.has_whole_failed, kept.copy) = (copy.is_none(), copy);

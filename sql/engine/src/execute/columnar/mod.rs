@@ -12,7 +12,7 @@ mod time;
 
 use super::{Env, Pushdown, Stream, aggregate::Groups, optional};
 use crate::{
-    BatchOrder, ColumnBatch, ColumnValues, Result, Row, Value,
+    BatchOrder, ColumnBatch, ColumnValues, Reads, Result, Row, Value,
     plan::{Aggregation, Expr, Node, Plan},
 };
 use folds::{BatchGroups, Folder};
@@ -66,6 +66,15 @@ impl Env {
 
     /// As [`Env::column_groups`]. It gives up beyond `groups_max`.
     pub(super) fn group_batches<'p>(
+        &self,
+        pipeline: &Pipeline<'_>,
+        plan: &'p Aggregation,
+        groups_max: usize,
+    ) -> Result<Option<Groups<'p>>> {
+        self.attempt(Reads::Needed, || self.add_batches(pipeline, plan, groups_max))
+    }
+
+    fn add_batches<'p>(
         &self,
         pipeline: &Pipeline<'_>,
         plan: &'p Aggregation,
