@@ -8,7 +8,6 @@ pub use crate::commit::options::{OnUnknownOutcome, TransactOptions};
 pub use crate::commit::retry::RetryCause;
 pub use crate::commit::transact_internal;
 pub use crate::database::background::backoff;
-pub use crate::database::functions::fair_queue::{Class, Party};
 pub use crate::database::functions::outgoing::{SendQuestion, checked_path};
 pub use crate::database::functions::scheduler::Scheduler;
 pub use crate::database::index_usage::{INDEXES_MAX, IndexUsage};

@@ -8,6 +8,7 @@ mod disk;
 pub mod document;
 pub mod engine;
 mod error;
+pub mod fair_queue;
 mod folder;
 pub mod key;
 pub mod memory;

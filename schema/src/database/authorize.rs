@@ -20,8 +20,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::fair_queue::{Class, Party};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
-use vivarium_storage::{DocumentId, Version};
+use vivarium_storage::{DatabaseId, DocumentId, Version};
 
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
@@ -292,6 +293,12 @@ impl Authorization {
         let policy = self.restriction.as_ref().map(|each| each.policy_fingerprint);
         let identity = self.identity().map(|identity| hash([identity.as_bytes()].into_iter()));
         Rights { schema: self.schema.version, policy, user: self.principal.user, identity }
+    }
+
+    /// Whose turns it takes in a queue. All callers of a database without a credential are one party.
+    pub(super) fn party(&self, database: DatabaseId) -> Party {
+        let class = if self.principal.is_public() { Class::Public } else { Class::Client };
+        Party { class, database, name: self.principal.name.clone() }
     }
 
     /// `tx.user` as JSON; `None` if the schema has no module.

@@ -298,7 +298,7 @@ impl Database {
     pub(crate) fn first(node: Node, id: DatabaseId, limits: Limits) -> Database {
         let memory = MemoryBudget::new(limits.node_memory_bytes_max);
         let shared = Shared {
-            subscriptions: Arc::default(),
+            subscriptions: Arc::new(live::SubscriptionRegistry::new(&limits)),
             engines: functions::Engines::new(&limits, &memory),
             requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),

@@ -57,6 +57,14 @@ impl Uploads {
         Uploads(Some(Arc::new((files, claim))))
     }
 
+    /// Lowers the claim to the size of the files and `text_bytes`, for a request that keeps no more while it waits.
+    pub fn shrink_claim(&self, text_bytes: usize) {
+        if let Some((files, Some(claim))) = self.0.as_deref() {
+            let file_bytes: usize = files.iter().map(|file| file.bytes().len()).sum();
+            claim.shrink(file_bytes + text_bytes);
+        }
+    }
+
     fn files(&self) -> &[Content] {
         self.0.as_ref().map_or(&[][..], |held| held.0.as_slice())
     }

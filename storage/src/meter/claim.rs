@@ -6,6 +6,7 @@
 
 use super::Exceeded;
 use super::allocations::{Allocations, allocated_peak_bytes, counted};
+use crate::fair_queue::{FairQueue, Share};
 use crate::memory::{MemoryBudget, Reservation};
 use crate::runtime::{self, Instant, mutant};
 use std::cell::RefCell;
@@ -20,8 +21,6 @@ pub const UNCOUNTED_BYTES: usize = 256 << 10;
 const BUDGET_PARTS: usize = 2;
 /// They get this part of their share even if others have used up the budget.
 const GUARANTEED_PARTS: usize = 4;
-/// The bodies of one kind of sender may take this part of a share, so that the requests that have been read can run.
-const BODY_PARTS: usize = 2;
 /// The backstop acts on an operation that really holds so many times its limit.
 const OVERRUN_FACTOR: usize = 2;
 /// How often a waiting request looks whether its client has left.
@@ -35,8 +34,8 @@ tokio::task_local! {
 pub struct RequestMemory {
     ledger: Mutex<Ledger>,
     changed: Notify,
-    /// Held by the body that is next, so that bodies wait in the order of their arrival. One for each [`Sender`].
-    body_queues: [tokio::sync::Mutex<()>; SENDERS],
+    /// The turns of the bodies, whose sizes are bytes.
+    pub(super) bodies: Arc<FairQueue>,
 }
 
 struct Ledger {
@@ -46,8 +45,8 @@ struct Ledger {
     overruns: u64,
     visitors: Class,
     others: Class,
-    /// The part of their bytes that is for the bodies of each [`Sender`].
-    body_bytes: [usize; SENDERS],
+    /// The part of their bytes that is for bodies.
+    body_bytes: usize,
 }
 
 /// The claims of one kind of caller.
@@ -97,40 +96,6 @@ pub struct Claim {
     is_committing: bool,
 }
 
-/// Who sends a body. Each kind has its own room for bodies, so that slow senders delay only their like.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sender {
-    /// With the percentage of [`Claim::of_visitor`].
-    Visitor(usize),
-    /// Has signed in, which anybody may be able to do.
-    User,
-    /// An admin, or another caller with a key.
-    Program,
-}
-
-const SENDERS: usize = 3;
-
-impl Sender {
-    fn number(self) -> usize {
-        match self {
-            Sender::Visitor(_) => 0,
-            Sender::User => 1,
-            Sender::Program => 2,
-        }
-    }
-
-    fn visitor_percent(self) -> Option<usize> {
-        if let Sender::Visitor(percent) = self { Some(percent) } else { None }
-    }
-}
-
-/// The memory of a request's body, which outlasts the claims of its operations. It is released on drop.
-pub struct BodyClaim {
-    memory: Arc<RequestMemory>,
-    sender: Sender,
-    bytes: usize,
-}
-
 impl RequestMemory {
     /// The memory of requests in a node's budget.
     pub fn new(node: &MemoryBudget) -> RequestMemory {
@@ -140,9 +105,10 @@ impl RequestMemory {
             overruns: 0,
             visitors: Class::default(),
             others: Class::default(),
-            body_bytes: [0; SENDERS],
+            body_bytes: 0,
         };
-        RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new(), body_queues: Default::default() }
+        let bodies = FairQueue::new(usize::MAX, |_| Share::UNLIMITED);
+        RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new(), bodies }
     }
 
     /// An empty claim for a request, which may take `bytes_max`.
@@ -173,25 +139,24 @@ impl RequestMemory {
         self.ledger().overruns
     }
 
-    /// Waits until there is room for a body. Its request must hold nothing that others wait for.
-    pub async fn claim_body(self: &Arc<Self>, bytes: usize, sender: Sender) -> BodyClaim {
-        let _next = self.body_queues[sender.number()].lock().await;
-        loop {
-            let changed = self.changed.notified();
-            if self.ledger().has_room_for_body(sender) {
-                let mut claim = BodyClaim { memory: self.clone(), sender, bytes: 0 };
-                claim.set(bytes);
-                return claim;
-            }
-            changed.await;
-        }
-    }
-
     /// What the requests hold: without their bodies, and for those.
     pub fn bytes(&self) -> (usize, usize) {
         let ledger = self.ledger();
-        let bodies = ledger.body_bytes.iter().sum();
-        (ledger.reservation.bytes() - bodies, bodies)
+        (ledger.reservation.bytes() - ledger.body_bytes, ledger.body_bytes)
+    }
+
+    /// What the requests of one kind of caller may hold together.
+    pub(super) fn share(&self, visitor_percent: Option<usize>) -> usize {
+        self.ledger().share(visitor_percent)
+    }
+
+    pub(super) fn resize_body(&self, visitor_percent: Option<usize>, old_bytes: usize, bytes: usize) {
+        let mut ledger = self.ledger();
+        ledger.body_bytes = ledger.body_bytes - old_bytes + bytes;
+        ledger.resize(visitor_percent, old_bytes, bytes);
+        if bytes < old_bytes {
+            self.changed.notify_waiters();
+        }
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
@@ -215,34 +180,10 @@ impl Ledger {
         allowed.saturating_sub(self.class(visitor_percent).bytes)
     }
 
-    fn has_room_for_body(&self, sender: Sender) -> bool {
-        self.body_bytes[sender.number()] <= self.share(sender.visitor_percent()) / BODY_PARTS
-    }
-
     fn resize(&mut self, visitor_percent: Option<usize>, old_bytes: usize, bytes: usize) {
         let class = self.class(visitor_percent);
         class.bytes = class.bytes - old_bytes + bytes;
         self.reservation.set(self.visitors.bytes + self.others.bytes);
-    }
-}
-
-impl BodyClaim {
-    /// Changes its size at once.
-    pub fn set(&mut self, bytes: usize) {
-        let mut ledger = self.memory.ledger();
-        let of_sender = &mut ledger.body_bytes[self.sender.number()];
-        *of_sender = *of_sender - self.bytes + bytes;
-        ledger.resize(self.sender.visitor_percent(), self.bytes, bytes);
-        if bytes < self.bytes {
-            self.memory.changed.notify_waiters();
-        }
-        self.bytes = bytes;
-    }
-}
-
-impl Drop for BodyClaim {
-    fn drop(&mut self) {
-        self.set(0);
     }
 }
 

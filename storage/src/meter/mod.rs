@@ -5,12 +5,12 @@
 //! Invariant: no lock is held across a charge, which may wait. Outside a section, a charge has no effect.
 
 mod allocations;
+mod body_claim;
 mod claim;
 mod transaction_claim;
 
-pub use claim::{
-    BodyClaim, Claim, Holding, RequestMemory, Sender, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking,
-};
+pub use body_claim::{BodyClaim, BodyOwner, Sender};
+pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking};
 pub use claim::{abandon_commit, begin_commit, has_claimed, hold_allocations, is_in_scope};
 pub use transaction_claim::{ClaimSource, TransactionClaim};
 

@@ -2,7 +2,6 @@
 
 use super::JSON_BYTES_MAX;
 use super::engine::Claim;
-use super::fair_queue::Party;
 use super::meter::exceeded;
 use super::operation::{FailedOperation, Refusal};
 use super::steps::Call;
@@ -82,7 +81,7 @@ impl Execution<'_> {
                     .into());
             };
             transaction.limit_reads(database.limits().read_limit(self.deadline));
-            let party = self.party.clone().unwrap_or_else(|| Party::of(database.id(), &self.caller.principal));
+            let party = self.party.clone().unwrap_or_else(|| self.caller.party(database.id()));
             let claim = Claim::new(database, party, export);
             let mut call = Call::admit(database, module, claim, self.meter(), self.deadline).await?;
             call.engine.allow_argument(argument.len());

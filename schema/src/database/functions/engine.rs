@@ -2,7 +2,6 @@
 //!
 //! Invariant: an engine's permit and memory are given back only when the engine is gone or reset, also if it was abandoned.
 
-use super::fair_queue::{Class, Party, Ticket};
 use super::meter::{Meter, exceeded};
 use super::pool::Pool;
 use super::scheduler::{Abandoned, Origin, Scheduler};
@@ -17,6 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use vivarium_consensus::Error;
 use vivarium_script::{HEAP_STEP_BYTES, Host};
+use vivarium_storage::fair_queue::{Class, Party, Ticket};
 use vivarium_storage::meter::wait_unless_blocking;
 use vivarium_storage::runtime::{self, Instant};
 

@@ -2,7 +2,6 @@
 
 use super::call::Invocation;
 use super::encoding::Fields;
-use super::fair_queue::{Class, Party};
 use super::outgoing::checked_headers;
 use super::secret::Credentials;
 use super::tx::Purpose;
@@ -19,6 +18,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use vivarium_storage::fair_queue::{Class, Party};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// They are credentials, and never a signature.

@@ -13,7 +13,6 @@ mod engine;
 #[cfg(madsim)]
 mod exceptions;
 mod failure;
-pub(crate) mod fair_queue;
 mod hook;
 mod later;
 mod log;
@@ -48,7 +47,6 @@ pub use encoding::SecretSlot;
 pub use endpoints::{DestinationLimits, Endpoints};
 #[cfg(madsim)]
 pub use exceptions::{Exception, observe_exceptions};
-pub(super) use fair_queue::Party;
 pub(super) use hook::header_object;
 pub use hook::{HookRequest, HookResponse};
 pub(super) use log::Log;

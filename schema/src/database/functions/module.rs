@@ -1,7 +1,7 @@
 //! A module's source: checked when it is applied, and compiled once on each node that calls it.
 
 use super::engine::{Claim, Engine};
-use super::{Meter, Party, lock};
+use super::{Meter, lock};
 use crate::catalog::Module;
 use crate::database::request::fingerprint::hash;
 use crate::javascript::{LazySourceMap, SourceMap, split_map_url};
@@ -11,6 +11,7 @@ use crate::{ApiError, Code, Database, TransactionError, hex};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_script::Thrown;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{self, Instant};
 
 /// The commit of a schema has the module twice.

@@ -2,19 +2,14 @@
 //!
 //! Invariant: a step that is abandoned gives up its core and keeps its engine, so there are no more threads than engines.
 
-use super::fair_queue::{Class, FairQueue, Party, Share};
 use super::lock;
 use crate::plan::Limits;
 use crate::{ApiError, Code};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use vivarium_storage::fair_queue::{Class, FairQueue, Party, Share};
 use vivarium_storage::{DatabaseId, runtime};
 
-/// Of the engines. The rest is left for other callers.
-const PARTY_PERCENT_MAX: usize = 75;
-const BACKGROUND_PERCENT_MAX: usize = 50;
-/// Background work gets one turn for so many of `public`: few, but it never starves.
-const BACKGROUND_COST_FACTOR: u64 = 4;
 /// A function is refused once so many more of its steps are abandoned than can run at once.
 const ABANDONED_EXTRA_MAX: usize = 3;
 
@@ -47,21 +42,11 @@ impl Scheduler {
     pub fn new(limits: &Limits) -> Arc<Scheduler> {
         let engines = limits.engines_max.max(1);
         let cores = runtime::isolated_cores();
-        let public_percent = limits.public_share_percent.clamp(1, 100);
-        let part = |percent: usize| engines.saturating_mul(percent).div_ceil(100);
-        let client_cost = public_percent as u64;
-        let public_cost = client_cost.max(100 - client_cost);
-        let share = |turn_cost, percent| Share { turn_cost, permits_max: part(percent), party_permits_max: engines };
-        let shares = [
-            Share { party_permits_max: part(PARTY_PERCENT_MAX), ..share(client_cost, 100) },
-            share(public_cost, public_percent),
-            share(public_cost * BACKGROUND_COST_FACTOR, BACKGROUND_PERCENT_MAX),
-        ];
-        // A step gives up its core after a short turn, so any class may have all that the others leave.
-        let unlimited = shares.map(|share| Share { permits_max: cores, party_permits_max: cores, ..share });
+        let share = |class| Share::of(class, engines, limits.public_share_percent);
         Arc::new(Scheduler {
-            engines: FairQueue::new(engines, shares),
-            cores: FairQueue::new(cores, unlimited),
+            engines: FairQueue::new(engines, share),
+            // A step gives up its core after a short turn, so any class may have all that the others leave.
+            cores: FairQueue::new(cores, |class| Share { turn_cost: share(class).turn_cost, ..Share::UNLIMITED }),
             abandoned: Mutex::default(),
             abandoned_max: cores.saturating_add(ABANDONED_EXTRA_MAX),
         })

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Node, ReadSet};
 use vivarium_storage::Version;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{self, Instant, mutant, sometimes};
 
 /// An idle stream sends its position this often, so that the subscriber's token does not grow too old.
@@ -50,7 +51,7 @@ impl ChangeStream {
     }
 
     /// Waits for changes, or for the heartbeat.
-    pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>) -> Result<Message, Interruption> {
+    pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>, party: &Party) -> Result<Message, Interruption> {
         let (database, heartbeat) = (&subscriber.database, self.read_at + HEARTBEAT);
         loop {
             if let Some(reads) = self.reads.take() {
@@ -65,7 +66,7 @@ impl ChangeStream {
                 Box::pin(refresh_idle_version(database.node(), self.position.version)).await;
             }
             let batch = retrying(|| {
-                database.inner.shared.subscriptions.evaluate(self.took, read(subscriber.clone(), self.position))
+                database.inner.shared.subscriptions.evaluate(party, self.took, read(subscriber.clone(), self.position))
             })
             .await?;
             let is_empty = batch.is_empty;

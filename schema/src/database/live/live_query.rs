@@ -17,6 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::Version;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{self, Instant, mutant, sometimes};
 
 pub(super) struct LiveQuery {
@@ -55,7 +56,7 @@ impl LiveQuery {
     }
 
     /// Waits for a result that differs from the last one.
-    pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>) -> Result<Message, Interruption> {
+    pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>, party: &Party) -> Result<Message, Interruption> {
         loop {
             let at_least = match self.wait(subscriber).await? {
                 Event::Changed(message) => return Ok(message),
@@ -67,7 +68,7 @@ impl LiveQuery {
             runtime::sleep(pause_after(self.took)).await;
             let subscriptions = &subscriber.database.inner.shared.subscriptions;
             let (restarted, message) =
-                retrying(|| subscriptions.evaluate(self.took, restart(subscriber.clone(), at_least))).await?;
+                retrying(|| subscriptions.evaluate(party, self.took, restart(subscriber.clone(), at_least))).await?;
             if std::mem::replace(self, restarted).digest != self.digest {
                 return Ok(message);
             }

@@ -39,6 +39,7 @@ use subscriber::Subscriber;
 use subscription_registry::Reservation;
 use tracing::Instrument;
 use vivarium_storage::Version;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// A running subscription. Dropping it unsubscribes.
@@ -52,6 +53,8 @@ type Step = BoxFuture<'static, Result<(Box<Active>, Message), SubscriptionEnd>>;
 
 struct Active {
     subscriber: Arc<Subscriber>,
+    /// Whose turns its evaluations take.
+    party: Party,
     producer: Producer,
     monitor: Arc<Monitor>,
     _reserved: Vec<Reservation>,
@@ -129,11 +132,11 @@ impl Subscription {
 impl Active {
     fn step(mut self: Box<Active>) -> Step {
         Box::pin(async move {
-            let Active { subscriber, producer, monitor, .. } = &mut *self;
+            let Active { subscriber, party, producer, monitor, .. } = &mut *self;
             let produce = async {
                 match producer {
-                    Producer::LiveQuery(query) => query.next(subscriber).await,
-                    Producer::ChangeStream(stream) => stream.next(subscriber).await,
+                    Producer::LiveQuery(query) => query.next(subscriber, party).await,
+                    Producer::ChangeStream(stream) => stream.next(subscriber, party).await,
                 }
             };
             let outcome = race(pin!(async { Err(monitor.failed().await) }), pin!(produce)).await;
@@ -175,6 +178,7 @@ async fn start(
         let message = "This operation is not a subscription: send it as an ordinary request.";
         return Err(ApiError::new(Code::OperationNotAllowed, message).into());
     }
+    let party = ready.caller.party(database.id());
     let is_change_stream = ready.bound.change_stream().is_some();
     let (producer, first) = if let Some((collection, after)) = ready.bound.change_stream() {
         reserved.push(subscriptions.count_change_stream());
@@ -190,6 +194,6 @@ async fn start(
         (Producer::LiveQuery(query), first)
     };
     let monitor = subscriptions.monitor(database.node());
-    let active = Box::new(Active { subscriber: subscriber.clone(), producer, monitor, _reserved: reserved });
+    let active = Box::new(Active { subscriber: subscriber.clone(), party, producer, monitor, _reserved: reserved });
     Ok(Subscription { next: Ok(Box::pin(std::future::ready(Ok((active, first))))), is_change_stream })
 }

@@ -39,6 +39,8 @@ struct LiveQueryKey {
     request: Fingerprint,
     database: DatabaseId,
     rights: Rights,
+    /// Visitors may have the rights of a user, but their evaluations wait in another share.
+    is_public: bool,
     diagnostics: bool,
     cost_max: Option<u64>,
     cost_setting: Option<&'static str>,
@@ -160,6 +162,7 @@ impl LiveQueryKey {
             request: fingerprint::verbatim(request),
             database: database.id(),
             rights: if mutant("live-result-shared-across-rights") { Rights { policy: None, ..rights } } else { rights },
+            is_public: caller.principal.is_public() && !mutant("live-result-shared-across-rights"),
             diagnostics: caller.has_diagnostics() || mutant("live-result-shared-across-rights"),
             cost_max: request.cost_max,
             cost_setting: request.cost_setting,
@@ -210,6 +213,8 @@ impl Query {
         mut memory: Reservation,
     ) -> Result<(), Interruption> {
         let (node, subscriptions) = (self.database.node(), &self.database.inner.shared.subscriptions);
+        // A shared query takes the turns of the subscriber that started it.
+        let party = self.caller.party(self.database.id());
         loop {
             let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
             if mutant("paused-live-query-misses-commit") {
@@ -221,7 +226,8 @@ impl Query {
                 sometimes("a commit concerns a live query during its pause");
                 runtime::sleep(left).await;
             }
-            let evaluated = retrying(|| subscriptions.evaluate(latest.took, self.clone().refresh(since))).await?;
+            let evaluated =
+                retrying(|| subscriptions.evaluate(&party, latest.took, self.clone().refresh(since))).await?;
             let Some(evaluated) = evaluated else { return Ok(()) };
             (latest, reads) = evaluated;
             drop(memory);

@@ -12,8 +12,9 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 use vivarium_consensus::{Error, Node};
+use vivarium_storage::fair_queue::{FairQueue, Party, Share};
 use vivarium_storage::runtime;
 
 /// Concurrent evaluations, each of which holds a snapshot and what it has read.
@@ -59,9 +60,9 @@ pub(in crate::database) struct SubscriptionRegistry {
     refused: Counter,
     cut_offs: Counter,
     monitor: Mutex<Weak<Monitor>>,
-    short_turns: Arc<Semaphore>,
-    long_turns: Arc<Semaphore>,
-    waiting_turns: Arc<Semaphore>,
+    short_evaluations: Arc<FairQueue>,
+    long_evaluations: Arc<FairQueue>,
+    waiting_evaluations: Arc<FairQueue>,
 }
 
 #[derive(Clone, Default)]
@@ -73,8 +74,9 @@ pub(super) struct Reservation {
     amount: u64,
 }
 
-impl Default for SubscriptionRegistry {
-    fn default() -> SubscriptionRegistry {
+impl SubscriptionRegistry {
+    pub(in crate::database) fn new(limits: &Limits) -> SubscriptionRegistry {
+        let queue = |slots| FairQueue::new(slots, |class| Share::of(class, slots, limits.public_share_percent));
         SubscriptionRegistry {
             sources: SharedLiveQueries::default(),
             evaluations: Counter::default(),
@@ -86,14 +88,12 @@ impl Default for SubscriptionRegistry {
             refused: Counter::default(),
             cut_offs: Counter::default(),
             monitor: Mutex::default(),
-            short_turns: Arc::new(Semaphore::new(SHORT_EVALUATIONS_MAX)),
-            long_turns: Arc::new(Semaphore::new(LONG_EVALUATIONS_MAX)),
-            waiting_turns: Arc::new(Semaphore::new(WAITING_EVALUATIONS_MAX)),
+            short_evaluations: queue(SHORT_EVALUATIONS_MAX),
+            long_evaluations: queue(LONG_EVALUATIONS_MAX),
+            waiting_evaluations: queue(WAITING_EVALUATIONS_MAX),
         }
     }
-}
 
-impl SubscriptionRegistry {
     pub(super) fn metrics(&self) -> LiveMetrics {
         LiveMetrics {
             live_queries: self.subscriptions.get().saturating_sub(self.change_streams.get()),
@@ -135,24 +135,26 @@ impl SubscriptionRegistry {
         })
     }
 
-    /// Runs an evaluation when a slot is free. It gets a task of its own, so that a subscriber that is no longer polled
-    /// holds neither a slot nor a snapshot.
+    /// Runs an evaluation in the turn of its party. It gets a task of its own, so that a subscriber that is no longer
+    /// polled holds neither a slot nor a snapshot.
     pub(super) fn evaluate<T: Send + 'static>(
         &self,
+        party: &Party,
         expected: Duration,
         work: impl Future<Output = Result<T, Interruption>> + Send + 'static,
     ) -> impl Future<Output = Result<T, Interruption>> {
-        let turns = if expected < LONG_EVALUATION { &self.short_turns } else { &self.long_turns }.clone();
-        let waiting_turns = self.waiting_turns.clone();
+        let queue = if expected < LONG_EVALUATION { &self.short_evaluations } else { &self.long_evaluations };
+        let (turn, granted) = queue.join(party);
+        let waiting_evaluations = self.waiting_evaluations.clone();
         let (send, outcome) = oneshot::channel();
         // Boxed here, or every idle subscription would reserve room for it.
         let mut work = Box::pin(work);
         let task = runtime::spawn("subscription", async move {
-            let turn = turns.acquire().await;
+            granted.await.expect("the ticket is alive");
             let step_aside = async {
                 if expected < LONG_EVALUATION {
                     runtime::sleep(WAITING_AFTER).await;
-                    let _waiting = waiting_turns.acquire().await;
+                    let _waiting = waiting_evaluations.acquire(turn.party()).await;
                     drop(turn);
                     pending::<()>().await;
                 }

@@ -2,11 +2,12 @@
 
 use crate::database::authorize::Authorization;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::database::functions::{Meter, Party};
+use crate::database::functions::Meter;
 use crate::database::jobs::Lineage;
 use crate::database::{Database, Request, TraceContext};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{Instant, Runtime};
 
 /// The state that an operation shares with the functions, their operations and the triggers of the same attempt.

@@ -13,6 +13,7 @@ mod costs;
 mod cron;
 mod data_and_guards;
 mod engine_turns;
+mod fair_queue;
 mod optional_paths;
 mod previews;
 mod refused_changes;

@@ -1,8 +1,9 @@
 //! The turns in which callers get an engine.
 
-use vivarium_schema::internals::{Class, Party, Scheduler};
+use vivarium_schema::internals::Scheduler;
 use vivarium_schema::plan::Limits;
 use vivarium_storage::DatabaseId;
+use vivarium_storage::fair_queue::{Class, Party};
 
 #[test]
 fn clients_go_before_jobs_and_no_class_starves() {

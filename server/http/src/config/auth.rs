@@ -61,7 +61,7 @@ pub struct RateLimitSettings {
     pub public_requests_per_second: u32,
     /// Requests of one user.
     pub user_requests_per_second: u32,
-    /// Uploads in progress of one user, or without a credential from one address.
+    /// Uploads in progress of one user, or without a credential from one address. Further ones wait.
     pub uploads_max: u32,
     /// Open sockets and subscriptions of one user.
     pub user_subscriptions_max: u32,

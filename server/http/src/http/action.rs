@@ -4,6 +4,7 @@
 //! a payment from its record. Only its deadline, an admin or the end of the process stops it.
 
 use super::accept::ResponseMediaType;
+use super::body::{CountedBody, KEPT_WEIGHT};
 use super::response;
 use super::supervision::{ABANDONED_AFTER, Supervision};
 use crate::running::{CHECK_INTERVAL, Listed, RunningOperations};
@@ -15,6 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::Instrument;
 use vivarium_schema::{Database, Request, Response};
+use vivarium_storage::meter::BodyClaim;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// A client that prefers it is told after this time that its action is running. Its later writes wait for that long.
@@ -28,6 +30,7 @@ struct Watch {
     client: Option<SocketAddr>,
     began: Instant,
     _listed: Listed,
+    _body: Option<Arc<BodyClaim>>,
 }
 
 /// Runs the action that a supervised operation has turned out to be. `preferences` are the headers of a request that
@@ -43,12 +46,15 @@ pub fn run<'a>(
         let service = context.service;
         let exemptions = service.exemptions();
         let _exemption = context.client.map(|client| exemptions.begin(client));
+        let text_bytes = request.query.len() + request.variables.as_ref().map_or(0, String::len);
+        request.uploads.shrink_claim(text_bytes * KEPT_WEIGHT);
         let watch = Watch {
             request: Arc::clone(request),
             running: Arc::clone(service.running()),
             client: context.client,
             began,
             _listed: service.running().add(service.request_ids().take(None), supervision.operation()),
+            _body: context.body.get().map(CountedBody::keep_for_action),
         };
         let action = database.execute_action(Arc::clone(request), &caller.session, asked_timeout);
         let (sender, mut receiver) = oneshot::channel();

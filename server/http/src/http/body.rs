@@ -4,6 +4,7 @@
 
 use super::context::RequestContext;
 use super::execution::Allowance;
+use super::guard;
 use crate::auth::Caller;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -11,10 +12,13 @@ use poem::http::header::CONTENT_LENGTH;
 use poem::{Body, Request};
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
+use vivarium_schema::Database;
 use vivarium_schema::access::USER;
-use vivarium_storage::meter::{BodyClaim, Sender};
+use vivarium_schema::database::MAIN;
+use vivarium_storage::meter::{BodyClaim, BodyOwner, Sender};
 use vivarium_storage::runtime::mutant;
 
 /// A body up to this size never waits: the number of requests bounds the total.
@@ -23,6 +27,8 @@ pub const UNCOUNTED_BYTES: usize = 16 << 10;
 const SLOW: Duration = Duration::from_secs(1);
 /// A body counts this many times: it is copied, and its parsed form is larger.
 pub const WEIGHT: usize = 8;
+/// A waiting action keeps a body as the text of its request and of its arguments, and a batch also keeps it as it came.
+pub const KEPT_WEIGHT: usize = 3;
 
 /// Why reading the body failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,9 +45,18 @@ pub enum BodyError {
 
 /// The memory of a large body that has been read.
 pub struct CountedBody {
-    _claim: BodyClaim,
+    claim: Arc<BodyClaim>,
+    bytes: usize,
     /// The start of its time limit. The wait for memory counts against that, and so does a reading that is not slow.
     pub since: Instant,
+}
+
+impl CountedBody {
+    /// Lowers the claim to what a waiting action keeps, and shares it: an action may outlive its request.
+    pub fn keep_for_action(&self) -> Arc<BodyClaim> {
+        self.claim.shrink(self.bytes * KEPT_WEIGHT);
+        Arc::clone(&self.claim)
+    }
 }
 
 /// Reads the whole body at once. For the routes of operators, which must work while a node is out of memory.
@@ -71,13 +86,20 @@ pub async fn read_counted(
     Box::pin(read_large(context, caller, body, announced, bytes_max)).await
 }
 
-/// The kind of caller whose share its bodies use.
-pub fn sender(caller: &Caller, allowance: &Allowance) -> Sender {
-    match allowance.visitor_percent {
-        Some(percent) => Sender::Visitor(percent),
-        None if caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted") => Sender::User,
-        None => Sender::Program,
+/// The caller whose part of the memory a body uses.
+pub fn owner(context: &RequestContext<'_>, caller: &Caller) -> BodyOwner {
+    if guard::is_public(caller) {
+        return visitor(context);
     }
+    let is_user = caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted");
+    let sender = if is_user { Sender::User } else { Sender::Program };
+    BodyOwner::new(sender, caller.database.as_ref().map_or(MAIN, Database::id), caller.principal.name.clone())
+}
+
+/// The visitors of a request's address.
+pub fn visitor(context: &RequestContext<'_>) -> BodyOwner {
+    let sender = Sender::Visitor(context.service.options().rate_limits.public_percent());
+    BodyOwner::of_node(sender, context.address().to_string())
 }
 
 /// The `Content-Length`, if there is one.
@@ -122,10 +144,10 @@ async fn read_large(
 
     let main = service.state().databases().main();
     let allowance = Allowance::of(service, caller, main);
-    let sender = sender(caller, &allowance);
+    let owner = owner(context, caller);
     let began = Instant::now();
     let expected = announced.unwrap_or(bytes_max);
-    let claim = main.request_memory().claim_body(expected.saturating_mul(WEIGHT), sender);
+    let claim = main.request_memory().claim_body_of(&owner, expected.saturating_mul(WEIGHT));
     let mut claim = timeout(allowance.timeout, claim).await.map_err(|_| BodyError::NoMemory)?;
     let waited = began.elapsed();
 
@@ -134,17 +156,20 @@ async fn read_large(
         match timeout(SLOW, &mut rest).await {
             Ok(arrived) => arrived,
             Err(_) => {
-                let is_trusted = sender == Sender::Program && !mutant("slow-body-keeps-its-memory");
+                let is_trusted = owner.sender() == Sender::Program && !mutant("slow-body-keeps-its-memory");
                 claim.set(if is_trusted { 0 } else { expected });
                 rest.await
             }
         }
     };
     arrived.map_err(|_| BodyError::TooSlow)??;
-    claim.set(whole.len().saturating_mul(WEIGHT));
-    let slow_time = began.elapsed().saturating_sub(waited + SLOW);
-    context.body.get_or_init(|| CountedBody { _claim: claim, since: began + slow_time });
-    within(whole.into(), bytes_max)
+    let body = within(whole.into(), bytes_max)?;
+    let since = began + began.elapsed().saturating_sub(waited + SLOW);
+    // Only a slow body may have to wait again.
+    let weighed = timeout(allowance.timeout.saturating_sub(since.elapsed()), claim.grow(body.len() * WEIGHT));
+    weighed.await.map_err(|_| BodyError::NoMemory)?;
+    context.body.get_or_init(|| CountedBody { claim: Arc::new(claim), bytes: body.len(), since });
+    Ok(body)
 }
 
 /// A body that arrives in one part, as most do, is not copied.

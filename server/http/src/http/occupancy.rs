@@ -29,8 +29,6 @@ pub enum Holder {
     Address(IpAddr),
     /// All public callers.
     Public,
-    /// The uploads of a user, or of the public callers of one address.
-    Uploader(DatabaseId, String),
 }
 
 /// Counts a WebSocket or a streamed response until it is dropped.

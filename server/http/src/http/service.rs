@@ -3,7 +3,8 @@
 use super::admission::Admission;
 use super::connection::TimeoutExemptions;
 use super::cors::Cors;
-use super::files::pace::UploadQueue;
+use super::files::pace::Pacer;
+use super::files::upload;
 use super::handlers::Handlers;
 use super::occupancy::Occupancy;
 use super::persisted::PersistedQueries;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use vivarium_schema::{Code, Database};
 use vivarium_sql::port::Port;
+use vivarium_storage::fair_queue::FairQueue;
 use vivarium_storage::runtime::BoxFuture;
 
 /// How often repeated attempts are logged.
@@ -89,7 +91,9 @@ struct Inner {
     options: ServiceOptions,
     request_ids: RequestIds,
     admission: Admission,
-    upload_queue: UploadQueue,
+    /// The uploads in progress, of which each caller has at most `rate_limits.uploads_max`.
+    uploads: Arc<FairQueue>,
+    pacer: Pacer,
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
     stalls: Arc<WriteStalls>,
@@ -125,7 +129,8 @@ impl HttpService {
             metrics,
             request_ids: RequestIds::new(process),
             admission: Admission::new(&options.http, limits).with_memory(memory.clone(), query_bytes),
-            upload_queue: UploadQueue::default(),
+            uploads: upload::queue(limits),
+            pacer: Pacer::new(limits.public_percent()),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX), &memory),
             exemptions: Arc::default(),
             stalls: Arc::default(),
@@ -249,8 +254,11 @@ impl HttpService {
     pub(super) fn admission(&self) -> &Admission {
         &self.inner.admission
     }
-    pub(super) fn upload_queue(&self) -> &UploadQueue {
-        &self.inner.upload_queue
+    pub(super) fn uploads(&self) -> &Arc<FairQueue> {
+        &self.inner.uploads
+    }
+    pub(super) fn pacer(&self) -> &Pacer {
+        &self.inner.pacer
     }
     pub(super) fn response_memory(&self) -> &ResponseMemory {
         &self.inner.response_memory

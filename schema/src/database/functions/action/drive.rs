@@ -2,7 +2,6 @@
 
 use super::Action;
 use super::pending::{Answer, Pending};
-use crate::database::functions::Party;
 use crate::database::functions::call::{Ending, result_of};
 use crate::database::functions::engine::Claim;
 use crate::database::functions::steps::Call;
@@ -39,7 +38,7 @@ impl Action {
     async fn drive(&self, execution: &mut Execution<'_>, pending: &mut Pending<'_>) -> Result<String, Ending> {
         let database = execution.database;
         let module = self.caller.schema.catalog.logic.module.as_ref().expect("an action has its export");
-        let claim = Claim::new(database, Party::of(database.id(), &self.caller.principal), &self.name);
+        let claim = Claim::new(database, self.caller.party(database.id()), &self.name);
         let mut call = Call::admit(database, module, claim, execution.meter(), self.deadline).await?;
         call.engine.connect(Tx::new(execution, &self.name, Purpose::Action));
         call.allow_suspension();

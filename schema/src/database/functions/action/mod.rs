@@ -17,7 +17,6 @@ pub(super) use places::Places;
 #[cfg(madsim)]
 pub use witness::WitnessedCall;
 
-use super::Party;
 use super::operation::is_fatal;
 use crate::database::authorize::Authorization;
 use crate::database::jobs::{Control, Pause};
@@ -100,7 +99,7 @@ impl Asked {
             Ok(action) => action,
             Err(refused) => return refused,
         };
-        let party = Party::of(self.database.id(), &action.caller.principal);
+        let party = action.caller.party(self.database.id());
         let place = match self.database.inner.shared.engines.actions.take(&party) {
             Ok(place) => place,
             Err(full) => return self.refused(full),

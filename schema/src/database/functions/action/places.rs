@@ -1,12 +1,12 @@
 //! The places of a node's actions. One that finds none is refused, since those before it may wait for minutes.
 
-use crate::database::functions::fair_queue::{FairQueue, Party, Share, Ticket};
 use crate::database::functions::lock;
 use crate::plan::Limits;
 use crate::{ApiError, Code, Database};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
+use vivarium_storage::fair_queue::{Class, FairQueue, Party, Share, Ticket};
 use vivarium_storage::runtime::BoxFuture;
 
 /// What one caller may take. The rest is left for others.
@@ -33,9 +33,9 @@ impl Places {
     pub(in crate::database::functions) fn new(limits: &Limits) -> Places {
         let count_max = limits.actions_max;
         let part = |percent: usize| count_max.saturating_mul(percent).div_ceil(100);
-        let clients = Share { turn_cost: 1, permits_max: count_max, party_permits_max: part(PARTY_PERCENT_MAX) };
-        let visitors = Share { permits_max: part(limits.public_share_percent.clamp(1, 100)), ..clients };
-        let queue = FairQueue::new(count_max, [clients, visitors, clients]);
+        let clients = Share { turn_cost: 1, class_max: count_max, party_max: part(PARTY_PERCENT_MAX) };
+        let visitors = Share { class_max: part(limits.public_share_percent.clamp(1, 100)), ..clients };
+        let queue = FairQueue::new(count_max, |class| if class == Class::Public { visitors } else { clients });
         Places { queue, count_max, taken: watch::Sender::new(0), runs: Mutex::default() }
     }
 

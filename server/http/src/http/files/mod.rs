@@ -1,5 +1,6 @@
 //! Files over HTTP: multipart uploads to `/graphql`, downloads from `/files`, and the tokens that those may carry.
 
+mod arrival;
 pub(super) mod download;
 mod file_map;
 pub(super) mod pace;

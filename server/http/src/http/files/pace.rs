@@ -6,11 +6,12 @@ use crate::http::service::HttpService;
 use futures_util::FutureExt;
 use std::num::NonZeroU64;
 use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::Mutex;
 use vivarium_consensus::Node;
 use vivarium_schema::Database;
 use vivarium_storage::engine::CommitCounts;
+use vivarium_storage::fair_queue::{FairQueue, Party, Share};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// Smaller uploads cost the log no more than other writes may.
@@ -20,9 +21,12 @@ const QUIET: Duration = Duration::from_millis(100);
 /// Well within the timeouts of clients and proxies.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The uploads of a node, which take turns in the order of their arrival.
-#[derive(Default)]
-pub struct UploadQueue(Mutex<Option<Pace>>);
+/// The uploads of a node, whose callers take turns.
+pub struct Pacer {
+    /// Its one permit is held by the upload that commits next.
+    turns: Arc<FairQueue>,
+    pace: Mutex<Option<Pace>>,
+}
 
 /// When the next upload may commit. Each byte is followed by its share of a pause.
 struct Pace {
@@ -41,6 +45,7 @@ struct Pace {
 pub fn wait<'a>(
     service: &'a HttpService,
     database: &'a Database,
+    party: &'a Party,
     bytes: usize,
     timeout: Duration,
 ) -> BoxFuture<'a, ()> {
@@ -50,7 +55,7 @@ pub fn wait<'a>(
             return;
         }
         let began = runtime::now();
-        let mut turn = pin!(service.upload_queue().turn(service.state().node(), bytes_per_second, bytes as u64));
+        let mut turn = pin!(service.pacer().turn(service.state().node(), party, bytes_per_second, bytes as u64));
         if turn.as_mut().now_or_never().is_some() {
             return;
         }
@@ -64,13 +69,21 @@ pub fn wait<'a>(
     })
 }
 
-impl UploadQueue {
-    async fn turn(&self, node: &Node, bytes_per_second: NonZeroU64, bytes: u64) {
+impl Pacer {
+    pub fn new(public_percent: usize) -> Pacer {
+        Pacer { turns: FairQueue::new(1, |class| Share::of(class, 1, public_percent)), pace: Mutex::default() }
+    }
+
+    async fn turn(&self, node: &Node, party: &Party, bytes_per_second: NonZeroU64, bytes: u64) {
         // A node that reopens has no counts, and takes no commit either.
         let counts = || node.store().map(|store| store.commit_counts()).unwrap_or_default();
-        let mut pace = self.0.lock().await;
-        let pace = pace.get_or_insert_with(|| Pace::new(bytes_per_second, counts(), runtime::now()));
-        while let Err(pause) = pace.admit(bytes, counts(), runtime::now()) {
+        let admit = || {
+            let mut pace = self.pace.lock().unwrap_or_else(PoisonError::into_inner);
+            let pace = pace.get_or_insert_with(|| Pace::new(bytes_per_second, counts(), runtime::now()));
+            pace.admit(bytes, counts(), runtime::now())
+        };
+        let _turn = self.turns.acquire(party).await;
+        while let Err(pause) = admit() {
             runtime::sleep(pause).await;
         }
     }

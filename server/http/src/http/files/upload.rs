@@ -2,35 +2,34 @@
 //!
 //! Invariant: the operation runs only after the last byte has arrived, so a broken upload writes nothing.
 
+use super::arrival::{self, Arrival, Bounds, STEP_BYTES_MIN};
 use super::file_map::FileMap;
 use super::pace;
 use crate::auth::Caller;
+use crate::config::RateLimitSettings;
 use crate::http::admission::busy;
 use crate::http::body::{self, BodyError};
 use crate::http::context::RequestContext;
 use crate::http::execution::{self, Allowance};
 use crate::http::graphql::{self, body_refusal};
-use crate::http::guard;
-use crate::http::occupancy::{Holder, HolderSlot};
 use crate::http::operation::Operation;
 use crate::http::response::{HttpError, retry_after};
-use multer::{Constraints, Field, Multipart, SizeLimit};
+use multer::{Field, Multipart};
 use poem::Request;
-use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use poem::http::{HeaderName, HeaderValue, Method, StatusCode, Version, header};
 use serde_json::json;
-use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout, timeout_at};
-use vivarium_schema::access::USER;
+use tokio::time::{Instant, timeout};
 use vivarium_schema::file::{Content, Uploads};
-use vivarium_schema::{Code, Database, Response};
-use vivarium_storage::meter::BodyClaim;
+use vivarium_schema::{Code, Response};
+use vivarium_storage::fair_queue::{Class, FairQueue, Party, Share, Ticket};
 use vivarium_storage::runtime::mutant;
 
 /// A body counts this many times while it commits: as files, as chunks, as a log entry, and in the store.
 const WEIGHT: usize = 4;
-/// Beyond the time that any body has, an upload has a second for each so many bytes: a slow mobile network.
-const BYTES_PER_SECOND_MIN: usize = 16 << 10;
+/// The uploads of one caller that may wait for their turn. Each holds a connection.
+const WAITING_MAX: usize = 100;
 /// For the map, the boundaries and the headers of all parts.
 const FRAMING_BYTES_MAX: usize = 128 << 10;
 /// A browser sends these to another origin only after a preflight.
@@ -39,10 +38,16 @@ const PREFLIGHT_HEADERS: [&str; 2] = ["idempotency-key", "apollo-require-preflig
 /// The parts of one body.
 struct Parts {
     multipart: Multipart<'static>,
-    /// When the next bytes must have arrived. Those before them have moved it.
-    deadline: Instant,
-    /// The most that the remaining parts can have, for which memory is claimed.
-    bytes_left: usize,
+    arrival: Arrival,
+    /// The bytes of the parts that have been read.
+    read_bytes: usize,
+}
+
+/// The queue for `rate_limits.uploads_max`. A key has no limit, since it may serve many people.
+pub fn queue(limits: &RateLimitSettings) -> Arc<FairQueue> {
+    let party_max = if limits.uploads_max == 0 { usize::MAX } else { limits.uploads_max as usize };
+    let limited = Share { party_max, ..Share::UNLIMITED };
+    FairQueue::new(usize::MAX, |class| if class == Class::Program { Share::UNLIMITED } else { limited })
 }
 
 /// Whether a request is a POST with a multipart body.
@@ -67,21 +72,33 @@ pub async fn handle(
     let bytes_max = text_bytes_max.saturating_add(file_bytes_max + FRAMING_BYTES_MAX);
     let expected =
         body::announced_bytes(request, bytes_max).map_err(|_| too_large(file_bytes_max))?.unwrap_or(bytes_max);
-    let _slot = hold(context, caller, database)?;
     let allowance = Allowance::of(service, caller, database);
-    let claim = database.request_memory().claim_body(expected, body::sender(caller, &allowance));
-    let mut claim: BodyClaim = timeout(allowance.timeout, claim).await.map_err(|_| busy())?;
+    let owner = body::owner(context, caller);
     let exemptions = service.exemptions();
     let _exemption = context.client.map(|client| exemptions.begin(client));
 
-    let limit = Constraints::new().size_limit(SizeLimit::new().whole_stream(expected as u64));
-    let multipart = Multipart::with_constraints(request.take_body().into_bytes_stream(), boundary, limit);
-    let mut parts =
-        Parts { multipart, deadline: Instant::now() + service.options().http.arrival_max(), bytes_left: expected };
+    // It may wait for the uploads of its own caller, which come over the same slow link. But the unread bytes of an
+    // HTTP/2 request fill the window of their connection, and would stall the uploads that it waits for.
+    let shares_connection = request.version() == Version::HTTP_2;
+    let link_time = if shares_connection { Duration::ZERO } else { arrival::slowest_time(expected) };
+    let wait_max = allowance.timeout.saturating_add(link_time);
+    let began = Instant::now();
+    let party = Party { database: database.id(), ..owner.party().clone() };
+    let _turn = take_turn(context, &party, if shares_connection { Duration::ZERO } else { wait_max }).await?;
+    let claim = database.request_memory().claim_body_of(&owner, expected.min(STEP_BYTES_MIN));
+    let claim = timeout(wait_max.saturating_sub(began.elapsed()), claim).await.map_err(|_| busy())?;
+    let bounds = Bounds {
+        bytes_max: expected,
+        deadline: Instant::now() + service.options().http.arrival_max(),
+        wait_max: wait_max.saturating_sub(began.elapsed()),
+    };
+    let arrival = Arrival::new(request.take_body(), bounds, claim);
+    let mut parts = Parts { multipart: arrival.parser(boundary), arrival, read_bytes: 0 };
+
     let text = parts.text("operations", text_bytes_max).await?;
+    parts.arrival.claim_parsed(text.len() * body::WEIGHT).await?;
     let mut operation = graphql::prepare(context, caller, request, Operation::from_body(&text)?)?;
-    // Its variables are parsed from here on.
-    claim.set(expected + text.len() * body::WEIGHT);
+    drop(text);
     let mut map = FileMap::new(operation.variables.as_deref(), &parts.text("map", FRAMING_BYTES_MAX).await?)?;
 
     operation.variables = Some(map.variables());
@@ -96,10 +113,10 @@ pub async fn handle(
     }
 
     let files = parts.files(&mut map, file_bytes_max).await?;
-    drop(parts);
+    drop(parts.multipart);
     let file_bytes: usize = files.iter().map(|file| file.bytes().len()).sum();
-    claim.set(file_bytes * WEIGHT + text.len() * body::WEIGHT);
-    pace::wait(service, database, file_bytes, allowance.timeout).await;
+    pace::wait(service, database, &party, file_bytes, allowance.timeout).await;
+    let claim = parts.arrival.into_claim(file_bytes * WEIGHT).await?;
     operation.variables = Some(map.variables());
     operation.uploads = Uploads::new(files, Some(claim));
     execution::execute_boxed(context, caller, operation, None).await
@@ -125,20 +142,24 @@ fn boundary(request: &Request) -> Result<String, HttpError> {
         .map_err(|_| HttpError::bad_request("Content-Type has no boundary. Let the HTTP client set that header."))
 }
 
-/// Counts the upload against its caller's limit. A key has none, since it may serve many people.
-fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<Option<HolderSlot>, HttpError> {
-    let name = match caller.principal.roles.contains(USER) {
-        _ if context.is_unlimited() => return Ok(None),
-        true => caller.principal.name.clone(),
-        false if guard::is_public(caller) => context.address().to_string(),
-        false => return Ok(None),
-    };
+/// Waits until the caller has fewer than `rate_limits.uploads_max` uploads in progress.
+async fn take_turn(
+    context: &RequestContext<'_>,
+    party: &Party,
+    wait_max: Duration,
+) -> Result<Option<Ticket>, HttpError> {
+    if context.is_unlimited() {
+        return Ok(None);
+    }
+    let queue = context.service.uploads();
+    let (turn, granted) = queue.join(party);
+    if turn.has_permit() || (queue.waiting(party) <= WAITING_MAX && timeout(wait_max, granted).await.is_ok()) {
+        return Ok(Some(turn));
+    }
+    context.audit("rate-limited", "uploads_max");
     let limit = context.service.options().rate_limits.uploads_max;
-    context.service.occupancy().hold(Holder::Uploader(database.id(), name), limit).map(Some).ok_or_else(|| {
-        context.audit("rate-limited", "uploads_max");
-        let message = format!("{limit} uploads are in progress (rate_limits.uploads_max). Wait until one has ended.");
-        HttpError::of(Code::RateLimited, message).with_header(header::RETRY_AFTER, retry_after(Duration::from_secs(1)))
-    })
+    let message = format!("{limit} uploads are in progress (rate_limits.uploads_max). Wait until one has ended.");
+    Err(HttpError::of(Code::RateLimited, message).with_header(header::RETRY_AFTER, retry_after(Duration::from_secs(1))))
 }
 
 impl Parts {
@@ -147,7 +168,7 @@ impl Parts {
         let misplaced =
             || HttpError::bad_request("A multipart request has the parts operations and map, and then its files.");
         let part = self.next().await?.filter(|part| part.name() == Some(name)).ok_or_else(misplaced)?;
-        self.bytes(part, Vec::new(), bytes_max).await?.ok_or_else(|| body_refusal(BodyError::TooLarge, bytes_max))
+        self.bytes(part, bytes_max).await?.ok_or_else(|| body_refusal(BodyError::TooLarge, bytes_max))
     }
 
     /// The remaining parts, which must be the files of the map.
@@ -164,9 +185,7 @@ impl Parts {
             let file_name = part.file_name().unwrap_or_default().replace("%22", "\"");
             let media_type = part.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
             let media_type = String::from_utf8_lossy(media_type).into_owned();
-            // Growing would copy the file again and again.
-            let buffer = Vec::with_capacity(left.min(self.bytes_left));
-            let bytes = self.bytes(part, buffer, left).await?.ok_or_else(|| too_large(bytes_max))?;
+            let bytes = self.bytes(part, left).await?.ok_or_else(|| too_large(bytes_max))?;
             left -= bytes.len();
             let content =
                 tokio::task::spawn_blocking(|| Content::new(bytes)).await.map_err(|_| HttpError::stopping())?;
@@ -186,42 +205,23 @@ impl Parts {
     }
 
     async fn next(&mut self) -> Result<Option<Field<'static>>, HttpError> {
-        arrival(self.deadline, self.multipart.next_field()).await
+        self.arrival.read(self.multipart.next_field()).await
     }
 
-    /// Fills the empty `bytes` with the content of a part; `None` if that has more than `bytes_max`.
-    async fn bytes(
-        &mut self,
-        mut part: Field<'static>,
-        mut bytes: Vec<u8>,
-        bytes_max: usize,
-    ) -> Result<Option<Vec<u8>>, HttpError> {
-        while let Some(piece) = arrival(self.deadline, part.chunk()).await? {
+    /// The content of a part; `None` if it has more than `bytes_max`.
+    async fn bytes(&mut self, mut part: Field<'static>, bytes_max: usize) -> Result<Option<Vec<u8>>, HttpError> {
+        let mut bytes: Vec<u8> = Vec::new();
+        while let Some(piece) = self.arrival.read(part.chunk()).await? {
             if bytes.len() + piece.len() > bytes_max {
                 return Ok(None);
             }
+            // The buffer grows in the steps of the claim, so that it takes no memory that is not counted.
+            bytes.reserve_exact(self.arrival.claimed_bytes().saturating_sub(self.read_bytes + bytes.len()));
             bytes.extend_from_slice(&piece);
-            self.deadline += Duration::from_secs_f64(piece.len() as f64 / BYTES_PER_SECOND_MIN as f64);
         }
         bytes.shrink_to_fit();
-        self.bytes_left = self.bytes_left.saturating_sub(bytes.len());
+        self.read_bytes += bytes.len();
         Ok(Some(bytes))
-    }
-}
-
-async fn arrival<T>(deadline: Instant, read: impl Future<Output = multer::Result<T>>) -> Result<T, HttpError> {
-    match timeout_at(deadline, read).await {
-        Ok(Ok(value)) => Ok(value),
-        Ok(Err(multer::Error::StreamSizeExceeded { limit })) => {
-            let message =
-                format!("The body is larger than {limit} bytes (limits.file_bytes_max and http.body_bytes_max).");
-            Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, message))
-        }
-        Ok(Err(error)) => Err(HttpError::bad_request(format!(
-            "The multipart body is incomplete or malformed: {:.200}.",
-            error.to_string()
-        ))),
-        Err(_) => Err(body_refusal(BodyError::TooSlow, 0)),
     }
 }
 

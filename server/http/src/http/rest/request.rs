@@ -179,7 +179,8 @@ pub async fn read_body(
         }
         let database = context.service.database(caller)?;
         let timeout = Allowance::left(context, caller, database).timeout;
-        pace::wait(context.service, database, encoded_bytes / 4 * 3, timeout).await;
+        let owner = body::owner(context, caller);
+        pace::wait(context.service, database, owner.party(), encoded_bytes / 4 * 3, timeout).await;
     }
     if request.method() == Method::DELETE && !body.is_empty() {
         return Err(HttpError::bad_request("DELETE takes no body. Filters go into the query string."));

@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Sleep, timeout};
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-use vivarium_storage::meter::{BodyClaim, Sender};
+use vivarium_storage::meter::{BodyClaim, BodyOwner};
 use vivarium_storage::runtime::mutant;
 
 /// A multiple of four, so that each fragment can have the mask of its frame.
@@ -32,7 +32,7 @@ pub struct Incoming {
     connection: Take<BufReader<Upgraded>>,
     service: HttpService,
     /// Whose share of the memory its messages use.
-    pub sender: Sender,
+    pub owner: BodyOwner,
     /// The start of a header that has not arrived whole.
     received_header: Vec<u8>,
     /// The header of the present fragment, as far as the library has not read it.
@@ -56,12 +56,11 @@ enum Memory {
 }
 
 impl Incoming {
-    /// Its sender is a visitor until it is changed.
-    pub fn new(connection: Upgraded, service: &HttpService) -> Incoming {
+    pub fn new(connection: Upgraded, service: &HttpService, owner: BodyOwner) -> Incoming {
         Incoming {
             connection: BufReader::with_capacity(BUFFER_BYTES, connection).take(0),
             service: service.clone(),
-            sender: Sender::Visitor(service.options().rate_limits.public_percent()),
+            owner,
             received_header: Vec::new(),
             unread_header: Vec::new(),
             frame: None,
@@ -132,9 +131,11 @@ impl Incoming {
     fn poll_memory(&mut self, context: &mut Context<'_>, bytes: u64) -> Poll<io::Result<()>> {
         let large = self.large.get_or_insert_with(|| {
             let memory = self.service.state().databases().main().request_memory().clone();
-            let (sender, arrival_max) = (self.sender, self.service.options().http.arrival_max());
+            let owner = self.owner.clone();
+            let arrival_max = self.service.options().http.arrival_max();
             let weight = (bytes as usize).saturating_mul(WEIGHT);
-            let claim = tokio::spawn(async move { timeout(arrival_max, memory.claim_body(weight, sender)).await.ok() });
+            let claim =
+                tokio::spawn(async move { timeout(arrival_max, memory.claim_body_of(&owner, weight)).await.ok() });
             let mut deadline = Box::pin(tokio::time::sleep(arrival_max));
             // It wakes the task even if nothing else does.
             let _ = deadline.poll_unpin(context);

@@ -8,7 +8,6 @@ mod session;
 mod transport;
 
 use super::context::RequestContext;
-use super::execution::Allowance;
 use super::response::{HttpError, REQUEST_ID};
 use super::service::HttpService;
 use super::{body, credential, guard};
@@ -64,13 +63,15 @@ pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Respons
         Err(Close::new(CloseCode::SubprotocolNotAcceptable, format!("Use the subprotocol {SUBPROTOCOL}.")))
     };
     let (client, request) = (request.remote_addr().as_socket_addr().copied(), Box::new(request));
+    // Its messages are those of a visitor until it has sent a credential.
+    let visitor = body::visitor(context);
     // Shutdown waits for this task through its slot.
     tokio::spawn(async move {
         let Ok(connection) = upgrading.await else { return };
         // Pings replace the timeouts of HTTP.
         let exemptions = service.exemptions();
         let _exemption = client.map(|client| exemptions.begin(client));
-        let mut transport = Transport::new(connection, &service).await;
+        let mut transport = Transport::new(connection, &service, visitor).await;
         let close = match &slot {
             Ok(_) => match AssertUnwindSafe(serve(&service, &mut transport, request, &request_id)).catch_unwind().await
             {
@@ -110,7 +111,7 @@ async fn serve(
     caller.session = caller.session.established();
     let database = service.database(&caller).map_err(refused)?;
     let _slots = guard::hold(&context, &caller, database).map_err(refused)?;
-    transport.set_sender(body::sender(&caller, &Allowance::of(service, &caller, database)));
+    transport.set_owner(body::owner(&context, &caller));
     Ok(SocketSession::new(&context, &caller, database).run(transport).await)
 }
 

@@ -17,6 +17,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
+use vivarium_schema::file::Uploads;
 use vivarium_schema::{Code, Database, EndReason, Request, SubscriptionEnd};
 use vivarium_storage::meter::BodyClaim;
 
@@ -129,7 +130,7 @@ impl<'a> SocketSession<'a> {
     }
 
     /// The operation keeps the memory of its message until it is answered or subscribed.
-    fn start(&mut self, id: Id, request: Request, claim: Option<BodyClaim>) -> Result<(), HttpError> {
+    fn start(&mut self, id: Id, mut request: Request, claim: Option<BodyClaim>) -> Result<(), HttpError> {
         let (context, caller) = (self.context, self.caller);
         let limit = context.service.options().http.socket_operations_max;
         if self.operations.len() >= limit {
@@ -141,7 +142,11 @@ impl<'a> SocketSession<'a> {
         if request.is_subscription() {
             self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, id, request, claim));
         } else {
-            let step = execute(context, caller, id.clone(), request).inspect(move |_| drop(claim));
+            // The request carries the claim, so that an action can lower it, and keep it beyond the socket.
+            if claim.is_some() {
+                request.uploads = Uploads::new(Vec::new(), claim);
+            }
+            let step = execute(context, caller, id.clone(), request);
             let step = step.map(|step| step.unwrap_or_else(|refusal| Step::Error(record_refusal(context, &refusal))));
             self.spawn(id, Kind::SingleResult, step);
         }

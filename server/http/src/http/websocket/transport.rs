@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
-use vivarium_storage::meter::{BodyClaim, Sender};
+use vivarium_storage::meter::{BodyClaim, BodyOwner};
 
 pub use tokio_tungstenite::tungstenite::handshake::derive_accept_key as accept_key;
 
@@ -52,7 +52,7 @@ pub struct Received {
 }
 
 impl Transport {
-    pub async fn new(connection: Upgraded, service: &HttpService) -> Transport {
+    pub async fn new(connection: Upgraded, service: &HttpService, owner: BodyOwner) -> Transport {
         let settings = &service.options().http;
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BUFFER_BYTES)
@@ -62,15 +62,16 @@ impl Transport {
             .max_frame_size(Some(settings.body_bytes_max))
             .max_message_size(Some(settings.body_bytes_max));
         let socket =
-            WebSocketStream::from_raw_socket(Incoming::new(connection, service), Role::Server, Some(config)).await;
+            WebSocketStream::from_raw_socket(Incoming::new(connection, service, owner), Role::Server, Some(config))
+                .await;
         let mut pings = tokio::time::interval_at(Instant::now() + settings.ping_interval(), settings.ping_interval());
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Transport { socket, unsent: None, is_blocked: false, pings, is_ping_due: false, unanswered_pings: 0 }
     }
 
     /// Sets whose share of the memory later messages use.
-    pub fn set_sender(&mut self, sender: Sender) {
-        self.socket.get_mut().sender = sender;
+    pub fn set_owner(&mut self, owner: BodyOwner) {
+        self.socket.get_mut().owner = owner;
     }
 
     /// Whether the last message has been written to the connection.
