@@ -18,6 +18,7 @@ pub(crate) const UNCOMMITTED: Version = Version::UNCOMMITTED;
 pub(crate) struct WriteSet {
     spaces: [BTreeMap<Key, Option<Vec<u8>>>; SPACES],
     bytes: usize,
+    changes: u64,
 }
 
 type Rows<'a> = btree_map::Range<'a, Key, Option<Vec<u8>>>;
@@ -25,6 +26,7 @@ type Rows<'a> = btree_map::Range<'a, Key, Option<Vec<u8>>>;
 impl WriteSet {
     /// Buffers a write, and returns the earlier write of the same key.
     pub fn write(&mut self, space: Space, key: Key, value: Option<Vec<u8>>) -> Option<Option<Vec<u8>>> {
+        self.changes += 1;
         self.bytes += key.len() + size(&value);
         let key_bytes = key.len();
         let earlier = self.spaces[space_index(space)].insert(key, value);
@@ -41,6 +43,7 @@ impl WriteSet {
                 self.write(space, key, value);
             }
             None => {
+                self.changes += 1;
                 let key_bytes = key.len();
                 if let Some(written) = self.spaces[space_index(space)].remove(&key) {
                     self.bytes -= key_bytes + size(&written);
@@ -52,6 +55,11 @@ impl WriteSet {
     /// Bytes of keys and values.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// How often it has been changed.
+    pub fn changes(&self) -> u64 {
+        self.changes
     }
 
     /// The number of written keys.

@@ -45,6 +45,7 @@ impl Transaction {
 
     /// Takes the reads so far out of the read set. The commit validates only those that were given back.
     pub fn take_reads(&mut self) -> ReadSet {
+        self.forget_memo();
         std::mem::take(&mut self.read_set)
     }
 

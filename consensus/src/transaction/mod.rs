@@ -9,6 +9,7 @@ mod disk_space;
 mod erasure;
 mod history;
 mod locks;
+mod memo;
 mod metadata;
 mod postings;
 mod read_budget;
@@ -84,6 +85,8 @@ pub struct Transaction {
     reads_existence: bool,
     /// [`Transaction::validate_without_writes`] was called.
     is_always_validated: bool,
+    /// See [`Transaction::memo`].
+    memo: Option<Box<memo::Memo>>,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -118,6 +121,7 @@ impl Transaction {
             lock_timeout: None,
             reads_existence: false,
             is_always_validated: false,
+            memo: None,
         }
     }
 

@@ -71,6 +71,7 @@ impl Transaction {
     /// As [`Transaction::take_reads`], for the reads of documents and index entries.
     #[must_use = "nothing validates these reads any more"]
     pub fn take_record_reads(&mut self) -> ReadSet {
+        self.forget_memo();
         self.read_set.take_records()
     }
 

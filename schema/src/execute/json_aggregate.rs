@@ -4,7 +4,7 @@ use super::aggregate::AggregateLevel;
 use super::json::{JsonWriter, Written};
 use crate::catalog::Scalar;
 use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, GroupField, KeyField};
-use crate::plan::tree::Selected;
+use crate::plan::tree::{Leaf, Selected};
 use crate::query::AggregateRow;
 use crate::running_sum::Total;
 use crate::{ApiError, Code, scalar};
@@ -72,10 +72,13 @@ impl JsonWriter<'_> {
     ) -> Written {
         let bound = self.bound.aggregate(plan.slot);
         let value = |field| bound.keys.iter().position(|key| key.field == field).map(|key| &row.keys[key]);
-        self.object(fields, |out, _, field| match &field.kind {
+        self.object(fields, |out, _, selected| match &selected.kind {
             KeyField::Typename(name) => out.raw(name),
             KeyField::Value { field, leaf } => match value(*field) {
                 None | Some(Value::Null) => out.null(),
+                Some(value) if matches!(leaf, Leaf::Scalar(Scalar::Int)) && exceeds_int(value) => {
+                    out.overflowing("key", Some(Scalar::Int), selected)
+                }
                 Some(value) => {
                     out.leaf(leaf, value.scalar().expect("keys are scalars"));
                     Ok(())
@@ -113,10 +116,10 @@ impl JsonWriter<'_> {
                         out.total("standard deviation", Some(Scalar::Float), &result.deviation, field)
                     }
                     AggregationField::Min => {
-                        out.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0))
+                        out.extreme(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0), field)
                     }
                     AggregationField::Max => {
-                        out.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.1))
+                        out.extreme(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.1), field)
                     }
                 })
             }
@@ -138,13 +141,28 @@ impl JsonWriter<'_> {
         match total {
             Total::Nothing => self.null(),
             Total::Value(value) | Total::Rounded(value, _) => self.scalar(scalar, Some(value)),
-            Total::Overflow(_) | Total::DecimalOverflow(..) => {
-                let mut failure = overflow(what, scalar.map_or("number", Scalar::name));
-                failure.locations = vec![field.location];
-                self.answer.failures.push(failure);
-                self.null()
-            }
+            Total::Overflow(_) | Total::DecimalOverflow(..) => self.overflowing(what, scalar, field),
         }
+    }
+
+    /// Writes a least or a greatest value. An overflow becomes null with an error.
+    fn extreme(
+        &mut self,
+        scalar: Option<Scalar>,
+        value: Option<&Value>,
+        field: &Selected<AggregationField>,
+    ) -> Written {
+        if scalar == Some(Scalar::Int) && value.is_some_and(exceeds_int) {
+            return self.overflowing("value", scalar, field);
+        }
+        self.scalar(scalar, value)
+    }
+
+    fn overflowing<K>(&mut self, what: &str, scalar: Option<Scalar>, field: &Selected<K>) -> Written {
+        let mut failure = overflow(what, scalar.map_or("number", Scalar::name));
+        failure.locations = vec![field.location];
+        self.answer.failures.push(failure);
+        self.null()
     }
 
     fn scalar(&mut self, scalar: Option<Scalar>, value: Option<&Value>) -> Written {
@@ -158,7 +176,12 @@ impl JsonWriter<'_> {
     }
 }
 
-/// The error for a sum or an average that overflows its type.
+/// Only a derived field has such a value: it is aggregated with 64 bits.
+fn exceeds_int(value: &Value) -> bool {
+    matches!(value, Value::Int(number) if i32::try_from(*number).is_err())
+}
+
+/// The error for an aggregate that overflows its type.
 fn overflow(what: &str, scalar: &str) -> ApiError {
     let message = format!("The {what} overflows {scalar}: it has too many digits. Filter to fewer records.");
     ApiError::new(Code::BadUserInput, message)

@@ -210,6 +210,7 @@ impl Interactive {
     pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             self.end_pieces();
+            self.transaction.forget_memo();
             self.transaction.check_locks()?;
             let recent = Consistency::Within(REVOCATION_LAG_MAX);
             let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;

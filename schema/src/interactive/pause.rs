@@ -1,12 +1,13 @@
 //! What a transaction needs while its caller waits for a client: its size, and more time.
 
 use super::Interactive;
+use crate::view::remembered_bytes;
 use vivarium_storage::runtime::Instant;
 
 impl Interactive {
-    /// The estimated memory of its writes, its undo log, its read set and its uncommitted schemas.
+    /// The estimated memory of its writes, its undo log, its read set, its memo and its uncommitted schemas.
     pub fn memory_bytes(&self) -> usize {
-        self.transaction.memory_bytes(self.checked) + self.schema_bytes()
+        self.transaction.memory_bytes(self.checked) + remembered_bytes(&self.transaction) + self.schema_bytes()
     }
 
     /// Frees the writes since the last savepoint. For a transaction that has failed, and can only go back there.

@@ -181,7 +181,7 @@ impl<'a> Compiler<'a> {
                 identify(given, &mut identity);
             }
         }
-        let value = DerivedValue::Statistic(Fold { route: route.keeping(filter), measures }, statistic);
+        let value = DerivedValue::Statistic(Fold::new(route.keeping(filter), measures), statistic);
         let key = DerivedKey { value, name: format!("{}.{name}", list.name), identity };
         self.path.push(PathItem::Name(name.clone()));
         self.leaf(OrderLeaf::Derived(Arc::new(key)), statistic.is_none(), direction)

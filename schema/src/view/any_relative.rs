@@ -3,10 +3,10 @@
 //! Relatives are read in growing portions until one matches. If the filter names records, as in "a member is this user",
 //! the relation is read from their end when that is shorter.
 
-use super::{IndexRef, View};
+use super::{IndexRef, Verdict, View};
 use crate::TransactionError;
 use crate::catalog::FieldKind;
-use crate::filter::{Condition, Filter, Operator, Predicate, Relation, RelationKind};
+use crate::filter::{Condition, Filter, Operator, Predicate, Quantifier, Relation, RelationKind};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{buggify_setting, mutant};
@@ -38,7 +38,7 @@ impl View<'_> {
         &mut self,
         question: AnyRelative<'_>,
         parents: &[DocumentId],
-    ) -> Result<Vec<bool>, TransactionError> {
+    ) -> Result<Vec<Verdict>, TransactionError> {
         let AnyRelative { relation, filter, .. } = question;
         let (RelationKind::Many { index, .. } | RelationKind::Links { index, .. }) = relation.kind else {
             unreachable!("a quantifier is over many records")
@@ -46,7 +46,7 @@ impl View<'_> {
         let (index, named) = (IndexRef::new(index, relation.target), self.named(question));
         let first = if named.is_some() { FIRST_NAMED } else { FIRST };
         let mut portion = if buggify_setting("buggify: relatives are read one at first") { 1 } else { first };
-        let (mut answers, mut open) = (vec![false; parents.len()], Vec::from_iter(0..parents.len()));
+        let (mut answers, mut open) = (vec![Verdict::No; parents.len()], Vec::from_iter(0..parents.len()));
         let scan = |parent: &DocumentId| Scan { range: self.relation_range(index, *parent), reverse: false, limit: 0 };
         let mut scans = Vec::from_iter(parents.iter().map(scan));
         while !open.is_empty() {
@@ -59,11 +59,11 @@ impl View<'_> {
             {
                 (relatives, full) = (found, usize::MAX);
             }
-            let matching = self.matching_among(relation.target, filter, relatives.concat()).await?;
+            let verdicts = self.verdicts_among(relation.target, filter, relatives.concat()).await?;
             let mut undecided = Vec::new();
             for ((at, scan), ids) in open.into_iter().zip(scans).zip(relatives) {
-                answers[at] = ids.iter().any(|id| matching.binary_search(id).is_ok());
-                if !answers[at] && ids.len() == full && !mutant("only-first-relatives-are-tested") {
+                answers[at] = answers[at].max(verdicts.over(Quantifier::Some, &ids));
+                if answers[at] != Verdict::Yes && ids.len() == full && !mutant("only-first-relatives-are-tested") {
                     undecided.push((at, scan));
                 }
             }

@@ -3,13 +3,17 @@
 //! Invariant: they are computed in this view, on demand. A rule and a caller may get different values for one record, so
 //! a record gets them only for the aggregator that asks.
 
-use super::filter_match::ascending;
+use super::any_end::EndTest;
+use super::fold::Folded;
 use super::follow::Starts;
 use super::gate::Evaluation;
+use super::outcome::{Failure, Fallback, Operands, Outcome, value_bytes};
 use super::{Record, View};
-use crate::catalog::{Related, Statistic};
-use crate::filter::{Condition, Derivation, Fold, GroupValues, Leg, Quantifier, Route, Scope, Truth, Unresolved};
-use crate::{ApiError, Code, TransactionError, compute};
+use crate::catalog::Statistic;
+use crate::filter::{
+    Condition, Derivation, Fold, GroupValues, Leg, Quantifier, Relation, Route, Scope, Truth, Unresolved,
+};
+use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, meter};
 
@@ -54,20 +58,20 @@ impl View<'_> {
         records: &'f [Record],
     ) -> Evaluation<'f, Vec<Derived>> {
         Box::pin(async move {
-            let distinct = Distinct::of(records.iter().collect());
-            let values = self.derive_distinct(derivation, &distinct).await?;
-            Ok(records.iter().map(|record| values[distinct.place(record)].clone()).collect())
+            let outcomes = self.outcomes(derivation, records, &mut 0).await?;
+            Ok(outcomes.into_iter().map(Outcome::shown).collect())
         })
     }
 
-    /// As [`View::derive`], for a reader that cannot report the overflow of one record.
-    pub(crate) async fn derive_all(
+    /// What each of the records, which may repeat, sorts by in the order of a derived field. A value that cannot be
+    /// computed sorts as null.
+    pub(crate) async fn derive_for_order(
         &mut self,
         derivation: &Derivation,
         records: &[Record],
     ) -> Result<Vec<Value>, TransactionError> {
-        let values = self.derive(derivation, records).await?;
-        values.into_iter().map(|value| self.checked(derivation, value)).collect()
+        let outcomes = self.outcomes(derivation, records, &mut 0).await?;
+        Ok(outcomes.into_iter().map(|outcome| outcome.value).collect())
     }
 
     /// Compiles those of `fields` that are derived.
@@ -84,22 +88,33 @@ impl View<'_> {
         Ok(derivations)
     }
 
-    /// Gives records their values of derived fields.
+    /// Gives records their values of derived fields, for an aggregator. An `Int` may then have 64 bits.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` if a value cannot be computed even so: an aggregate without that value would be wrong.
     pub(crate) async fn fill_derived(
         &mut self,
         derivations: &[Derivation],
         records: &mut [Record],
     ) -> Result<(), TransactionError> {
+        let mut held = 0;
         for derivation in derivations {
-            let values = self.derive_all(derivation, records).await?;
-            for (record, value) in records.iter_mut().zip(values) {
-                record.set_field(derivation.field.id, value)?;
+            let outcomes = self.outcomes(derivation, records, &mut held).await?;
+            for (record, outcome) in records.iter_mut().zip(outcomes) {
+                if let Some(Failure { fragment, fallback: Fallback::Approximate | Fallback::Missing }) =
+                    &outcome.failure
+                {
+                    let name = format!("{}.{}", self.collection(derivation.collection).name, derivation.field.name);
+                    return Err(overflow(&name, fragment).into());
+                }
+                record.set_field(derivation.field.id, outcome.value)?;
             }
         }
         Ok(())
     }
 
-    /// A statistic of the first measure, or else the count, for each of the records, which may repeat.
+    /// A statistic of the first measure, or else the count, for each of the records, which may repeat. It is null if
+    /// it cannot be computed.
     pub(crate) async fn statistics_of_relatives(
         &mut self,
         fold: &Fold,
@@ -107,87 +122,127 @@ impl View<'_> {
         records: &[Record],
     ) -> Result<Vec<Value>, TransactionError> {
         let distinct = Distinct::of(records.iter().collect());
-        let summaries = self.fold(&fold.route, &fold.measures, distinct.starts()).await?;
-        let value = |record: &Record| {
-            let summary = summaries[distinct.place(record)].checked()?;
-            Ok(statistic.map_or(Value::Int(summary.records()), |statistic| summary.part(0, statistic).to_value()))
+        let summaries = self.fold(Folded::of(fold), distinct.starts(), &mut 0).await?;
+        let mut values = Vec::with_capacity(records.len());
+        let copy = |at: usize| {
+            let summary = &summaries[distinct.place(&records[at])];
+            let value = match statistic {
+                _ if summary.is_incomplete() => Value::Null,
+                Some(statistic) => summary.part(0, statistic).to_value(),
+                None => Value::Int(summary.records()),
+            };
+            let bytes = value_bytes(&value);
+            values.push(value);
+            bytes
         };
-        records.iter().map(value).collect()
+        self.repeat_holding(records.len(), &mut 0, copy).await?;
+        Ok(values)
     }
 
-    /// Whether a condition holds of the records that a route leads to, for each distinct record.
+    /// Whether the condition of a relation holds of the records that its route leads to, for each distinct record.
+    /// `None` if that depends on a value that cannot be computed.
     pub(super) async fn test_route(
         &mut self,
+        relation: &Relation,
         route: &Route,
-        condition: &Condition,
         records: &[&Record],
-    ) -> Result<Vec<(DocumentId, Truth)>, TransactionError> {
+    ) -> Result<Vec<(DocumentId, Option<Truth>)>, TransactionError> {
         let distinct = Distinct::of(records.to_vec());
         let starts = distinct.starts();
+        let serial = relation.serial;
         let mut truths = Vec::with_capacity(starts.ids.len());
-        match condition {
+        match &relation.condition {
             Condition::Value(derivation, test) => {
-                let values = self.derive_distinct(derivation, &distinct).await?;
-                let values =
-                    values.into_iter().map(|it| self.checked(derivation, it)).collect::<Result<Vec<_>, _>>()?;
-                let test = |at: usize| {
-                    let scope = Scope::Field(values[at].scalar().expect("derived values are scalars"));
-                    truths.push(test.truth(&scope, &Unresolved));
+                let test = |outcome: Outcome| {
+                    truths.push(outcome.compared().map(|value| test.truth(&Scope::Field(value), &Unresolved)));
+                    0
                 };
-                self.repeat(values.len(), test).await?;
+                self.for_each_outcome(derivation, starts, &mut 0, test).await?;
             }
             Condition::Aggregate(measures, having) => {
-                let summaries = self.fold(route, measures, starts).await?;
-                summaries.iter().try_for_each(|summary| summary.checked().map(drop))?;
-                self.repeat(summaries.len(), |at| truths.push(having.truth(&summaries[at]))).await?;
+                let summaries = self.fold(Folded { serial, route, measures }, starts, &mut 0).await?;
+                let test = |at: usize| {
+                    let summary = &*summaries[at];
+                    truths.push((!summary.is_incomplete()).then(|| having.truth(summary)));
+                };
+                self.repeat(summaries.len(), test).await?;
             }
             Condition::Exists(wanted) => {
-                let lists = self.follow_legs(&route.legs, starts).await?;
-                truths.extend(lists.iter().map(|ids| Truth::of(ids.is_empty() != *wanted)));
+                let any = self.any_end(EndTest { serial, filter: None, wanted: true }, &route.legs, starts).await?;
+                truths.extend(any.into_iter().map(|any| any.is(*wanted).truth()));
             }
-            Condition::Matches(filter) | Condition::Quantified(_, filter) => {
+            condition @ (Condition::Matches(filter) | Condition::Quantified(_, filter)) => {
                 let quantifier = if let Condition::Quantified(it, _) = condition { *it } else { Quantifier::Some };
                 let legs = match &route.legs[..] {
                     [Leg::First(among, _)] if mutant("filter-precedes-choice-of-first") => &among.legs,
                     _ => &route.legs,
                 };
-                let lists = self.follow_legs(legs, starts).await?;
-                let matching = self.keep(filter, &ascending(lists.concat())).await?;
-                let truth = |id: &DocumentId| Truth::of(matching.binary_search(id).is_ok());
-                truths.extend(lists.iter().map(|ids| quantifier.over(ids.iter().map(truth))));
+                // `every` holds if no record fails the filter.
+                let test = EndTest { serial, filter: Some(&**filter), wanted: quantifier != Quantifier::Every };
+                let any = self.any_end(test, legs, starts).await?;
+                truths.extend(any.into_iter().map(|any| any.is(quantifier == Quantifier::Some).truth()));
             }
             Condition::Count(_) => unreachable!("the records of a route are counted as an aggregate"),
         }
         Ok(starts.ids.iter().copied().zip(truths).collect())
     }
 
-    async fn derive_distinct(
-        &mut self,
-        derivation: &Derivation,
-        distinct: &Distinct<'_>,
-    ) -> Result<Vec<Derived>, TransactionError> {
-        let mut folds = Vec::with_capacity(derivation.folds.len());
-        for fold in &derivation.folds {
-            folds.push(self.fold(&fold.route, &fold.measures, distinct.starts()).await?);
-        }
-        let mut values = Vec::with_capacity(distinct.ids.len());
-        let evaluate = |at: usize| {
-            meter::charge(derivation.operands.len() * OPERAND_STEPS);
-            let related = |wanted: &Related| {
-                let operand = derivation.operands.iter().find(|(related, ..)| related == wanted);
-                let (_, fold, measure) = operand.expect("each operand was compiled");
-                let summary = &folds[*fold][at];
-                let Some(nth) = *measure else { return Ok(Value::Int(summary.records())) };
-                summary.tallies[nth].aggregate(&derivation.folds[*fold].measures[nth], wanted.aggregate.as_ref())
+    /// The outcome for each of the records, which may repeat. Their memory is added to `held`.
+    pub(super) fn outcomes<'f>(
+        &'f mut self,
+        derivation: &'f Derivation,
+        records: &'f [Record],
+        held: &'f mut usize,
+    ) -> Evaluation<'f, Vec<Outcome>> {
+        Box::pin(async move {
+            let distinct = Distinct::of(records.iter().collect());
+            let mut computed: Vec<Option<Outcome>> = Vec::with_capacity(distinct.ids.len());
+            let keep = |outcome: Outcome| {
+                let bytes = outcome.heap_bytes();
+                computed.push(Some(outcome));
+                bytes
             };
-            values.push(compute::derived_value(&derivation.field, distinct.records[at].document(), &related));
-        };
-        self.repeat(distinct.ids.len(), evaluate).await?;
-        Ok(values)
+            self.for_each_outcome(derivation, distinct.starts(), held, keep).await?;
+            // The first of equal records takes the outcome, and the others copy it from there.
+            let mut firsts = vec![0_usize; computed.len()];
+            let mut outcomes: Vec<Outcome> = Vec::with_capacity(records.len());
+            let assign = |at: usize| {
+                let place = distinct.place(&records[at]);
+                if let Some(outcome) = computed[place].take() {
+                    firsts[place] = at;
+                    outcomes.push(outcome);
+                    return 0;
+                }
+                let copy = outcomes[firsts[place]].clone();
+                outcomes.push(copy);
+                outcomes[at].heap_bytes()
+            };
+            self.repeat_holding(records.len(), held, assign).await?;
+            Ok(outcomes)
+        })
     }
 
-    fn checked(&self, derivation: &Derivation, value: Derived) -> Result<Value, TransactionError> {
-        let name = || format!("{}.{}", self.collection(derivation.collection).name, derivation.field.name);
-        Ok(value.map_err(|fragment| overflow(&name(), &fragment))?)
+    /// Passes the outcome for each start to `each`, which returns the bytes that it keeps of it.
+    async fn for_each_outcome(
+        &mut self,
+        derivation: &Derivation,
+        starts: Starts<'_>,
+        held: &mut usize,
+        mut each: impl FnMut(Outcome) -> usize + Send,
+    ) -> Result<(), TransactionError> {
+        let mut folds = Vec::with_capacity(derivation.folds.len());
+        let mut folded_bytes = 0;
+        for fold in &derivation.folds {
+            folds.push(self.fold(Folded::of(fold), starts, &mut folded_bytes).await?);
+        }
+        let folds = folds.as_slice();
+        let copied_bytes = (0..starts.ids.len()).map(|at| Operands { derivation, folds, at }.bytes()).max();
+        self.hold_bytes(&mut 0, copied_bytes.unwrap_or(0)).await?;
+        let evaluate = |at: usize| {
+            let operands = Operands { derivation, folds, at };
+            meter::charge(derivation.operands.len() * OPERAND_STEPS + operands.bytes());
+            each(operands.outcome(starts.records[at]))
+        };
+        self.repeat_holding(starts.ids.len(), held, evaluate).await
     }
 }

@@ -1,106 +1,165 @@
 //! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
 
 use super::any_relative::{AnyRelative, named_ids};
-use super::{IndexRef, Record, View};
+use super::follow::Starts;
+use super::memo::Subject;
+use super::verdict::Verdicts;
+use super::{IndexRef, Record, Verdict, View};
+use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::filter::{
     Condition, Filter, Operator, Quantifier, Relation, RelationKind, Resolution, Scope, Test, Truth, Unresolved,
 };
-use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
-use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, ValueRef};
 
+/// The related records that are held in memory at once to test them.
+const RELATIVES_AT_ONCE: usize = 10_000;
+
 impl View<'_> {
-    /// Which of the records match. Relations are followed in batches.
+    /// Which of the records match. Relations are followed in batches. A record does not match if the result depends on
+    /// a value that cannot be computed.
     ///
     /// # Errors
     /// Those of the transaction.
     pub async fn matches(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
-        let mut matches = self.evaluate_filter(filter, records).await?;
-        if let Some(operation) = filter.requires.filter(|_| self.policy().is_some()) {
-            let ids =
-                records.iter().zip(&matches).filter(|(_, matches)| **matches).map(|(record, _)| record.id).collect();
-            let permitted = self.permitted(filter.collection, operation, ids).await?;
-            matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
-        }
-        Ok(matches)
+        Ok(self.verdicts(filter, records).await?.into_iter().map(|verdict| verdict == Verdict::Yes).collect())
     }
 
-    /// Those of the records that match the filter, ascending.
-    pub(super) async fn matching_among(
+    /// The verdict of the filter on each of the records.
+    pub(crate) async fn verdicts(
+        &mut self,
+        filter: &Filter,
+        records: &[Record],
+    ) -> Result<Vec<Verdict>, TransactionError> {
+        let mut verdicts = self.evaluate_filter(filter, records).await?;
+        if let Some(operation) = filter.requires.filter(|_| self.policy().is_some()) {
+            let ids = records
+                .iter()
+                .zip(&verdicts)
+                .filter(|(_, it)| **it == Verdict::Yes)
+                .map(|(record, _)| record.id)
+                .collect();
+            let permitted = self.permitted(filter.collection, operation, ids).await?;
+            verdicts = records.iter().map(|record| Verdict::of(permitted.binary_search(&record.id).is_ok())).collect();
+        }
+        Ok(verdicts)
+    }
+
+    /// The verdicts of the filter on the stored records with these ids. A hidden record does not match.
+    pub(super) async fn verdicts_among(
         &mut self,
         target: CollectionId,
         filter: &Filter,
         mut ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, TransactionError> {
+    ) -> Result<Verdicts, TransactionError> {
         if let Some(named) = named_ids(filter) {
             ids.retain(|id| named.binary_search(id).is_ok());
         }
-        let found = self.records(target, &ascending(ids)).await?;
-        let records: Vec<Record> = found.into_iter().flatten().collect();
-        // Boxed, because filters nest.
-        let matches = Box::pin(self.matches(filter, &records)).await?;
-        Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
+        let ids = ascending(ids);
+        let mut found = Verdicts::default();
+        let mut rest = ids.as_slice();
+        while !rest.is_empty() {
+            let (records, count) = self.first_visible(target, &rest[..rest.len().min(RELATIVES_AT_ONCE)]).await?;
+            rest = &rest[count..];
+            // Boxed, because filters nest.
+            let verdicts = Box::pin(self.verdicts(filter, &records)).await?;
+            found.0.extend(records.iter().map(|record| record.id).zip(verdicts).filter(|(_, it)| *it != Verdict::No));
+        }
+        Ok(found)
     }
 
-    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
+    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<Verdict>, TransactionError> {
         let mut truths = Vec::with_capacity(records.len());
         self.repeat(records.len(), |at| truths.push(filter.root.truth(&scope(&records[at]), &Unresolved))).await?;
+        let mut verdicts = Vec::from_iter(truths.iter().map(|truth| Verdict::of(*truth == Truth::True)));
         if filter.relations.is_empty() {
-            return Ok(truths.into_iter().map(|truth| truth == Truth::True).collect());
+            return Ok(verdicts);
         }
         // What is decided without relations needs none of them read.
         let open: Vec<usize> = (0..records.len()).filter(|at| truths[*at] == Truth::Open).collect();
         if !open.is_empty() {
             let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
             let resolved = resolve(filter, self, &asked).await?;
-            self.repeat(open.len(), |at| truths[open[at]] = filter.root.truth(&scope(asked[at]), &resolved)).await?;
+            self.repeat(open.len(), |at| verdicts[open[at]] = resolved.verdict(filter, asked[at])).await?;
         }
-        Ok(truths.into_iter().map(|truth| truth == Truth::True).collect())
+        Ok(verdicts)
     }
 }
 
 /// The value of each relation of a filter for each record of a batch.
 struct Resolved {
     relations: Vec<RelationTruth>,
+    /// Whether each relation stands under a negation. Empty unless a relation is undecided for some record.
+    is_negated: Vec<bool>,
 }
 
 enum RelationTruth {
-    /// For a reference: the referenced records that satisfy the condition, ascending.
-    Targets { field: FieldId, matching: Vec<DocumentId>, wanted: bool },
-    /// For other relations: the result by record id.
-    Records(BTreeMap<DocumentId, Truth>),
+    /// For a reference: whether the referenced records satisfy the condition.
+    Targets { field: FieldId, verdicts: Verdicts, wanted: bool },
+    /// For other relations: the result by record id, or `None` if it is undecided.
+    Records(BTreeMap<DocumentId, Option<Truth>>),
+}
+
+/// Resolved relations, with a guess for those that are undecided.
+struct Guess<'r> {
+    resolved: &'r Resolved,
+    /// Whether each guess favours a match of the whole filter, or works against it.
+    favours_match: bool,
+}
+
+impl Resolved {
+    /// A record matches if it does whatever its undecided relations would have been.
+    fn verdict(&self, filter: &Filter, record: &Record) -> Verdict {
+        let matches = |favours_match: bool| {
+            filter.root.truth(&scope(record), &Guess { resolved: self, favours_match }) == Truth::True
+        };
+        if matches(false) {
+            Verdict::Yes
+        } else if !self.is_negated.is_empty() && matches(true) && !mutant("undecided-relative-counts-as-false") {
+            Verdict::Undecided
+        } else {
+            Verdict::No
+        }
+    }
 }
 
 impl RelationTruth {
     fn bytes(&self) -> usize {
         match self {
-            RelationTruth::Targets { matching, .. } => size_of_val(matching.as_slice()),
-            RelationTruth::Records(truths) => truths.len() * size_of::<(DocumentId, Truth)>(),
+            RelationTruth::Targets { verdicts, .. } => size_of_val(verdicts.0.as_slice()),
+            RelationTruth::Records(truths) => truths.len() * size_of::<(DocumentId, Option<Truth>)>(),
+        }
+    }
+
+    fn has_undecided(&self) -> bool {
+        match self {
+            RelationTruth::Targets { verdicts, .. } => verdicts.0.iter().any(|(_, it)| *it == Verdict::Undecided),
+            RelationTruth::Records(truths) => truths.values().any(Option::is_none),
         }
     }
 }
 
-impl Resolution for Resolved {
+impl Resolution for Guess<'_> {
     fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth {
-        match &self.relations[number] {
-            RelationTruth::Targets { field, matching, wanted } => match scope.field(*field) {
-                ValueRef::Uuid(id) => Truth::of(matching.binary_search(&id).is_ok() == *wanted),
-                _ => Truth::of(!*wanted),
+        let truth = match &self.resolved.relations[number] {
+            RelationTruth::Targets { field, verdicts, wanted } => match scope.field(*field) {
+                ValueRef::Uuid(id) => verdicts.of(id).is(*wanted).truth(),
+                _ => Some(Truth::of(!*wanted)),
             },
             RelationTruth::Records(truths) => {
-                scope.id().and_then(|id| truths.get(&id)).copied().unwrap_or(Truth::Unknown)
+                scope.id().and_then(|id| truths.get(&id)).copied().unwrap_or(Some(Truth::Unknown))
             }
-        }
+        };
+        truth.unwrap_or_else(|| Truth::of(self.favours_match != self.resolved.is_negated[number]))
     }
 }
 
 /// Follows every relation of the filter for all records.
 async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, TransactionError> {
     let mut relations = Vec::with_capacity(filter.relations.len());
-    let mut bytes = 0;
+    let mut held = 0;
     for (number, relation) in filter.relations.iter().enumerate() {
         let leaks = if matches!(relation.condition, Condition::Count(_)) {
             mutant("relation-count-includes-hidden")
@@ -126,27 +185,20 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
                 let mut is_used = false;
                 filter.root.visit_related(number, &scope(records[0]), &mut |_| is_used = true);
                 let asked = if is_used { records } else { &[] };
-                let truths = Box::pin(reader.view.test_route(route, &relation.condition, asked)).await?;
+                let truths = Box::pin(reader.view.test_route(relation, route, asked)).await?;
                 RelationTruth::Records(truths.into_iter().collect())
             }
             _ => reader.by_record(filter.collection, relation, records).await?,
         };
-        bytes += truth.bytes();
+        reader.view.hold_bytes(&mut held, truth.bytes()).await?;
         relations.push(truth);
-        if bytes > meter::UNCOUNTED_BYTES {
-            hold_relations(bytes).await?;
-        }
     }
-    Ok(Resolved { relations })
-}
-
-pub(super) async fn hold_relations(bytes: usize) -> Result<(), TransactionError> {
-    if meter::exceeds_limit(bytes) {
-        let message = "The relations of the filter need more memory than limits.memory_bytes_max allows: give it fewer \
-                       conditions on relations.";
-        return Err(ApiError::new(Code::QueryTooComplex, message).into());
+    let mut is_negated = Vec::new();
+    if relations.iter().any(RelationTruth::has_undecided) {
+        is_negated.resize(relations.len(), false);
+        filter.root.mark_negated(false, &mut is_negated);
     }
-    Ok(meter::hold(Holding::Relations, bytes).await?)
+    Ok(Resolved { relations, is_negated })
 }
 
 fn scope(record: &Record) -> Scope<'_> {
@@ -167,12 +219,13 @@ impl RelationReader<'_> {
         Ok(match &relation.condition {
             // Referential integrity guarantees that the target exists.
             Condition::Exists(wanted) => {
-                let matching = self.view.permitted(relation.target, AccessOperation::Read, ids).await?;
-                RelationTruth::Targets { field, matching, wanted: *wanted }
+                let visible = self.view.permitted(relation.target, AccessOperation::Read, ids).await?;
+                let verdicts = Verdicts(visible.into_iter().map(|id| (id, Verdict::Yes)).collect());
+                RelationTruth::Targets { field, verdicts, wanted: *wanted }
             }
             Condition::Matches(filter) => {
-                let matching = self.view.matching_among(relation.target, filter, ids).await?;
-                RelationTruth::Targets { field, matching, wanted: true }
+                let verdicts = self.view.verdicts_among(relation.target, filter, ids).await?;
+                RelationTruth::Targets { field, verdicts, wanted: true }
             }
             _ => unreachable!("a reference leads to one record"),
         })
@@ -185,50 +238,53 @@ impl RelationReader<'_> {
         records: &[&Record],
     ) -> Result<RelationTruth, TransactionError> {
         let parents = ascending(records.iter().map(|record| record.id).collect());
-        if let Condition::Quantified(quantifier @ (Quantifier::Some | Quantifier::None), filter) = &relation.condition {
-            let any = self.view.any_relative(AnyRelative { collection, relation, filter }, &parents).await?;
-            let truths = any.into_iter().map(|any| Truth::of(any == (*quantifier == Quantifier::Some)));
-            return Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()));
-        }
-        let relatives = match relation.kind {
+        let subject = Subject::Compiled { serial: relation.serial, legs_left: 1 };
+        let recalled = self.view.recall::<Verdict>(subject, Starts::of(&parents));
+        let missing = recalled.missing().ids;
+        let computed = match &relation.condition {
+            _ if missing.is_empty() => Vec::new(),
+            Condition::Quantified(quantifier @ (Quantifier::Some | Quantifier::None), filter) => {
+                let any = self.view.any_relative(AnyRelative { collection, relation, filter }, missing).await?;
+                any.into_iter().map(|any| any.is(*quantifier == Quantifier::Some)).collect()
+            }
+            _ => self.test_relatives(relation, missing).await?,
+        };
+        let verdicts = self.view.complete(recalled, computed).await?;
+        Ok(RelationTruth::Records(parents.iter().copied().zip(verdicts.into_iter().map(Verdict::truth)).collect()))
+    }
+
+    /// Lists the relatives of each parent, and tests them.
+    async fn test_relatives(
+        &mut self,
+        relation: &Relation,
+        parents: &[DocumentId],
+    ) -> Result<Vec<Verdict>, TransactionError> {
+        let relatives: Vec<Vec<DocumentId>> = match relation.kind {
             RelationKind::Unique { index, .. } => {
-                let found = self.view.referrers(IndexRef::new(index, relation.target), &parents).await?;
+                let found = self.view.referrers(IndexRef::new(index, relation.target), parents).await?;
                 found.into_iter().map(Vec::from_iter).collect()
             }
             RelationKind::Many { index, .. } | RelationKind::Links { index, .. } => {
                 let limit =
                     if let Condition::Count(test) = &relation.condition { deciding_count(test) } else { usize::MAX };
-                self.view.relatives(IndexRef::new(index, relation.target), &parents, limit).await?
+                self.view.relatives(IndexRef::new(index, relation.target), parents, limit).await?
             }
             RelationKind::Reference { .. } | RelationKind::Route(_) => unreachable!("these have no single index"),
         };
-        let truths = match &relation.condition {
-            Condition::Count(test) => relatives
-                .iter()
-                .map(|ids| test.truth(ValueRef::Int(i64::try_from(ids.len()).unwrap_or(i64::MAX))))
-                .collect(),
-            Condition::Exists(wanted) => relatives.iter().map(|ids| Truth::of(ids.is_empty() != *wanted)).collect(),
-            Condition::Matches(filter) => {
-                self.quantified(relation.target, Quantifier::Some, filter, &relatives).await?
+        let (quantifier, filter) = match &relation.condition {
+            Condition::Count(test) => {
+                let count = |ids: &Vec<DocumentId>| ValueRef::Int(i64::try_from(ids.len()).unwrap_or(i64::MAX));
+                return Ok(relatives.iter().map(|ids| Verdict::of(test.truth(count(ids)) == Truth::True)).collect());
             }
-            Condition::Quantified(quantifier, filter) => {
-                self.quantified(relation.target, *quantifier, filter, &relatives).await?
+            Condition::Exists(wanted) => {
+                return Ok(relatives.iter().map(|ids| Verdict::of(ids.is_empty() != *wanted)).collect());
             }
+            Condition::Matches(filter) => (Quantifier::Some, filter),
+            Condition::Quantified(quantifier, filter) => (*quantifier, filter),
             Condition::Aggregate(..) | Condition::Value(..) => unreachable!("these have a route"),
         };
-        Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()))
-    }
-
-    async fn quantified(
-        &mut self,
-        target: CollectionId,
-        quantifier: Quantifier,
-        filter: &Filter,
-        relatives: &[Vec<DocumentId>],
-    ) -> Result<Vec<Truth>, TransactionError> {
-        let matching = self.view.matching_among(target, filter, relatives.concat()).await?;
-        let truth = |id: &DocumentId| Truth::of(matching.binary_search(id).is_ok());
-        Ok(relatives.iter().map(|ids| quantifier.over(ids.iter().map(truth))).collect())
+        let verdicts = self.view.verdicts_among(relation.target, filter, relatives.concat()).await?;
+        Ok(relatives.iter().map(|ids| verdicts.over(quantifier, ids)).collect())
     }
 }
 

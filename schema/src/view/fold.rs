@@ -1,17 +1,21 @@
 //! Folds: counts the records that a route leads to from each of many parents, and aggregates their values.
 //!
 //! For a large part of a collection's parents, one pass over the children's columns replaces the index.
+//! Parents that a step leads to the same record share the summary of what lies beyond it.
 
-use super::filter_match::{ascending, hold_relations};
-use super::follow::{ID_STEPS, Lists, Starts, pairs};
+use super::follow::{Lists, Starts, batches, pairs};
 use super::gate::{BATCH, Evaluation};
+use super::held::ID_STEPS;
+use super::memo::{Remembered, Subject};
+use super::outcome::Outcome;
 use super::tally::Tally;
-use super::{ColumnBatch, ColumnScan, Derived, Record, View, overflow};
+use super::{ColumnBatch, ColumnScan, Record, Verdict, View};
 use crate::TransactionError;
 use crate::catalog::Statistic;
 use crate::field_path::{collect, value_at};
-use crate::filter::{Filter, GroupValues, Hop, Leg, Measure, Route, Source, Way};
+use crate::filter::{Filter, Fold, GroupValues, Hop, Leg, Measure, Route, Serial, Source, Way};
 use std::collections::HashMap;
+use std::sync::Arc;
 use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 use vivarium_storage::{DocumentId, FieldId, ValueRef, meter};
 
@@ -20,6 +24,17 @@ const RANGE_ROWS: u64 = 128;
 const RANGE_AND_RECORDS_ROWS: u64 = 256;
 /// Fewer parents are never worth a segment that may have to be built.
 const PASS_PARENTS_MIN: usize = 256;
+/// The rows of columns that are added between two looks at the memory, unless values are copied.
+const ROWS_AT_ONCE: usize = 1_024;
+
+/// What is folded.
+#[derive(Clone, Copy)]
+pub(super) struct Folded<'f> {
+    /// Identifies the route and the measures.
+    pub(super) serial: Serial,
+    pub(super) route: &'f Route,
+    pub(super) measures: &'f [Measure],
+}
 
 /// The relatives of one parent.
 #[derive(Debug)]
@@ -27,14 +42,14 @@ pub(super) struct Summary {
     count: u64,
     /// One for each measure.
     pub(super) tallies: Vec<Tally>,
+    /// Which records are its relatives depends on a value that cannot be computed.
+    pub(super) is_uncertain: bool,
 }
 
 /// The summaries of a fold in progress.
 struct Folding<'m> {
     measures: &'m [Measure],
     summaries: Vec<Summary>,
-    /// The texts, single values and wide sums that they keep.
-    bytes: usize,
 }
 
 /// A pass over the columns of the children of some parents.
@@ -45,23 +60,31 @@ struct Pass<'p> {
     parents: HashMap<DocumentId, usize>,
 }
 
+impl<'f> Folded<'f> {
+    pub(super) fn of(fold: &'f Fold) -> Folded<'f> {
+        Folded { serial: fold.serial, route: &fold.route, measures: &fold.measures }
+    }
+}
+
 impl<'a> View<'a> {
-    /// The summary of each start. Boxed, because derived values nest.
+    /// The summary of each start. Their memory is added to `held`.
     pub(super) fn fold<'f>(
         &'f mut self,
-        route: &'f Route,
-        measures: &'f [Measure],
+        folded: Folded<'f>,
         starts: Starts<'f>,
-    ) -> Evaluation<'f, Vec<Summary>> {
+        held: &'f mut usize,
+    ) -> Evaluation<'f, Vec<Arc<Summary>>> {
         Box::pin(async move {
+            let (legs, _) = folded.route.split_filter();
             // Planted bugs: the relatives are read at the snapshot, outside the transaction.
             if mutant("fold-records-no-reads") && !self.has_writes()
                 || mutant("fold-misses-own-writes") && self.has_writes()
             {
                 let mut snapshot = self.fork(self.version())?;
-                return self.through(&mut snapshot).summaries(route, measures, starts).await;
+                return self.through(&mut snapshot).shared_summaries(folded, legs, starts, held).await;
             }
-            self.unless_mutant(mutant("fold-includes-hidden-relatives")).summaries(route, measures, starts).await
+            let mut view = self.unless_mutant(mutant("fold-includes-hidden-relatives"));
+            view.shared_summaries(folded, legs, starts, held).await
         })
     }
 
@@ -83,46 +106,101 @@ impl<'a> View<'a> {
         Ok(Some(lists))
     }
 
+    /// The summaries from where `legs` are left of the route, before its last filter. Each is computed once. Boxed,
+    /// because it recurs for each leg.
+    fn shared_summaries<'f>(
+        &'f mut self,
+        folded: Folded<'f>,
+        legs: &'f [Leg],
+        starts: Starts<'f>,
+        held: &'f mut usize,
+    ) -> Evaluation<'f, Vec<Arc<Summary>>> {
+        Box::pin(async move {
+            if let Some(step) = self.step_to_one(legs, starts).await? {
+                let shared = self.shared_summaries(folded, &legs[1..], step.next_starts(starts), held).await?;
+                let empty = Arc::new(Summary::empty(folded.measures));
+                let uncertain = Arc::new(Summary { is_uncertain: true, ..Summary::empty(folded.measures) });
+                let summary = |at: usize| match step.place(at) {
+                    _ if step.is_uncertain(at) => uncertain.clone(),
+                    Some(place) => shared[place].clone(),
+                    None => empty.clone(),
+                };
+                return Ok((0..starts.ids.len()).map(summary).collect());
+            }
+            // The values of the records themselves are not worth remembering.
+            if legs.is_empty() {
+                return self.summaries(folded, legs, starts, held).await;
+            }
+            let subject = Subject::Compiled { serial: folded.serial, legs_left: legs.len() };
+            let recalled = self.recall::<Arc<Summary>>(subject, starts);
+            let known_bytes = recalled.known.iter().flatten().map(Remembered::heap_bytes).sum();
+            self.hold_bytes(held, known_bytes).await?;
+            let computed = self.summaries(folded, legs, recalled.missing(), held).await?;
+            self.complete(recalled, computed).await
+        })
+    }
+
     async fn summaries(
         &mut self,
-        route: &Route,
-        measures: &[Measure],
+        folded: Folded<'_>,
+        legs: &[Leg],
         starts: Starts<'_>,
-    ) -> Result<Vec<Summary>, TransactionError> {
-        let empty = |_| Summary { count: 0, tallies: measures.iter().map(|_| Tally::new()).collect() };
-        let bytes = starts.ids.len() * (size_of::<Summary>() + measures.len() * size_of::<Tally>());
-        let mut folding = Folding { measures, summaries: (0..starts.ids.len()).map(empty).collect(), bytes };
-        let (legs, filter) = route.split_filter();
-        if route.legs.is_empty() && !starts.records.is_empty() {
+        held: &mut usize,
+    ) -> Result<Vec<Arc<Summary>>, TransactionError> {
+        if starts.ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let measures = folded.measures;
+        self.hold_bytes(held, starts.ids.len() * (size_of::<Summary>() + measures.len() * size_of::<Tally>())).await?;
+        let mut folding =
+            Folding { measures, summaries: starts.ids.iter().map(|_| Summary::empty(measures)).collect() };
+        let (_, filter) = folded.route.split_filter();
+        let mut is_done = false;
+        if folded.route.legs.is_empty() && !starts.records.is_empty() {
             let records = Vec::from_iter(starts.records.iter().copied().cloned());
             let pairs = Vec::from_iter(starts.ids.iter().copied().zip(0..));
-            self.add_records(&mut folding, &records, &pairs).await?;
-            return Ok(folding.summaries);
+            self.add_records(&mut folding, &records, &pairs, held).await?;
+            is_done = true;
+        } else if let [Leg::Hop(hop)] = legs {
+            is_done = Box::pin(self.add_columns(&mut folding, hop, filter, starts.ids, held)).await?;
         }
-        if let [Leg::Hop(hop)] = legs
-            && Box::pin(self.add_columns(&mut folding, hop, filter, starts.ids)).await?
-        {
-            return Ok(folding.summaries);
+        if !is_done {
+            Box::pin(self.add_ends(&mut folding, folded.route, legs, starts, held)).await?;
         }
+        Ok(folding.summaries.into_iter().map(Arc::new).collect())
+    }
+
+    /// Adds the records that `legs` lead to, and that pass the last filter of the route.
+    async fn add_ends(
+        &mut self,
+        folding: &mut Folding<'_>,
+        route: &Route,
+        legs: &[Leg],
+        starts: Starts<'_>,
+        held: &mut usize,
+    ) -> Result<(), TransactionError> {
+        let (_, filter) = route.split_filter();
         for from in (0..starts.ids.len()).step_by(BATCH) {
-            let lists = self.follow_legs(legs, starts.batch(from)).await?;
-            if measures.is_empty() && filter.is_none() {
-                folding.summaries[from..].iter_mut().zip(lists).for_each(|(it, ids)| it.count = ids.len() as u64);
+            let ends = self.follow_legs(legs, starts.batch(from)).await?;
+            let unwritten = ends.unwritten(starts);
+            let summaries = &mut folding.summaries[from..];
+            summaries.iter_mut().zip(ends.is_uncertain).for_each(|(it, is_uncertain)| it.is_uncertain = is_uncertain);
+            if folding.measures.is_empty() && filter.is_none() {
+                summaries.iter_mut().zip(ends.lists).for_each(|(it, ids)| it.count = ids.len() as u64);
                 continue;
             }
-            let mut pairs = pairs(lists);
+            let mut pairs = pairs(ends.lists);
             pairs.iter_mut().for_each(|(_, parent)| *parent += from);
-            for pairs in pairs.chunks(BATCH) {
-                let ids = ascending(pairs.iter().map(|(id, _)| *id).collect());
-                let mut records = self.visible(route.target, &ids).await?;
+            for pairs in batches(&pairs, unwritten) {
+                let mut records = self.records_of_batch(route.target, pairs, unwritten).await?;
                 if let Some(filter) = filter {
-                    let mut matches = self.matches(filter, &records).await?.into_iter();
-                    records.retain(|_| matches.next() == Some(true));
+                    let verdicts = self.verdicts(filter, &records).await?;
+                    folding.retain_matching(&mut records, &verdicts, pairs);
                 }
-                self.add_records(&mut folding, &records, pairs).await?;
+                self.add_records(folding, &records, pairs, held).await?;
             }
         }
-        Ok(folding.summaries)
+        Ok(())
     }
 
     /// Adds each of the records, which ascend, to the parents that it is paired with.
@@ -131,22 +209,22 @@ impl<'a> View<'a> {
         folding: &mut Folding<'_>,
         records: &[Record],
         pairs: &[(DocumentId, usize)],
+        held: &mut usize,
     ) -> Result<(), TransactionError> {
-        let mut derived: Vec<Vec<Derived>> = Vec::with_capacity(folding.measures.len());
+        let mut derived: Vec<Vec<Outcome>> = Vec::with_capacity(folding.measures.len());
+        let mut derived_bytes = 0;
         for measure in folding.measures {
             derived.push(match &measure.source {
-                Source::Derived(derivation) => self.derive(derivation, records).await?,
+                Source::Derived(derivation) => self.outcomes(derivation, records, &mut derived_bytes).await?,
                 Source::Id | Source::Own(_) => Vec::new(),
             });
         }
         let add = |at: usize| {
             let (id, parent) = pairs[at];
-            if let Ok(at) = records.binary_search_by_key(&id, |record| record.id) {
-                folding.add(parent, &records[at], (&derived, at));
-            }
+            let Ok(at) = records.binary_search_by_key(&id, |record| record.id) else { return 0 };
+            folding.add(parent, &records[at], &derived, at)
         };
-        self.repeat(pairs.len(), add).await?;
-        folding.hold().await
+        self.repeat_holding(pairs.len(), held, add).await
     }
 
     /// Adds the children of all parents from their columns. False if that is dearer, or impossible.
@@ -156,6 +234,7 @@ impl<'a> View<'a> {
         hop: &Hop,
         filter: Option<&Filter>,
         parents: &[DocumentId],
+        held: &mut usize,
     ) -> Result<bool, TransactionError> {
         let target = self.collection(hop.target);
         let column = |measure: &Measure| match &measure.source {
@@ -168,9 +247,15 @@ impl<'a> View<'a> {
         let rows = if fields.is_empty() && filter.is_none() { RANGE_ROWS } else { RANGE_AND_RECORDS_ROWS };
         let Some(mut pass) = self.pass(hop, filter, fields.clone(), (parents, rows)).await? else { return Ok(false) };
         sometimes("relatives are added up from columns");
+        let copies = folding.measures.iter().any(|it| it.wants.only || it.wants.extremes || it.wants.texts);
+        let at_once = if copies { 1 } else { ROWS_AT_ONCE };
         while let Some(batch) = pass.scan.next(self).await? {
-            self.compute(|| folding.add_rows(&batch, &fields, &pass.children(&batch)))?;
-            folding.hold().await?;
+            let children = self.compute(|| pass.children(&batch))?;
+            let add = |nth: usize| {
+                let end = children.len().min((nth + 1) * at_once);
+                folding.add_rows(&batch, &fields, &children[nth * at_once..end])
+            };
+            self.repeat_holding(children.len().div_ceil(at_once), held, add).await?;
         }
         Ok(true)
     }
@@ -218,57 +303,77 @@ impl Pass<'_> {
 }
 
 impl Folding<'_> {
-    /// `derived` has the values of each measure that is a derived field, and `at` is the record's position among those.
-    fn add(&mut self, parent: usize, record: &Record, (derived, at): (&[Vec<Derived>], usize)) {
+    /// Drops the records that do not match. A record that may match makes the summaries of its parents uncertain.
+    fn retain_matching(&mut self, records: &mut Vec<Record>, verdicts: &[Verdict], pairs: &[(DocumentId, usize)]) {
+        if verdicts.contains(&Verdict::Undecided) {
+            for (id, parent) in pairs {
+                let at = records.binary_search_by_key(id, |record| record.id);
+                self.summaries[*parent].is_uncertain |= at.is_ok_and(|at| verdicts[at] == Verdict::Undecided);
+            }
+        }
+        let mut verdicts = verdicts.iter();
+        records.retain(|_| verdicts.next() == Some(&Verdict::Yes));
+    }
+
+    /// Returns the bytes that it keeps. `derived` has the values of each measure that is a derived field, and `at` is the
+    /// record's position among those.
+    fn add(&mut self, parent: usize, record: &Record, derived: &[Vec<Outcome>], at: usize) -> usize {
         let summary = &mut self.summaries[parent];
         summary.count += 1;
         let mut values = Vec::new();
+        let mut kept = 0;
         for (nth, (measure, tally)) in self.measures.iter().zip(&mut summary.tallies).enumerate() {
             match &measure.source {
                 Source::Id => values.push(ValueRef::Uuid(record.id)),
                 Source::Own(path) if measure.wants.only => values.push(value_at(record.document(), path)),
                 Source::Own(path) => collect(record.document(), path, &mut values),
-                Source::Derived(_) => match &derived[nth][at] {
-                    Ok(value) => values.push(value.scalar().expect("derived values are scalars")),
-                    Err(failure) => tally.failure = Some(failure.clone()),
-                },
+                Source::Derived(_) => {
+                    meter::charge(ID_STEPS + derived[nth][at].heap_bytes());
+                    kept += tally.add_outcome(measure.wants, &derived[nth][at]);
+                }
             }
             for value in values.drain(..) {
                 meter::charge(ID_STEPS + value.size());
-                self.bytes += tally.add(measure.wants, value);
+                kept += tally.add(measure.wants, value);
             }
         }
+        kept
     }
 
-    /// `fields` has the column of each measure.
-    fn add_rows(&mut self, batch: &ColumnBatch, fields: &[FieldId], children: &[(u32, usize)]) {
+    /// Returns the bytes that it keeps. `fields` has the column of each measure.
+    fn add_rows(&mut self, batch: &ColumnBatch, fields: &[FieldId], children: &[(u32, usize)]) -> usize {
         meter::charge(children.len() * fields.len() * ID_STEPS);
         children.iter().for_each(|(_, parent)| self.summaries[*parent].count += 1);
+        let mut kept = 0;
         for (nth, (measure, field)) in self.measures.iter().zip(fields).enumerate() {
             let column = batch.column(*field);
             for (row, parent) in children {
                 let value = column.value(column.codes()[*row as usize]);
-                self.bytes += self.summaries[*parent].tallies[nth].add(measure.wants, value);
+                kept += self.summaries[*parent].tallies[nth].add(measure.wants, value);
             }
         }
-    }
-
-    async fn hold(&self) -> Result<(), TransactionError> {
-        if self.bytes > meter::UNCOUNTED_BYTES { hold_relations(self.bytes).await } else { Ok(()) }
+        kept
     }
 }
 
 impl Summary {
+    fn empty(measures: &[Measure]) -> Summary {
+        Summary { count: 0, tallies: measures.iter().map(|_| Tally::new()).collect(), is_uncertain: false }
+    }
+
     pub(super) fn records(&self) -> i64 {
         i64::try_from(self.count).unwrap_or(i64::MAX)
     }
 
-    /// Fails if one of its derived values could not be computed.
-    pub(super) fn checked(&self) -> Result<&Summary, TransactionError> {
-        match self.tallies.iter().find_map(|tally| tally.failure.as_ref()) {
-            Some(failure) => Err(overflow("A field of related records", failure).into()),
-            None => Ok(self),
-        }
+    /// Whether it depends on a value that cannot be computed.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.is_uncertain || self.tallies.iter().any(Tally::is_incomplete)
+    }
+}
+
+impl Remembered for Arc<Summary> {
+    fn heap_bytes(&self) -> usize {
+        size_of::<Summary>() + self.tallies.iter().map(|tally| size_of::<Tally>() + tally.bytes).sum::<usize>()
     }
 }
 

@@ -2,18 +2,16 @@
 //!
 //! Invariant: every record on the way is visible in the view, so a hidden one ends the way.
 
-use super::filter_match::{ascending, hold_relations};
+use super::filter_match::ascending;
 use super::gate::{BATCH, Evaluation};
-use super::{IndexRef, Record, View};
+use super::memo::Subject;
+use super::{IndexRef, Record, Verdict, View};
 use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::field_path::referenced_ids;
-use crate::filter::{Filter, Hop, Leg, Route, SortKey, Way};
+use crate::filter::{Filter, Hop, Leg, Route, Way};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DocumentId, FieldId, Value, meter};
-
-/// What the meter is charged for one id in a list.
-pub(super) const ID_STEPS: usize = 32;
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each start, the ids that it leads to: ascending and distinct.
 pub(super) type Lists = Vec<Vec<DocumentId>>;
@@ -27,6 +25,23 @@ pub(super) struct Starts<'r> {
     pub(super) records: &'r [&'r Record],
 }
 
+/// Where a route leads from each of its starts.
+pub(super) struct Ends {
+    pub(super) lists: Lists,
+    /// For each start, whether its list depends on a value that cannot be computed.
+    pub(super) is_uncertain: Vec<bool>,
+    /// Whether the [unwritten start](Starts::unwritten) is in its own list without having followed a relation. Its id
+    /// then stands for the unwritten version.
+    pub(super) has_unwritten: bool,
+}
+
+/// A leg that has led each start to at most one record.
+pub(super) struct StepToOne {
+    ends: Ends,
+    /// Those records: ascending and distinct.
+    frontier: Vec<DocumentId>,
+}
+
 impl<'r> Starts<'r> {
     pub(super) fn of(ids: &'r [DocumentId]) -> Starts<'r> {
         Starts { ids, records: &[] }
@@ -37,12 +52,79 @@ impl<'r> Starts<'r> {
         let range = from..self.ids.len().min(from + BATCH);
         Starts { ids: &self.ids[range.clone()], records: self.records.get(range).unwrap_or_default() }
     }
+
+    /// The only start, if it is the record that a `check` judges before it is written.
+    pub(super) fn unwritten(self) -> Option<&'r Record> {
+        self.records.first().copied().filter(|record| record.is_unwritten())
+    }
+}
+
+impl Ends {
+    /// Ends that are stored records, and that depend on no computed value.
+    pub(super) fn of(lists: Lists) -> Ends {
+        Ends { is_uncertain: vec![false; lists.len()], lists, has_unwritten: false }
+    }
+
+    /// The unwritten start, if it is one of the ends.
+    pub(super) fn unwritten<'r>(&self, starts: Starts<'r>) -> Option<&'r Record> {
+        if self.has_unwritten { starts.unwritten() } else { None }
+    }
+
+    /// Removes the unwritten start, so that only stored records are left. Returns whether it was one of the ends.
+    pub(super) fn take_unwritten(&mut self, starts: Starts<'_>) -> bool {
+        if self.has_unwritten {
+            self.lists[0].retain(|id| *id != starts.ids[0]);
+        }
+        std::mem::take(&mut self.has_unwritten)
+    }
+
+    /// Adds the ends of another route from the same starts, to the lists that `takes` accepts.
+    fn add(&mut self, other: Ends, takes: fn(&[DocumentId]) -> bool) {
+        for (at, more) in other.lists.into_iter().enumerate() {
+            let ids = &mut self.lists[at];
+            if takes(ids) {
+                ids.extend(more);
+                *ids = ascending(std::mem::take(ids));
+                self.is_uncertain[at] |= other.is_uncertain[at];
+                self.has_unwritten |= other.has_unwritten;
+            }
+        }
+    }
+}
+
+impl StepToOne {
+    /// The distinct records that the leg has led to from `starts`.
+    pub(super) fn next_starts<'r>(&'r self, starts: Starts<'r>) -> Starts<'r> {
+        if self.ends.has_unwritten { starts } else { Starts::of(&self.frontier) }
+    }
+
+    /// The position among those of the record that one start has led to.
+    pub(super) fn place(&self, start: usize) -> Option<usize> {
+        let id = self.ends.lists[start].first()?;
+        Some(self.frontier.partition_point(|other| other < id))
+    }
+
+    pub(super) fn is_uncertain(&self, start: usize) -> bool {
+        self.ends.is_uncertain[start]
+    }
 }
 
 impl View<'_> {
     /// The ids that a route leads to from each of the parents, which ascend.
     pub(crate) fn follow<'f>(&'f mut self, route: &'f Route, parents: &'f [DocumentId]) -> Evaluation<'f, Lists> {
-        self.follow_legs(&route.legs, Starts::of(parents))
+        Box::pin(async move { Ok(self.follow_legs(&route.legs, Starts::of(parents)).await?.lists) })
+    }
+
+    /// How many visible relatives each of the parents, which ascend, has in an index.
+    pub(crate) async fn count_relatives(
+        &mut self,
+        index: IndexRef,
+        parents: &[DocumentId],
+    ) -> Result<Vec<usize>, TransactionError> {
+        let recalled = self.recall::<usize>(Subject::Count(index.id), Starts::of(parents));
+        let relatives = self.relatives(index, recalled.missing().ids, usize::MAX).await?;
+        let counts = Vec::from_iter(relatives.iter().map(Vec::len));
+        self.complete(recalled, counts).await
     }
 
     /// The records that one stored relation leads to from any of these, which ascend.
@@ -66,90 +148,132 @@ impl View<'_> {
                     Leg::Reach(reach) => self.reach_from_any(reach, &ids).await?,
                     Leg::Union(routes) => {
                         let mut all = Vec::new();
+                        let mut held = 0;
                         for route in routes {
-                            all.extend(self.spread(route, ids.clone()).await?);
+                            let found = self.spread(route, ids.clone()).await?;
+                            self.hold_ids(&mut held, found.len()).await?;
+                            all.extend(found);
                         }
                         ascending(all)
                     }
-                    other => ascending(self.leg(other, Starts::of(&ids)).await?.concat()),
+                    other => ascending(self.leg(other, Starts::of(&ids)).await?.lists.concat()),
                 };
             }
             Ok(ids)
         })
     }
 
-    /// Those of the ids, which ascend, whose records are visible and match.
-    pub(crate) async fn keep(
+    /// Whether each start is visible and matches.
+    pub(super) async fn test_starts(
         &mut self,
         filter: &Filter,
-        ids: &[DocumentId],
-    ) -> Result<Vec<DocumentId>, TransactionError> {
-        let mut kept = Vec::new();
-        for ids in ids.chunks(BATCH) {
-            kept.extend(self.matching_among(filter.collection, filter, ids.to_vec()).await?);
+        starts: Starts<'_>,
+    ) -> Result<Vec<Verdict>, TransactionError> {
+        if let Some(record) = starts.unwritten() {
+            return Box::pin(self.verdicts(filter, std::slice::from_ref(record))).await;
         }
-        Ok(kept)
+        let mut verdicts = Vec::with_capacity(starts.ids.len());
+        for ids in starts.ids.chunks(BATCH) {
+            let found = self.verdicts_among(filter.collection, filter, ids.to_vec()).await?;
+            verdicts.extend(ids.iter().map(|id| found.of(*id)));
+        }
+        Ok(verdicts)
     }
 
     /// Boxed, because routes nest.
-    pub(super) fn follow_legs<'f>(&'f mut self, legs: &'f [Leg], starts: Starts<'f>) -> Evaluation<'f, Lists> {
+    pub(super) fn follow_legs<'f>(&'f mut self, legs: &'f [Leg], starts: Starts<'f>) -> Evaluation<'f, Ends> {
         Box::pin(async move {
             let Some((first, others)) = legs.split_first() else {
-                return Ok(starts.ids.iter().map(|id| vec![*id]).collect());
+                let ends = Ends::of(starts.ids.iter().map(|id| vec![*id]).collect());
+                return Ok(Ends { has_unwritten: starts.unwritten().is_some(), ..ends });
             };
-            let mut lists = self.leg(first, starts).await?;
+            let mut ends = self.leg(first, starts).await?;
             for leg in others {
-                let frontier = ascending(lists.concat());
+                let has_unwritten = ends.take_unwritten(starts);
+                let frontier = ascending(ends.lists.concat());
                 let next = self.leg(leg, Starts::of(&frontier)).await?;
                 let mut held = 0;
-                for ids in &mut lists {
+                for (ids, is_uncertain) in ends.lists.iter_mut().zip(&mut ends.is_uncertain) {
                     let places = Vec::from_iter(ids.iter().map(|id| frontier.partition_point(|other| other < id)));
-                    let more = places.iter().map(|at| next[*at].len()).sum();
+                    let more = places.iter().map(|at| next.lists[*at].len()).sum();
                     self.hold_ids(&mut held, more).await?;
-                    *ids = places.iter().flat_map(|at| &next[*at]).copied().collect();
+                    *is_uncertain |= places.iter().any(|at| next.is_uncertain[*at]);
+                    *ids = places.iter().flat_map(|at| &next.lists[*at]).copied().collect();
                     ids.sort_unstable();
                     if !mutant("diamond-counts-twice") {
                         ids.dedup();
                     }
                 }
+                if has_unwritten {
+                    let more = self.leg(leg, starts).await?;
+                    ends.add(more, |_| true);
+                }
             }
-            Ok(lists)
+            Ok(ends)
         })
     }
 
-    /// Charges the meter for so many more ids than `held`, and waits for their memory.
-    pub(super) async fn hold_ids(&mut self, held: &mut usize, more: usize) -> Result<(), TransactionError> {
-        let portions = |count: usize| count * size_of::<DocumentId>() / meter::UNCOUNTED_BYTES;
-        let before = *held;
-        *held += more;
-        if portions(*held) > portions(before) {
-            hold_relations(*held * size_of::<DocumentId>()).await?;
+    /// Follows the first of the legs if it leads to one record, so that the starts can share what lies beyond it.
+    pub(super) async fn step_to_one(
+        &mut self,
+        legs: &[Leg],
+        starts: Starts<'_>,
+    ) -> Result<Option<StepToOne>, TransactionError> {
+        if !legs.first().is_some_and(|leg| leg.is_to_one(self.catalog)) {
+            return Ok(None);
         }
-        self.charge(more * ID_STEPS).await
+        let ends = self.follow_legs(&legs[..1], starts).await?;
+        debug_assert!(ends.lists.iter().all(|ids| ids.len() <= 1), "the leg leads to one record");
+        Ok(Some(StepToOne { frontier: ascending(ends.lists.concat()), ends }))
     }
 
-    async fn leg(&mut self, leg: &Leg, starts: Starts<'_>) -> Result<Lists, TransactionError> {
+    /// The visible records of one of the [`batches`], ascending.
+    pub(super) async fn records_of_batch(
+        &mut self,
+        collection: CollectionId,
+        pairs: &[(DocumentId, usize)],
+        unwritten: Option<&Record>,
+    ) -> Result<Vec<Record>, TransactionError> {
+        let ids = ascending(pairs.iter().map(|(id, _)| *id).collect());
+        match unwritten {
+            Some(record) if ids == [record.id] => Ok(vec![record.clone()]),
+            _ => self.visible(collection, &ids).await,
+        }
+    }
+
+    async fn leg(&mut self, leg: &Leg, starts: Starts<'_>) -> Result<Ends, TransactionError> {
         match leg {
-            Leg::Hop(hop) => self.hop(hop, starts).await,
+            Leg::Hop(hop) => Ok(Ends::of(self.hop(hop, starts).await?)),
             Leg::Keep(filter) => {
-                let mut kept = self.keep(filter, starts.ids).await?.into_iter().peekable();
-                Ok(starts.ids.iter().map(|id| Vec::from_iter(kept.next_if_eq(id))).collect())
-            }
-            Leg::Reach(reach) => {
-                let found = self.reach(reach, starts).await?;
-                Ok(found.into_iter().map(|found| found.into_iter().map(|(id, _)| id).collect()).collect())
-            }
-            Leg::Union(routes) | Leg::Coalesce(routes) => {
-                let mut lists = vec![Vec::new(); starts.ids.len()];
-                for route in routes {
-                    let found = self.follow_legs(&route.legs, starts).await?;
-                    for (ids, more) in lists.iter_mut().zip(found) {
-                        if ids.is_empty() || matches!(leg, Leg::Union(_)) {
-                            ids.extend(more);
-                        }
+                let verdicts = self.test_starts(filter, starts).await?;
+                let mut ends = Ends::of(vec![Vec::new(); starts.ids.len()]);
+                for (at, verdict) in verdicts.into_iter().enumerate() {
+                    ends.is_uncertain[at] = verdict == Verdict::Undecided;
+                    if verdict == Verdict::Yes {
+                        ends.lists[at] = vec![starts.ids[at]];
+                        ends.has_unwritten = starts.unwritten().is_some();
                     }
                 }
-                Ok(lists.into_iter().map(ascending).collect())
+                Ok(ends)
+            }
+            Leg::Reach(reach) => {
+                let (reached, is_uncertain) = self.reach(reach, starts).await?;
+                let lists = reached.into_iter().map(|found| found.into_iter().map(|(id, _)| id).collect()).collect();
+                Ok(Ends { lists, is_uncertain, has_unwritten: reach.least == 0 && starts.unwritten().is_some() })
+            }
+            Leg::Union(routes) | Leg::Coalesce(routes) => {
+                let mut ends = Ends::of(vec![Vec::new(); starts.ids.len()]);
+                let mut held = 0;
+                for route in routes {
+                    let found = self.follow_legs(&route.legs, starts).await?;
+                    let more = found.lists.iter().map(Vec::len).sum();
+                    self.hold_ids(&mut held, more).await?;
+                    match leg {
+                        Leg::Union(_) => ends.add(found, |_| true),
+                        _ => ends.add(found, |ids| ids.is_empty()),
+                    }
+                }
+                Ok(ends)
             }
             Leg::First(among, keys) => self.first(among, keys, starts).await,
         }
@@ -194,48 +318,6 @@ impl View<'_> {
         lists.iter_mut().for_each(|ids| ids.retain(|id| visible.binary_search(id).is_ok()));
         Ok(lists)
     }
-
-    async fn first(&mut self, among: &Route, keys: &[SortKey], starts: Starts<'_>) -> Result<Lists, TransactionError> {
-        let lists = self.follow_legs(&among.legs, starts).await?;
-        let pairs = pairs(lists);
-        let mut best: Vec<Option<(Vec<u8>, DocumentId)>> = vec![None; starts.ids.len()];
-        for pairs in pairs.chunks(BATCH) {
-            let ids = ascending(pairs.iter().map(|(id, _)| *id).collect());
-            let records = self.visible(among.target, &ids).await?;
-            let positions = self.positions(keys, &records).await?;
-            for (id, start) in pairs {
-                let Ok(at) = records.binary_search_by_key(id, |record| record.id) else { continue };
-                if best[*start].as_ref().is_none_or(|(known, _)| positions[at] < *known) {
-                    best[*start] = Some((positions[at].clone(), *id));
-                }
-            }
-        }
-        Ok(best.into_iter().map(|best| best.into_iter().map(|(_, id)| id).collect()).collect())
-    }
-
-    /// The bytes that each of the records, which ascend, sorts by.
-    async fn positions(&mut self, keys: &[SortKey], records: &[Record]) -> Result<Vec<Vec<u8>>, TransactionError> {
-        let ids = Vec::from_iter(records.iter().map(|record| record.id));
-        let records = Vec::from_iter(records);
-        let starts = Starts { ids: &ids, records: &records };
-        let mut positions = vec![Vec::new(); ids.len()];
-        for key in keys {
-            let summaries = self.fold(&key.fold.route, &key.fold.measures, starts).await?;
-            let holders = match &key.counted {
-                Some(route) => Some(self.follow_legs(&route.legs, starts).await?),
-                None => None,
-            };
-            for (at, summary) in summaries.into_iter().enumerate() {
-                let value = match &holders {
-                    Some(holders) if holders[at].is_empty() => Value::Null,
-                    Some(_) => Value::Int(summary.records()),
-                    None => summary.checked()?.tallies[0].only(),
-                };
-                key.encode(&value, &mut positions[at]);
-            }
-        }
-        Ok(positions)
-    }
 }
 
 /// Each id with the position of a list that has it, by id.
@@ -247,4 +329,14 @@ pub(super) fn pairs(lists: Lists) -> Vec<(DocumentId, usize)> {
     // The stable sort merges runs.
     pairs.sort();
     pairs
+}
+
+/// Divides [`pairs`] into the batches whose records are read at once. The unwritten record has a batch of its own.
+pub(super) fn batches<'p>(
+    pairs: &'p [(DocumentId, usize)],
+    unwritten: Option<&Record>,
+) -> Vec<&'p [(DocumentId, usize)]> {
+    let Some(record) = unwritten else { return pairs.chunks(BATCH).collect() };
+    let runs = pairs.chunk_by(|one, next| one.0 != record.id && next.0 != record.id);
+    runs.flat_map(|run| run.chunks(BATCH)).collect()
 }

@@ -176,9 +176,11 @@ impl View<'_> {
         scans.iter_mut().for_each(|scan| scan.limit = limit);
         let first = self.entries(index, scans).await?;
         let mut found = Vec::with_capacity(scans.len());
+        let mut held = 0;
         for (mut entries, scan) in first.into_iter().zip(scans) {
             let mut ids = Vec::with_capacity(entries.len());
             loop {
+                self.hold_bytes(&mut held, entries.len() * size_of::<DocumentId>()).await?;
                 for entry in &entries {
                     ids.push(entry.id()?);
                 }

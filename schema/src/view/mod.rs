@@ -5,6 +5,7 @@
 //! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
 //! planner uses those alone only where the index proves the rule.
 
+mod any_end;
 mod any_relative;
 mod attempt;
 mod columns;
@@ -13,14 +14,18 @@ mod erasure;
 mod expiry;
 mod file;
 mod filter_match;
+mod first;
 mod fold;
 mod follow;
 mod gate;
+mod held;
 mod horizon;
 mod index;
 mod key_reader;
 mod link_changes;
+mod memo;
 mod metered;
+mod outcome;
 mod pairs;
 mod past;
 mod policy;
@@ -38,6 +43,7 @@ mod vector_candidates;
 mod vector_generation;
 mod vector_refresh;
 mod vector_scan;
+mod verdict;
 mod visibility;
 pub(crate) mod write;
 
@@ -60,6 +66,7 @@ pub(crate) use horizon::{CLOCK, Expiring, Horizons};
 pub(crate) use index::{IndexRef, relation_prefix};
 pub(crate) use key_reader::KeyReader;
 pub(crate) use link_changes::{FOLLOWED_LINKS_MAX, LinkPage, LinkWrites, tombstones_of};
+pub(crate) use memo::remembered_bytes;
 pub(crate) use past::Fork;
 pub use policy::Policy;
 pub(crate) use policy::{BoundCondition, BoundRule};
@@ -72,6 +79,7 @@ pub(crate) use statistics::{EntryCount, Sample};
 pub(crate) use vector_bounds::{Extent, VectorBounds};
 pub(crate) use vector_cache::VectorCache;
 pub(crate) use vector_candidates::VectorCandidates;
+pub(crate) use verdict::Verdict;
 pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.

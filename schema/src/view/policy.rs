@@ -5,7 +5,7 @@
 use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
-use crate::filter::Filter;
+use crate::filter::{Filter, Serial};
 use std::sync::{Arc, OnceLock};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
@@ -16,6 +16,8 @@ pub struct Policy {
     catalog: Arc<Catalog>,
     roles: Roles,
     arguments: Arc<Arguments>,
+    /// Identifies the results that depend on these rules.
+    pub(super) serial: Serial,
     /// Refusals name the rule that failed.
     pub(crate) diagnostics: bool,
     /// The id of a caller that is signing up. It may set its login regardless of that field's rules.
@@ -71,6 +73,7 @@ impl Policy {
             catalog,
             roles,
             arguments: arguments.into(),
+            serial: Serial::default(),
             diagnostics: false,
             signs_up: None,
             changes_login: false,

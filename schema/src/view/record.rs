@@ -5,6 +5,9 @@ use crate::compute;
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
 
+/// The version of a record that a `check` judges before it is written.
+const UNWRITTEN: Version = Version(Version::UNCOMMITTED.0 - 1);
+
 /// One record of a collection.
 #[derive(Clone, Debug)]
 pub struct Record {
@@ -49,6 +52,17 @@ impl Record {
     /// A record whose document has yet to be fetched.
     pub(crate) fn without_document(id: DocumentId) -> Record {
         Record { id, cell: Cell { version: Version::default(), value: Bytes::default() } }
+    }
+
+    /// Marks it as a version that the transaction does not have yet. Such a record is evaluated alone, and only by rules.
+    pub(crate) fn into_unwritten(mut self) -> Record {
+        self.cell.version = UNWRITTEN;
+        self
+    }
+
+    /// Whether a read of its id would give another version, or none.
+    pub(super) fn is_unwritten(&self) -> bool {
+        self.cell.version == UNWRITTEN
     }
 
     /// Frees the document and keeps the id, by which it can be fetched again.

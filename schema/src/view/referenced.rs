@@ -9,7 +9,7 @@ use crate::{TransactionError, compute};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, ValueRef, key};
 
-/// The documents that are held at once only to find their keys.
+/// The documents that are read between two looks at their memory.
 const DOCUMENTS_AT_ONCE: usize = 256;
 
 /// The key of a document's entry in a unique index.
@@ -36,7 +36,11 @@ impl View<'_> {
             let collection = self.collection(collection);
             let index = covering_index(collection, fields);
             let mut found = Vec::with_capacity(ids.len());
+            let mut bytes = 0;
             for ids in ids.chunks(DOCUMENTS_AT_ONCE) {
+                if bytes > 0 {
+                    self.hold_documents(bytes).await?;
+                }
                 let keys = document_keys(self.database, collection.id, ids);
                 let cells = self.transaction.peek_documents(&keys).await?;
                 for ((id, key), cell) in ids.iter().zip(&keys).zip(&cells) {
@@ -52,6 +56,7 @@ impl View<'_> {
                         None => self.transaction.depend_on(Space::Document, key),
                     }
                 }
+                bytes += cells.iter().flatten().map(|cell| cell.value.len()).sum::<usize>();
                 found.extend(cells);
             }
             Ok(found)

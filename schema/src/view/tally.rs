@@ -1,5 +1,6 @@
 //! What a fold keeps of one value of a record's relatives. Sums are exact, whatever the order of the values.
 
+use super::outcome::{Failure, Fallback, Outcome, value_bytes};
 use crate::catalog::{ListAggregate, Statistic};
 use crate::compute;
 use crate::filter::{Measure, Wants};
@@ -16,8 +17,10 @@ pub(super) struct Tally {
     least: Value,
     greatest: Value,
     texts: Vec<String>,
-    /// Why one of the values could not be computed.
-    pub(super) failure: Option<String>,
+    /// The memory that it points to.
+    pub(super) bytes: usize,
+    /// The worst failure of a derived value. The other members have the fallbacks of such values.
+    pub(super) failure: Option<Failure>,
 }
 
 impl Tally {
@@ -28,11 +31,12 @@ impl Tally {
             least: Value::Null,
             greatest: Value::Null,
             texts: Vec::new(),
+            bytes: 0,
             failure: None,
         }
     }
 
-    /// Adds a value, and returns the bytes that it keeps of texts and for a sum.
+    /// Adds a value, and returns the bytes that it keeps for it.
     #[inline]
     pub(super) fn add(&mut self, wants: Wants, value: ValueRef<'_>) -> usize {
         if value.is_null() {
@@ -47,22 +51,67 @@ impl Tally {
             kept += self.sum.bytes() - before;
         }
         if wants.only || wants.extremes && (is_first || self.least.compare_ref(&value).is_gt()) {
+            kept += value.size().saturating_sub(value_bytes(&self.least));
             self.least = value.to_value();
-            kept += if is_first { value.size() } else { 0 };
         }
         if wants.extremes && (is_first || self.greatest.compare_ref(&value).is_lt()) {
+            kept += value.size().saturating_sub(value_bytes(&self.greatest));
             self.greatest = value.to_value();
         }
         if let (true, ValueRef::String(text)) = (wants.texts, value) {
             self.texts.push(text.to_owned());
             kept += size_of::<String>() + text.len();
         }
+        self.bytes += kept;
         kept
     }
 
+    /// As [`Tally::add`], for a derived value.
+    pub(super) fn add_outcome(&mut self, wants: Wants, outcome: &Outcome) -> usize {
+        if let Some(failure) = &outcome.failure {
+            // An approximation may have another type than the other values of a sum.
+            let is_unusable = wants.sum && failure.fallback == Fallback::Approximate;
+            let fallback = if is_unusable { Fallback::Missing } else { failure.fallback };
+            if self.failure.as_ref().is_none_or(|known| known.fallback < fallback) {
+                self.failure = Some(Failure { fragment: failure.fragment.clone(), fallback });
+            }
+        }
+        match outcome.compared() {
+            Some(value) if !self.is_incomplete() => self.add(wants, value),
+            _ => 0,
+        }
+    }
+
+    /// Whether it lacks a value that cannot be computed.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.fallback == Fallback::Missing)
+    }
+
     /// The value of a measure that has at most one.
-    pub(super) fn only(&self) -> Value {
-        self.least.clone()
+    pub(super) fn only(&self) -> &Value {
+        &self.least
+    }
+
+    /// The most that [`Tally::aggregate`] copies.
+    pub(super) fn copied_bytes(&self, aggregate: Option<&ListAggregate>) -> usize {
+        match aggregate {
+            None | Some(ListAggregate::Least) => value_bytes(&self.least),
+            Some(ListAggregate::Greatest) => value_bytes(&self.greatest),
+            Some(ListAggregate::Join(between)) => self.bytes + self.texts.len() * between.len(),
+            Some(ListAggregate::Count | ListAggregate::Sum | ListAggregate::Average) => 0,
+        }
+    }
+
+    /// An aggregate of numbers as `having` compares it.
+    pub(super) fn approximation(&self, aggregate: Option<&ListAggregate>) -> Option<Value> {
+        let statistic = match aggregate {
+            None | Some(ListAggregate::Least) => Statistic::Min,
+            Some(ListAggregate::Greatest) => Statistic::Max,
+            Some(ListAggregate::Sum) => Statistic::Sum,
+            Some(ListAggregate::Average) => Statistic::Average,
+            Some(ListAggregate::Count | ListAggregate::Join(_)) => return None,
+        };
+        Some(self.statistic(statistic).to_value())
     }
 
     /// A statistic as `aggregate` has it, for comparisons: one that overflows its type is approximated.
@@ -81,9 +130,6 @@ impl Tally {
     /// # Errors
     /// A message fragment that names an overflow.
     pub(super) fn aggregate(&self, measure: &Measure, aggregate: Option<&ListAggregate>) -> Result<Value, String> {
-        if let Some(failure) = &self.failure {
-            return Err(failure.clone());
-        }
         match aggregate {
             None | Some(ListAggregate::Least) => Ok(self.least.clone()),
             Some(ListAggregate::Greatest) => Ok(self.greatest.clone()),

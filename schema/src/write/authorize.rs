@@ -119,8 +119,9 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Checks the next version of a record before it is written. A `check` that follows relations back to the record finds
-    /// the old version, or none: a new membership must not count as the membership that allows it.
+    /// Checks the next version of a record before it is written. A route that takes no step, such as `reach(parent, 0)`,
+    /// has that version. A `check` that follows relations back to the record finds the old version, or none: a
+    /// new membership must not count as the membership that allows it.
     ///
     /// # Errors
     /// `FORBIDDEN`; or the violations so far, because rules must not read invalid records.
@@ -133,8 +134,12 @@ impl<'a> WorkingSet<'a> {
         if !self.is_restricted() {
             return Ok(());
         }
-        let record = self.view.without_rules().admit(revision.collection, vec![(revision.id, revision.cell())]).await?;
-        Box::pin(self.check(permit, record.first(), path)).await
+        let stored = vec![(revision.id, revision.cell())];
+        let mut record = self.view.without_rules().admit(revision.collection, stored).await?.pop();
+        if !mutant("check-reads-its-start-from-the-store") {
+            record = record.map(Record::into_unwritten);
+        }
+        Box::pin(self.check(permit, record.as_ref(), path)).await
     }
 
     /// As [`WorkingSet::confirm_revision`], for a record whose links have changed.

@@ -70,8 +70,10 @@ pub enum Holding {
     Arguments,
     /// A batch of long documents.
     Documents,
-    /// The values of the relations in a filter.
+    /// Lists of related records, computed values and sort keys.
     Relations,
+    /// The results about records that it remembers.
+    Memo,
     /// Records that are ready to be written, with their index entries.
     Revisions,
     /// The buffered writes of its transaction.

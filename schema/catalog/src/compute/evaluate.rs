@@ -14,6 +14,8 @@ use vivarium_storage::{Document, FieldId, Value, ValueRef};
 struct Operands<'f, 'v> {
     fields: &'f dyn Fn(FieldId) -> ValueRef<'v>,
     related: &'f dyn Fn(&Related) -> Result<Value, String>,
+    /// Whether an `Int` may have 64 bits.
+    is_wide: bool,
 }
 
 /// The value of a computed field that reads only its own record, as it is stored.
@@ -25,7 +27,7 @@ pub(super) fn value<'v>(
     expression: &Expression,
     fields: &dyn Fn(FieldId) -> ValueRef<'v>,
 ) -> Result<Value, String> {
-    of_field(field, value_of(expression, Operands { fields, related: &unrelated })?)
+    of_field(field, value_of(expression, Operands { fields, related: &unrelated, is_wide: false })?)
 }
 
 /// The value of a derived field, given its record and the values of other records.
@@ -38,9 +40,23 @@ pub fn derived_value(
     related: &dyn Fn(&Related) -> Result<Value, String>,
 ) -> Result<Value, String> {
     let computed = field.computed.as_ref().expect("a derived field is computed");
-    let value = value_of(&computed.expression, Operands { fields: &|id| document.field(id), related })?;
+    let value = value_of(&computed.expression, Operands { fields: &|id| document.field(id), related, is_wide: false })?;
     // A rule computes the field from hidden records, so the message has no value.
     of_field(field, value).map_err(|_| "it does not fit an Int: declare the field as BigInt".to_owned())
+}
+
+/// As [`derived_value`], as if each `Int` had 64 bits. Conditions and orders use it when the value overflows its type.
+///
+/// # Errors
+/// As [`derived_value`].
+pub fn wide_value(
+    field: &Field,
+    document: Document<'_>,
+    related: &dyn Fn(&Related) -> Result<Value, String>,
+) -> Result<Value, String> {
+    let computed = field.computed.as_ref().expect("a derived field is computed");
+    let value = value_of(&computed.expression, Operands { fields: &|id| document.field(id), related, is_wide: true })?;
+    if field.kind == FieldKind::Scalar(Scalar::Int) { Ok(value) } else { of_field(field, value) }
 }
 
 /// The average of a sum of so many numbers, which is null for none.
@@ -84,7 +100,7 @@ fn precise(precision: Option<Precision>, number: Decimal) -> Result<Value, Strin
 /// # Errors
 /// A message fragment that names an overflow.
 pub fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, String> {
-    value_of(expression, Operands { fields: &|id| document.field(id), related: &unrelated })
+    value_of(expression, Operands { fields: &|id| document.field(id), related: &unrelated, is_wide: false })
 }
 
 fn value_of(expression: &Expression, given: Operands<'_, '_>) -> Result<Value, String> {
@@ -102,6 +118,7 @@ fn value_of(expression: &Expression, given: Operands<'_, '_>) -> Result<Value, S
             aggregated(aggregate, values.collect())?
         }
         Expression::Apply(function, operands) => apply(*function, operands, given)?,
+        Expression::Inlined(Scalar::Int, _, inner) if given.is_wide => value_of(inner, given)?,
         Expression::Inlined(scalar, precision, inner) => converted(*scalar, *precision, value_of(inner, given)?)?,
         Expression::Related(related) => (given.related)(related)?,
         Expression::Relation(_) => unreachable!("a relation has no value"),

@@ -10,7 +10,7 @@ mod operand;
 pub(crate) mod parse;
 mod resolve;
 
-pub use evaluate::{average, derived_value, evaluate};
+pub use evaluate::{average, derived_value, evaluate, wide_value};
 pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, virtual_value, with_computed};
 pub(crate) use operand::Names;
 pub use operand::{Origin, PathTarget, ResolvedPath};

@@ -104,14 +104,14 @@ impl<'a> Compiler<'a> {
                     true => Condition::Quantified(Quantifier::Some, inner),
                     false => Condition::Matches(inner),
                 };
-                self.follow(path, Relation { kind, target: target.id, condition })
+                self.follow(path, Relation::new(kind, target.id, condition))
             }
             Criterion::Unrelated(path) => {
                 let (_, kind, target) = self.relation(path)?;
                 if !matches!(kind, RelationKind::Reference { .. }) {
                     return Err(self.refusal());
                 }
-                self.follow(path, Relation { kind, target: target.id, condition: Condition::Exists(false) })
+                self.follow(path, Relation::new(kind, target.id, Condition::Exists(false)))
             }
         })
     }

@@ -1,5 +1,6 @@
 //! Compiled derived values, and the folds over related records that they and aggregates need.
 
+use super::Serial;
 use super::route::{Route, collection_of};
 use crate::ApiError;
 use crate::catalog::{Catalog, Collection, Expression, Field, ListAggregate, Related, Statistic};
@@ -26,6 +27,8 @@ pub struct Fold {
     pub route: Route,
     /// What is aggregated.
     pub measures: Vec<Measure>,
+    /// Identifies its results.
+    pub serial: Serial,
 }
 
 /// The aggregation of one value of related records. Those that are not null are always counted.
@@ -82,10 +85,7 @@ impl Derivation {
             let at = match operands.iter().find(|(known, ..)| known.path == related.path) {
                 Some((_, at, _)) => *at,
                 None => {
-                    folds.push(Fold {
-                        route: Route::of_path(catalog, collection, &related.path)?,
-                        measures: Vec::new(),
-                    });
+                    folds.push(Fold::new(Route::of_path(catalog, collection, &related.path)?, Vec::new()));
                     folds.len() - 1
                 }
             };
@@ -96,6 +96,13 @@ impl Derivation {
             operands.push((related.clone(), at, measure));
         }
         Ok(Derivation { collection: collection.id, field: field.clone(), folds, operands })
+    }
+}
+
+impl Fold {
+    /// A fold with a new serial number.
+    pub fn new(route: Route, measures: Vec<Measure>) -> Fold {
+        Fold { route, measures, serial: Serial::default() }
     }
 }
 

@@ -17,6 +17,7 @@ mod predicate;
 mod reads;
 mod route;
 mod rule;
+mod serial;
 mod size;
 mod sort_key;
 
@@ -39,6 +40,7 @@ pub(crate) use reads::Extent;
 pub use reads::Read;
 pub use route::{Hop, Leg, Reach, Route, Way};
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
+pub use serial::Serial;
 pub use sort_key::{SortKey, parse_direction};
 
 /// A compiled predicate over the records of one collection.

@@ -1,7 +1,7 @@
 //! The tree of a predicate, and its evaluation over one record.
 
 use super::comparison::Test;
-use super::{Derivation, Filter, Having, Measure, Route, json};
+use super::{Derivation, Filter, Having, Measure, Route, Serial, json};
 use crate::catalog::{Field, FieldKind};
 use crate::search::{AnalysedTexts, TextMatch, words};
 use std::sync::Arc;
@@ -145,6 +145,14 @@ pub struct Relation {
     pub target: CollectionId,
     /// What must hold of them.
     pub condition: Condition,
+    /// Identifies its results.
+    pub serial: Serial,
+}
+
+impl Relation {
+    pub(super) fn new(kind: RelationKind, target: CollectionId, condition: Condition) -> Relation {
+        Relation { kind, target, condition, serial: Serial::default() }
+    }
 }
 
 /// How the records at the other end are found.
@@ -335,6 +343,23 @@ impl Predicate {
             Predicate::Not(part) => part.matches_words(),
             Predicate::Embedded { predicate, .. } | Predicate::Elements { predicate, .. } => predicate.matches_words(),
             other => matches!(other, Predicate::Words { .. }),
+        }
+    }
+
+    /// Marks the relations that stand under an odd number of negations. `is_negated` says that the predicate itself does.
+    pub fn mark_negated(&self, is_negated: bool, relations: &mut [bool]) {
+        match self {
+            Predicate::All(parts) | Predicate::Any(parts) => {
+                parts.iter().for_each(|part| part.mark_negated(is_negated, relations));
+            }
+            Predicate::Not(predicate) | Predicate::Elements { predicate, quantifier: Quantifier::None, .. } => {
+                predicate.mark_negated(!is_negated, relations);
+            }
+            Predicate::Embedded { predicate, .. } | Predicate::Elements { predicate, .. } => {
+                predicate.mark_negated(is_negated, relations);
+            }
+            Predicate::Related(number) => relations[*number] = is_negated,
+            _ => {}
         }
     }
 

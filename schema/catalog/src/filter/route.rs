@@ -191,16 +191,36 @@ impl Route {
 
     /// Whether one walk from many of its targets finds exactly the records that lead to any of them.
     pub fn has_exact_inverse(&self) -> bool {
-        self.legs.iter().all(|leg| match leg {
-            Leg::Hop(_) | Leg::Keep(_) => true,
-            Leg::Reach(reach) => reach.least <= 1 && reach.step.has_exact_inverse(),
-            Leg::Union(routes) => routes.iter().all(Route::has_exact_inverse),
-            Leg::Coalesce(_) | Leg::First(..) => false,
-        })
+        self.legs.iter().all(Leg::has_exact_inverse)
     }
 }
 
 impl Leg {
+    /// See [`Route::has_exact_inverse`]. Such a leg never prefers one record to another.
+    pub fn has_exact_inverse(&self) -> bool {
+        match self {
+            Leg::Hop(_) | Leg::Keep(_) => true,
+            Leg::Reach(reach) => reach.least <= 1 && reach.step.has_exact_inverse(),
+            Leg::Union(routes) => routes.iter().all(Route::has_exact_inverse),
+            Leg::Coalesce(_) | Leg::First(..) => false,
+        }
+    }
+
+    /// Whether it leads from each record to at most one.
+    pub fn is_to_one(&self, catalog: &Catalog) -> bool {
+        match self {
+            Leg::Hop(Hop { from, way: Way::Forward { path, .. }, .. }) => (1..=path.len()).all(|length| {
+                collection_of(catalog, *from).field_at(catalog, &path[..length]).is_some_and(|it| it.list.is_none())
+            }),
+            Leg::Hop(Hop { target, way: Way::Backward { index, .. }, .. }) => {
+                collection_of(catalog, *target).index(*index).is_some_and(|it| it.unique && it.elements.len() == 1)
+            }
+            Leg::Keep(_) | Leg::First(..) => true,
+            Leg::Coalesce(routes) => routes.iter().flat_map(|route| &route.legs).all(|leg| leg.is_to_one(catalog)),
+            Leg::Hop(_) | Leg::Reach(_) | Leg::Union(_) => false,
+        }
+    }
+
     /// The collection where it ends.
     pub fn target(&self) -> CollectionId {
         match self {

@@ -34,7 +34,7 @@ impl SortKey {
             return Err(failure(format!("Give from 1 to {KEYS_MAX} keys.")));
         }
         let mut keys = elements.iter().map(|it| SortKey::of(catalog, collection, it)).collect::<Result<Vec<_>, _>>()?;
-        let fold = Fold { route: Route::itself(collection.id), measures: vec![ids()] };
+        let fold = Fold::new(Route::itself(collection.id), vec![ids()]);
         keys.push(SortKey { fold, counted: None, direction: keys[0].direction, nulls_first: true, ranks: Vec::new() });
         Ok(keys)
     }
@@ -56,7 +56,7 @@ impl SortKey {
             let (name, inner) = only_member(input)?;
             let at = collection_of(catalog, route.target);
             if name == "id" && path.is_empty() {
-                return SortKey::directed(Fold { route, measures: vec![ids()] }, inner);
+                return SortKey::directed(Fold::new(route, vec![ids()]), inner);
             }
             let field = catalog.find_field(owner, |field| field.name == name).filter(|it| it.abstract_type().is_none());
             let field = field.ok_or_else(|| {
@@ -69,7 +69,7 @@ impl SortKey {
                     let ("count", direction) = only_member(inner)? else {
                         return Err(failure("A list is sorted by its count.".to_owned()));
                     };
-                    let fold = Fold { route: route.clone().then(next), measures: Vec::new() };
+                    let fold = Fold::new(route.clone().then(next), Vec::new());
                     return Ok(SortKey { counted: Some(route), ..SortKey::directed(fold, direction)? });
                 }
                 route = route.then(next);
@@ -89,7 +89,7 @@ impl SortKey {
             };
             let measures = vec![Measure::of(catalog, at, &path, Wants::of(None))?];
             let ranks = values.iter().map(|value| value.number).collect();
-            return Ok(SortKey { ranks, ..SortKey::directed(Fold { route, measures }, inner)? });
+            return Ok(SortKey { ranks, ..SortKey::directed(Fold::new(route, measures), inner)? });
         }
     }
 

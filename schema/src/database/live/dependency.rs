@@ -7,7 +7,7 @@ use crate::TransactionError;
 use crate::catalog::{Catalog, ForeignKey, foreign_keys};
 use crate::field_path::referenced_ids;
 use crate::filter::{Condition, Filter, Hop, Predicate, Quantifier, Read, Relation, RelationKind, Route, Way};
-use crate::view::{IndexRef, Policy, View, relation_prefix};
+use crate::view::{IndexRef, Policy, Verdict, View, relation_prefix};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Version, key};
 
@@ -17,6 +17,14 @@ pub(super) const HOLDERS_MAX: usize = crate::write::CASCADE_MAX;
 const NAMED_MAX: usize = 16;
 
 pub(super) type Ids = BTreeSet<DocumentId>;
+
+/// A related record that a condition counts.
+#[derive(PartialEq, Eq)]
+struct Counted {
+    verdict: Verdict,
+    /// Its holder, if it refers to that.
+    holder: Option<DocumentId>,
+}
 
 /// Who follows a relation.
 #[derive(Clone, Copy, PartialEq)]
@@ -183,8 +191,12 @@ impl<'a> Dependency<'a> {
             return Ok(Some(Ids::new()));
         }
         let Some(indexes) = self.indexes_back(view.catalog()) else { return Ok(None) };
-        let mut holders: Ids =
-            ids.iter().flat_map(|id| [old.get(id), new.get(id)]).flatten().flatten().copied().collect();
+        let mut holders: Ids = ids
+            .iter()
+            .flat_map(|id| [old.get(id), new.get(id)])
+            .flatten()
+            .filter_map(|counted| counted.holder)
+            .collect();
         for index in indexes {
             holders.extend(before.including_hidden().relatives(index, &ids, HOLDERS_MAX + 1).await?.concat());
         }
@@ -204,28 +216,36 @@ impl<'a> Dependency<'a> {
     }
 
     /// Those of the related records that the condition counts: the ones that match, or for `every` the ones that do
-    /// not. Each has its holder, if it refers to that.
+    /// not. Both count the undecided ones.
     async fn counting(
         &self,
         view: &mut View<'_>,
         ids: &[DocumentId],
-    ) -> Result<BTreeMap<DocumentId, Option<DocumentId>>, TransactionError> {
+    ) -> Result<BTreeMap<DocumentId, Counted>, TransactionError> {
         let mut view = self.follower.view(view);
         let target = self.relation.target;
         let records = view.visible(target, ids).await?;
-        let matches = match self.filter() {
-            Some(filter) => Box::pin(view.matches(filter, &records)).await?,
-            None => vec![true; records.len()],
+        let verdicts = match self.filter() {
+            Some(filter) => Box::pin(view.verdicts(filter, &records)).await?,
+            None => vec![Verdict::Yes; records.len()],
         };
-        let wanted = !matches!(self.relation.condition, Condition::Quantified(Quantifier::Every, _));
-        let counting: Vec<DocumentId> =
-            records.iter().zip(matches).filter(|(_, matches)| *matches == wanted).map(|(each, _)| each.id).collect();
-        let (RelationKind::Unique { field, .. } | RelationKind::Many { field, .. }) = self.relation.kind else {
-            return Ok(counting.into_iter().map(|id| (id, None)).collect());
-        };
-        // A rule may mask the reference.
-        let stored = view.including_hidden().visible(target, &counting).await?;
-        Ok(stored.iter().map(|record| (record.id, referenced_ids(record.document(), &[field]).pop())).collect())
+        let is_every = matches!(self.relation.condition, Condition::Quantified(Quantifier::Every, _));
+        let ignored = if is_every { Verdict::Yes } else { Verdict::No };
+        let mut counting = BTreeMap::new();
+        for (record, verdict) in records.iter().zip(verdicts) {
+            if verdict != ignored {
+                counting.insert(record.id, Counted { verdict, holder: None });
+            }
+        }
+        if let RelationKind::Unique { field, .. } | RelationKind::Many { field, .. } = self.relation.kind {
+            // A rule may mask the reference.
+            let ids = Vec::from_iter(counting.keys().copied());
+            for record in view.including_hidden().visible(target, &ids).await? {
+                let holder = referenced_ids(record.document(), &[field]).pop();
+                counting.entry(record.id).and_modify(|counted| counted.holder = holder);
+            }
+        }
+        Ok(counting)
     }
 
     /// The indexes from related records to their holders; `None` if one is incomplete.

@@ -210,8 +210,8 @@ impl WayBack<'_> {
             match probe {
                 Probe::Nothing => {}
                 Probe::Matches(filter) => {
-                    let matches = Box::pin(view.matches(filter, &records)).await?;
-                    read.iter_mut().zip(matches).for_each(|(read, matches)| read.push(Value::Bool(matches)));
+                    let verdicts = Box::pin(view.verdicts(filter, &records)).await?;
+                    read.iter_mut().zip(verdicts).for_each(|(read, verdict)| read.push(Value::Int(verdict as i64)));
                 }
                 Probe::Values(path) => {
                     for (read, record) in read.iter_mut().zip(&records) {

@@ -1,11 +1,12 @@
 //! Sort keys of records: relations on the way are followed in batches.
+//!
+//! Many records may lead to one long value, so the keys are counted against the limit on memory as they grow.
 
 use super::Reader;
 use crate::TransactionError;
 use crate::filter::Route;
 use crate::query::order::{DerivedKey, DerivedValue, Order, OrderKey, OrderLeaf, OrderStep, shuffled};
 use crate::view::{IndexRef, Record};
-use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
@@ -30,6 +31,7 @@ impl Reader<'_> {
         hits: &[(DocumentId, f64)],
     ) -> Result<SortKeys, TransactionError> {
         let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(KEY_BYTES)).collect();
+        let mut held = 0;
         for key in &order.keys {
             if key.leaf == OrderLeaf::Score {
                 for (record, bytes) in records.iter().zip(&mut keys) {
@@ -39,11 +41,12 @@ impl Reader<'_> {
             }
             match own_steps(key) {
                 Some((embedded, field)) => {
-                    for (record, bytes) in records.iter().zip(&mut keys) {
-                        key.encode_field(own_value(record.document(), &embedded, field), bytes);
-                    }
+                    let append = |at: usize| {
+                        append_value(key, own_value(records[at].document(), &embedded, field), &mut keys[at])
+                    };
+                    self.view.repeat_holding(records.len(), &mut held, append).await?;
                 }
-                None => Box::pin(self.append_related_key(key, records, &mut keys)).await?,
+                None => Box::pin(self.append_related_key(key, records, &mut keys, &mut held)).await?,
             }
         }
         for (record, bytes) in records.iter().zip(&mut keys) {
@@ -58,6 +61,7 @@ impl Reader<'_> {
         key: &OrderKey,
         records: &[Record],
         keys: &mut SortKeys,
+        held: &mut usize,
     ) -> Result<(), TransactionError> {
         // The record that the path has reached so far, for each input record.
         let mut at: Vec<Option<Record>> = records.iter().cloned().map(Some).collect();
@@ -89,7 +93,7 @@ impl Reader<'_> {
             }
         }
         if let OrderLeaf::Derived(derived) = &key.leaf {
-            return self.append_derived(key, derived, at, keys).await;
+            return self.append_derived(key, derived, at, keys, held).await;
         }
         if let OrderLeaf::Count(index) = key.leaf {
             let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
@@ -98,11 +102,11 @@ impl Reader<'_> {
             }
             return Ok(());
         }
-        for (position, (record, bytes)) in (0..).zip(at.iter().zip(keys)) {
-            let value = record.as_ref().map_or(ValueRef::Null, |record| match key.leaf {
+        let append = |position: usize| {
+            let value = at[position].as_ref().map_or(ValueRef::Null, |record| match key.leaf {
                 OrderLeaf::Id => ValueRef::Uuid(record.id),
                 OrderLeaf::Random(seed) => {
-                    let drift = if mutant("random-order-follows-the-scan") { position } else { 0 };
+                    let drift = if mutant("random-order-follows-the-scan") { position as i64 } else { 0 };
                     ValueRef::Int(shuffled(seed + drift, record.id))
                 }
                 OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
@@ -110,9 +114,9 @@ impl Reader<'_> {
                 }
                 _ => unreachable!("the other values are in no record"),
             });
-            key.encode_field(value, bytes);
-        }
-        Ok(())
+            append_value(key, value, &mut keys[position])
+        };
+        self.view.repeat_holding(at.len(), held, append).await
     }
 
     /// Appends the value of each record, and null where there is none.
@@ -122,21 +126,22 @@ impl Reader<'_> {
         derived: &DerivedKey,
         at: Vec<Option<Record>>,
         keys: &mut SortKeys,
+        held: &mut usize,
     ) -> Result<(), TransactionError> {
         let exists = Vec::from_iter(at.iter().map(Option::is_some));
         let records = Vec::from_iter(at.into_iter().flatten());
         let values = match &derived.value {
-            DerivedValue::Field(derivation) => self.view.derive_all(derivation, &records).await?,
+            DerivedValue::Field(derivation) => self.view.derive_for_order(derivation, &records).await?,
             DerivedValue::Statistic(fold, statistic) => {
                 self.view.statistics_of_relatives(fold, *statistic, &records).await?
             }
         };
         let mut values = values.iter();
-        for (exists, bytes) in exists.into_iter().zip(keys) {
-            let value = if exists { values.next().and_then(|value| value.scalar()) } else { None };
-            key.encode(value.unwrap_or(ValueRef::Null), bytes);
-        }
-        Ok(())
+        let append = |at: usize| {
+            let value = if exists[at] { values.next().and_then(|value| value.scalar()) } else { None };
+            append_value(key, value.unwrap_or(ValueRef::Null), &mut keys[at])
+        };
+        self.view.repeat_holding(exists.len(), held, append).await
     }
 
     /// The record that a computed relation leads to from each.
@@ -183,15 +188,18 @@ impl Reader<'_> {
         ids: &[Option<DocumentId>],
     ) -> Result<Vec<Option<i64>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let relatives = self
-            .view
-            .unless_mutant(mutant("relation-count-includes-hidden"))
-            .relatives(index, &distinct, usize::MAX)
-            .await?;
-        let counts = relatives.iter().map(|ids| i64::try_from(ids.len()).unwrap_or(i64::MAX));
-        let by_id: BTreeMap<DocumentId, i64> = distinct.into_iter().zip(counts).collect();
-        Ok(ids.iter().map(|id| by_id.get(&(*id)?).copied()).collect())
+        let mut view = self.view.unless_mutant(mutant("relation-count-includes-hidden"));
+        let counts = view.count_relatives(index, &distinct).await?;
+        let count = |id: &Option<DocumentId>| i64::try_from(counts[distinct.binary_search(&(*id)?).ok()?]).ok();
+        Ok(ids.iter().map(count).collect())
     }
+}
+
+/// Appends what a value sorts by, and returns the number of its bytes.
+fn append_value(key: &OrderKey, value: ValueRef<'_>, bytes: &mut Vec<u8>) -> usize {
+    let length = bytes.len();
+    key.encode_field(value, bytes);
+    bytes.len() - length
 }
 
 /// The embedded values that a key leads through and its field, when it stays in the record's own document.

@@ -3,8 +3,11 @@
 use crate::access::fixture::{App, Client, leaves};
 use crate::fixtures::server::{json, request};
 use serde_json::{Value, json};
+use std::time::Duration;
+use vivarium_schema::interactive::{Interactive, Mode};
 use vivarium_schema::plan::Limits;
-use vivarium_storage::runtime::WorkMeter;
+use vivarium_schema::{GlobalId, Input};
+use vivarium_storage::runtime::{self, WorkMeter};
 
 /// The meter reports steps in portions of this size.
 const UNREPORTED_STEPS: usize = 1 << 15;
@@ -82,7 +85,9 @@ fn a_value_of_the_parent_costs_as_much_as_the_group_is_large() {
     for size in [150, 1_500] {
         create(&app, "Course", json!([{ "no": size }]));
         let result = |at: usize| json!({ "points": at % 2, "size": size, "course": { "connect": { "no": size } } });
-        create(&app, "Result", Value::from_iter((0..size).map(result)));
+        for _ in 0..3 {
+            create(&app, "Result", Value::from_iter((0..size / 3).map(result)));
+        }
     }
     for (condition, count) in [
         ("isAbove: { eq: true }", "750"),
@@ -105,6 +110,31 @@ fn a_write_ends_what_the_operation_remembers() {
     let close = "updateFolder(by: { no: 4 }, data: { isOpen: false }) { __typename }";
     assert_eq!(guest.codes(&format!("mutation {{ a: {touch} b: {close} c: {touch} }}")), "NOT_FOUND");
     assert_eq!(guest.codes(&format!("mutation {{ a: {touch} c: {touch} }}")), "");
+}
+
+#[test]
+fn a_rollback_ends_what_a_long_transaction_remembers() {
+    let app = App::open(
+        r#"type Door @collection @access(to: [READ], role: "guest", where: { bolts: { count: { eq: 0 } } }) {
+          id: ID! no: Int! @unique bolts: [Bolt!]! @relation(inverse: "door") }
+        type Bolt @collection @access(to: [READ, CREATE], role: "guest") { id: ID! door: Door @relation(inverse: "bolts") }"#,
+    );
+    let id = app.admin().values("mutation { createDoor(data: { no: 1 }) { door { id } } }");
+    let ids = [GlobalId::parse(&id).unwrap().document];
+    let object = |name: &str, value: Input| Input::Object(vec![(name.to_owned(), value)]);
+    let bolt = [object("door", object("connect", object("no", Input::Int(1))))];
+    let session = app.key(&["guest"]).session;
+    app.runtime.block_on(async {
+        let deadline = runtime::now() + Duration::from_secs(60);
+        let mut open = Interactive::begin(&app.server.database, &session, Mode::ReadWrite, deadline).await.unwrap();
+        let [doors, bolts] = ["Door", "Bolt"].map(|name| open.catalog().collection_named(name).unwrap().id);
+        let savepoint = open.savepoint().unwrap();
+        assert!(open.get(doors, &ids).await.unwrap()[0].is_some());
+        open.create(bolts, &bolt).await.unwrap();
+        assert!(open.get(doors, &ids).await.unwrap()[0].is_none());
+        open.roll_back_to(savepoint);
+        assert!(open.get(doors, &ids).await.unwrap()[0].is_some());
+    });
 }
 
 #[test]

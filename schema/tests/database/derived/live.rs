@@ -55,3 +55,20 @@ async fn a_mutation_reads_its_own_writes_and_conflicts_with_those_of_others() {
     writers.join_all().await;
     assert_eq!(values(&ask(db, admin, &of("a", "total")).await), "2");
 }
+
+#[tokio::test]
+async fn a_record_leaves_a_stream_when_its_condition_cannot_be_computed() {
+    let scaled = r#"extend type Note { factor: BigInt scaled: BigInt @computed(expr: "factor * (folder.rank + 1)") }"#;
+    let host = Host::open(&format!("{FOLDERS} {scaled}")).await;
+    let db = &host.main;
+    let admin = &Session::admin();
+    let start = write(db, FOLDERS_DATA).await;
+    update(db, "Note", "a6", r#"factor: "9000000000000000000""#).await;
+    update(db, "Note", "a6", r#"factor: "1""#).await;
+    let end = create(db, "Folder", MARKER, "").await;
+    for relation in ["notes", "bigNotes"] {
+        let field = stream(&format!("{relation}: {{ none: {{ scaled: {{ lt: 0 }} }} }}"), "kind folder { name }");
+        let changes = replay(db, admin, &field, start, end).await.join(" ");
+        assert_eq!(changes, format!("LEFT a ENTERED a CREATED {MARKER}"), "{relation}");
+    }
+}

@@ -63,6 +63,8 @@ mod planted_bugs {
         role_has_sum_of_closed_field: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",
         fold_misses_own_writes: "live::a_mutation_reads_its_own_writes_and_conflicts_with_those_of_others",
         fold_records_no_reads: "live::a_mutation_reads_its_own_writes_and_conflicts_with_those_of_others",
+        memo_outlives_a_write: "cost::a_write_ends_what_the_operation_remembers",
+        undecided_relative_counts_as_false: "overflow::what_cannot_be_computed_matches_no_filter_and_no_rule",
         stream_misses_changed_amount: "live::subscriptions_and_the_past_follow_the_relatives",
         stream_misses_moved_subtree: "live::subscriptions_and_the_past_follow_the_relatives",
     }

@@ -69,7 +69,7 @@ fn a_computed_value_is_selected_filtered_sorted_aggregated_and_grouped_by() {
     let overflowing = admin.ask(&of("c", "name surplus"));
     assert_eq!(overflowing["data"]["folder"], serde_json::json!({ "name": "c", "surplus": null }), "{overflowing}");
     assert_eq!(overflowing["errors"][0]["path"], serde_json::json!(["folder", "surplus"]));
-    assert_eq!(admin.codes(&matching("total: { gt: 0 }")), "BAD_USER_INPUT");
+    assert_eq!(admin.values(&matching("total: { gt: 17 }")), "c");
 }
 
 #[test]

@@ -169,3 +169,10 @@ fn condition(direction: &Direction, depth: usize, rng: &mut Rng) -> String {
     };
     format!("{{ {member} }}")
 }
+
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "laws::conditions::";
+        check_reads_its_start_from_the_store: "a_condition_selects_the_same_records_in_all_four_places",
+    }
+}

@@ -165,7 +165,7 @@ impl Compiler<'_> {
     }
 
     fn related(&mut self, kind: RelationKind, target: CollectionId, condition: Condition) -> Predicate {
-        self.relations.push(Relation { kind, target, condition });
+        self.relations.push(Relation::new(kind, target, condition));
         Predicate::Related(self.relations.len() - 1)
     }
 }
