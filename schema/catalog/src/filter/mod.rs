@@ -75,6 +75,17 @@ impl Filter {
         Ok(filter.expect("what says nothing was refused"))
     }
 
+    /// As [`Filter::compile`], for the `where` of a computed relation. No variable can have emptied a condition there.
+    pub(crate) fn of_computed(
+        catalog: &Catalog,
+        collection: &Collection,
+        predicate: &Input,
+    ) -> Result<Filter, ApiError> {
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, &[]);
+        compiler.tests_existence = true;
+        Ok(compiler.filter(collection, predicate)?.expect("what says nothing was refused"))
+    }
+
     /// As [`Filter::compile`], for a read: empty conditions are dropped. `None` if nothing remains.
     ///
     /// # Errors

@@ -94,7 +94,7 @@ impl Route {
         branch: &Branch,
     ) -> Result<Route, ApiError> {
         let target = collection_of(catalog, branch.target);
-        let filter = relation.filter.as_ref().map(|it| Filter::compile(catalog, target, it, &[], &[])).transpose()?;
+        let filter = relation.filter.as_ref().map(|it| Filter::of_computed(catalog, target, it)).transpose()?;
         meter::keep(filter.as_ref().map_or(0, Filter::bytes));
         Ok(Route::of_path(catalog, collection, &branch.path)?.keeping(filter))
     }

@@ -96,3 +96,24 @@ fn long_a_walk_beyond_its_limit_is_refused_and_never_cut() {
     assert_eq!(admin.codes(&of("a", "subtree { totalCount }")), "QUERY_TOO_COMPLEX");
     assert_eq!(app.key(&["guest"]).values(&of("a", "subtree { totalCount }")), "100001");
 }
+
+#[test]
+fn the_where_of_a_computed_relation_asks_for_any_relative() {
+    let app = crate::access::fixture::App::open(
+        r#"type Label { text: String }
+        type Folder @collection {
+          id: ID! name: String! @unique labels: [Label!]
+          parent: Folder @relation(inverse: "children") children: [Folder!]! @relation(inverse: "parent")
+          branches: [Folder!]! @computed(expr: "children", where: { children: { some: {} } })
+          leaves: [Folder!]! @computed(expr: "children", where: { children: { none: {} } })
+          labelled: [Folder!]! @computed(expr: "children", where: { labels: { some: {} } })
+        }"#,
+    );
+    app.admin().write(
+        r#"createFolder(data: { name: "a", children: { create: [
+          { name: "b", children: { create: { name: "c" } } }, { name: "d", labels: [{ text: "x" }] }
+        ] } })"#,
+    );
+    let selection = "branches { nodes { name } } leaves { nodes { name } } labelled { nodes { name } }";
+    assert_eq!(app.admin().values(&of("a", selection)), "b d d");
+}

@@ -208,6 +208,14 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::FINER_ACCESS,
         reason: "Older releases do not understand LINK in the rule of a field.",
     },
+    Feature {
+        is_used: |catalog| {
+            let derived = catalog.collections.iter().flat_map(|each| &each.derived);
+            derived.filter_map(|field| field.computed_relation()?.filter.as_ref()).any(tests_existence)
+        },
+        level: FeatureLevel::FINER_ACCESS,
+        reason: "Older releases refuse some: {} and none: {} in the where of a computed relation.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,
@@ -332,6 +340,18 @@ fn has_wider_operands(catalog: &Catalog) -> bool {
         is_wider
     };
     catalog.collections.iter().any(|collection| collection.fields.iter().any(|field| has(collection, field)))
+}
+
+/// Whether a filter has `some: {}` or `none: {}` at any depth.
+fn tests_existence(filter: &Input) -> bool {
+    match filter {
+        Input::List(parts) => parts.iter().any(tests_existence),
+        Input::Object(members) => members.iter().any(|(name, value)| {
+            let is_empty = matches!(value, Input::Object(inner) if inner.is_empty());
+            is_empty && matches!(name.as_str(), "some" | "none") || tests_existence(value)
+        }),
+        _ => false,
+    }
 }
 
 fn tests_a_part(field: &Field, operators: &Input) -> bool {

@@ -117,6 +117,10 @@ const BY_VALUE: &[(&str, &str)] = &[
         "`LINK` in the rule of a field",
         r#"{ a: [T!]! @relation(inverse: "b") b: [T!]! @relation(inverse: "a") @access(to: [READ, LINK]) }"#,
     ),
+    (
+        "`some: {}` or `none: {}` in `@computed`",
+        r#"{ a: [T!]! b: [T!]! @computed(expr: "a", where: { a: { some: {} } }) }"#,
+    ),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),

@@ -53,6 +53,8 @@ pub(super) struct Compiler<'a> {
     pub(super) cuts_texts: bool,
     /// The limit at which one was cut.
     pub(super) exceeded_limit: Option<String>,
+    /// `some: {}` and `none: {}` test for existence, although other empty conditions are refused.
+    pub(super) tests_existence: bool,
 }
 
 type Compiled<T> = Result<T, ApiError>;
@@ -75,6 +77,7 @@ impl<'a> Compiler<'a> {
             regexes: 0,
             cuts_texts: false,
             exceeded_limit: None,
+            tests_existence: false,
         }
     }
 
@@ -227,7 +230,10 @@ impl<'a> Compiler<'a> {
                 _ => return Err(compiler.unknown_operator(name)),
             };
             let none = quantifier == Quantifier::None;
-            let predicate = compiler.negating(none, |compiler| compiler.predicate(&owner, value))?;
+            let predicate = match compiler.is_test_of_existence(quantifier, value) {
+                true => None,
+                false => compiler.negating(none, |compiler| compiler.predicate(&owner, value))?,
+            };
             Ok(Some(match (predicate, quantifier) {
                 (Some(predicate), _) => Predicate::Elements { field: id, quantifier, predicate: Box::new(predicate) },
                 (None, Quantifier::Every) => return Ok(None),
@@ -237,6 +243,10 @@ impl<'a> Compiler<'a> {
             }))
         })?;
         Ok(all(parts))
+    }
+
+    fn is_test_of_existence(&self, quantifier: Quantifier, condition: &Input) -> bool {
+        self.tests_existence && quantifier != Quantifier::Every && is_empty(condition)
     }
 
     fn target(&self, target: CollectionId) -> &'a Collection {

@@ -111,7 +111,10 @@ impl Compiler<'_> {
 
     fn quantified(&mut self, listed: &Listed<'_>, quantifier: Quantifier, input: &Input) -> Part {
         let negating = quantifier == Quantifier::None;
-        let filter = self.negating(negating, |compiler| compiler.filter(listed.target, input))?;
+        let filter = match self.is_test_of_existence(quantifier, input) {
+            true => None,
+            false => self.negating(negating, |compiler| compiler.filter(listed.target, input))?,
+        };
         if filter.is_none() && (quantifier == Quantifier::Every || !is_empty(input)) {
             return Ok(None);
         }
