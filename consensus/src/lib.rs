@@ -62,8 +62,8 @@ pub use running_node::{NodeStatus, Shortfall};
 pub use shard_rpc::ShardReport;
 pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{
-    ClusterSnapshot, CommitOptions, Consistency, LockMark, ReadLimit, RetryTicket, Savepoint, Subtransaction,
-    TombstoneId, Transaction, tombstone_marker, tombstones,
+    ClusterSnapshot, CommitOptions, Consistency, LockMark, RangeCursor, ReadLimit, RetryTicket, Savepoint,
+    Subtransaction, TombstoneId, Transaction, tombstone_marker, tombstones,
 };
 pub use transport::{LinkDelay, PeerTls};
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};

@@ -32,7 +32,8 @@ impl Node {
         Box::pin(async move {
             let (shards, export) = (self.running()?.shards.clone(), GatheringExport::new(export));
             let (snapshot, pin) = (export.snapshot(), ShardRead::Pin { id: self.runtime().random() });
-            let (found, _) = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None, None).await?;
+            let (found, _) =
+                shards.read((snapshot, snapshot.version()), (export.missing(), pin), None, None, usize::MAX).await?;
             let pin =
                 |(node, found)| if let ReadResult::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
             let pins = found.into_iter().map(pin).collect::<Result<_>>()?;

@@ -80,6 +80,22 @@ pub(crate) enum ReadResult {
         rows: Vec<Row>,
         documents: Vec<(Key, Cell)>,
     },
+    /// The reader has not asked a replica for its rows after this one. The router adds it, and no node sends it.
+    #[serde(skip)]
+    Stop {
+        nth: usize,
+        key: Bytes,
+    },
+}
+
+impl ReadResult {
+    /// The index and the key of the row at which the reader has stopped a replica.
+    pub fn stop(&self) -> Option<(usize, &Bytes)> {
+        match self {
+            ReadResult::Stop { nth, key } => Some((*nth, key)),
+            _ => None,
+        }
+    }
 }
 
 /// A row that was found for the `nth` key or scan of a batch.

@@ -21,6 +21,13 @@ pub(super) type Rows = Vec<(Bytes, Cell)>;
 /// The shards of one member of a cover, and its scans with their indexes in the batch.
 type MemberScans = (ShardSet, Vec<(usize, Scan)>);
 
+/// A bound on the bytes that replicas return for one scan.
+struct ByteLimit {
+    bytes_max: usize,
+    /// The last keys of the replicas that have stopped at the bound.
+    stops: Vec<Bytes>,
+}
+
 /// The stored rows of all shards as of this node's newest version, for reads outside a transaction. Tombstones hide
 /// no links here. Drop it soon: no snapshot can be installed while it is held.
 pub struct ClusterSnapshot {
@@ -118,6 +125,16 @@ impl ClusterSnapshot {
 impl<'a> RoutedReader<'a> {
     /// As [`Snapshot::get_many`].
     pub fn get_many(self, space: Space, keys: &'a [Key]) -> BoxFuture<'a, Result<Vec<Option<Cell>>>> {
+        self.get_within(space, keys, usize::MAX)
+    }
+
+    /// The cells of the first keys: all, unless the replicas have returned about `bytes_max` bytes before.
+    pub fn get_within(
+        self,
+        space: Space,
+        keys: &'a [Key],
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Option<Cell>>>> {
         Box::pin(async move {
             let (mut cells, mut sharded, uses_caches) = (vec![None; keys.len()], Vec::new(), self.uses_caches());
             for (nth, key) in keys.iter().enumerate() {
@@ -132,10 +149,15 @@ impl<'a> RoutedReader<'a> {
             if sharded.is_empty() {
                 return Ok(cells);
             }
-            for Row { nth, cell, .. } in self.rows(self.read(ShardRead::Get { space, keys: sharded }).await?)? {
+            let results = self.read(ShardRead::Get { space, keys: sharded }, bytes_max).await?;
+            let stop = results.iter().filter_map(ReadResult::stop).map(|(nth, _)| nth).min();
+            for Row { nth, cell, .. } in self.rows(results)? {
                 let key = keys.get(nth).ok_or_else(malformed)?;
                 let is_local = self.snapshot.holdings().holds(space, key);
                 cells[nth] = Some(if is_local { cell } else { self.snapshot.cache_cell(space, key, cell, self.at) });
+            }
+            if let Some(last) = stop {
+                cells.truncate(last + 1);
             }
             Ok(cells)
         })
@@ -151,6 +173,21 @@ impl<'a> RoutedReader<'a> {
             let read = self.scan_replicas(space, &cached.missing()).await?;
             Ok(cached.complete(read))
         })
+    }
+
+    /// The rows of one scan, past the caches. If the replicas have returned about `bytes_max` bytes before its end, the
+    /// rows end early, at the key that is returned with them.
+    pub async fn scan_within(self, space: Space, scan: &Scan, bytes_max: usize) -> Result<(Rows, Option<Bytes>)> {
+        let mut limit = ByteLimit { bytes_max, stops: Vec::new() };
+        let found = self.merge_within(space, std::slice::from_ref(scan), ScanValues::Whole, &mut limit).await?;
+        let mut rows = found.into_iter().next().unwrap_or_default();
+        let stop = scan_share::first_stop(scan, &limit.stops);
+        // A planted bug: a batch skips the rows that a replica has left unread.
+        if stop.is_some() && !mutant("batch-passes-a-stopped-replica") {
+            let complete = scan_share::through(scan, stop.map(|stop| &**stop)).range;
+            rows.retain(|(key, _)| complete.covers(key));
+        }
+        Ok((rows, stop.cloned()))
     }
 
     async fn scan_replicas(self, space: Space, scans: &[Scan]) -> Result<Vec<Rows>> {
@@ -217,7 +254,7 @@ impl<'a> RoutedReader<'a> {
                 Error::VersionGone { oldest, .. } => Error::VersionGone { version: after, oldest },
                 error => error,
             };
-            for found in self.read(read).await.map_err(gone)? {
+            for found in self.read(read, usize::MAX).await.map_err(gone)? {
                 let ReadResult::Changes(page) = found else { return Err(malformed()) };
                 // A planted bug: a page of changes extends to the end of the furthest replica's page.
                 through =
@@ -244,7 +281,7 @@ impl<'a> RoutedReader<'a> {
     /// As [`Snapshot::versions`], up to the reader's version.
     pub fn versions(self, key: Key, limit: usize) -> BoxFuture<'a, Result<Vec<CommitChanges>>> {
         Box::pin(async move {
-            match self.read(ShardRead::Versions { key, limit }).await?.pop() {
+            match self.read(ShardRead::Versions { key, limit }, usize::MAX).await?.pop() {
                 Some(ReadResult::Versions(versions)) => Ok(versions),
                 _ => Err(malformed()),
             }
@@ -252,6 +289,18 @@ impl<'a> RoutedReader<'a> {
     }
 
     async fn merge_scans(self, space: Space, scans: &[Scan], values: ScanValues) -> Result<Vec<Rows>> {
+        let mut unlimited = ByteLimit { bytes_max: usize::MAX, stops: Vec::new() };
+        self.merge_within(space, scans, values, &mut unlimited).await
+    }
+
+    /// Only a single scan may have a limit that it can reach.
+    async fn merge_within(
+        self,
+        space: Space,
+        scans: &[Scan],
+        values: ScanValues,
+        limit: &mut ByteLimit,
+    ) -> Result<Vec<Rows>> {
         let mut found = scans.iter().map(|scan| self.unsharded_rows(space, scan)).collect::<Result<Vec<_>>>()?;
         found.iter_mut().flatten().for_each(|(_, cell)| values.apply(cell));
         let spanned = scans.iter().fold(ShardSet::EMPTY, |all, scan| all | ShardSet::of_range(space, &scan.range));
@@ -260,7 +309,8 @@ impl<'a> RoutedReader<'a> {
         let shares: Vec<MemberScans> =
             self.shards.divide(self.snapshot, spanned - self.skipped).into_iter().map(share).collect();
         let mut ends = Vec::new();
-        for (answer, (shards, shares)) in self.scan_members(space, &shares, values).await?.into_iter().zip(&shares) {
+        let answers = self.scan_members(space, &shares, values, limit).await?;
+        for (answer, (shards, shares)) in answers.into_iter().zip(&shares) {
             let (mut own, mut lasts) = (vec![Rows::new(); scans.len()], Vec::new());
             distribute(answer, &mut own)?;
             for (mut rows, (nth, share)) in own.into_iter().zip(shares) {
@@ -270,12 +320,13 @@ impl<'a> RoutedReader<'a> {
             ends.push((*shards, lasts));
         }
         found.iter_mut().zip(scans).for_each(|(rows, scan)| scan_share::merge(scan, rows));
-        let rest = |(nth, last): (usize, Bytes)| Some((nth, scan_share::rest(&scans[nth], &found[nth], &last)?));
+        let rest =
+            |(nth, last): (usize, Bytes)| Some((nth, scan_share::rest(&scans[nth], &found[nth], &last, &limit.stops)?));
         let mut rests: Vec<MemberScans> =
             ends.into_iter().map(|(shards, lasts)| (shards, lasts.into_iter().filter_map(rest).collect())).collect();
         rests.retain(|(_, scans)| !scans.is_empty());
         if !rests.is_empty() {
-            for answer in self.scan_members(space, &rests, values).await? {
+            for answer in self.scan_members(space, &rests, values, limit).await? {
                 distribute(answer, &mut found)?;
             }
             found.iter_mut().zip(scans).for_each(|(rows, scan)| scan_share::merge(scan, rows));
@@ -284,7 +335,14 @@ impl<'a> RoutedReader<'a> {
     }
 
     /// The rows of each member. The local one is the last, and reads while the others do.
-    async fn scan_members(self, space: Space, members: &[MemberScans], values: ScanValues) -> Result<Vec<Vec<Row>>> {
+    async fn scan_members(
+        self,
+        space: Space,
+        members: &[MemberScans],
+        values: ScanValues,
+        limit: &mut ByteLimit,
+    ) -> Result<Vec<Vec<Row>>> {
+        let share_bytes = limit.bytes_max / members.len().max(1);
         let deadline = self.budget.and_then(ReadBudget::deadline);
         let hint = match self.purpose {
             Some(ReadPurpose::Columns(fields)) => Some(ReadHint::Fields(fields.to_vec())),
@@ -297,6 +355,7 @@ impl<'a> RoutedReader<'a> {
                 (shards, ShardRead::Scan { space, scans, values }),
                 hint.as_ref(),
                 deadline,
+                share_bytes,
             )
         };
         let remote = members.partition_point(|(shards, _)| (*shards & self.snapshot.holdings().held).is_empty());
@@ -307,7 +366,12 @@ impl<'a> RoutedReader<'a> {
         for answer in answers.into_iter().chain(own) {
             match answer {
                 Err(Error::ShardsUnavailable(shards)) => unavailable = unavailable | shards,
-                answer => all.push(self.rows(answer?.0.into_iter().map(|(_, found)| found))?),
+                answer => {
+                    let (results, _) = answer?;
+                    let stops = results.iter().filter_map(|(_, found)| found.stop());
+                    limit.stops.extend(stops.map(|(_, key)| key.clone()));
+                    all.push(self.rows(results.into_iter().map(|(_, found)| found))?);
+                }
             }
         }
         if unavailable.is_empty() { Ok(all) } else { Err(Error::ShardsUnavailable(unavailable)) }
@@ -336,6 +400,7 @@ impl<'a> RoutedReader<'a> {
                     self.cache_documents(documents);
                     all.extend(rows);
                 }
+                ReadResult::Stop { .. } => {}
                 _ => return Err(malformed()),
             }
         }
@@ -357,7 +422,7 @@ impl<'a> RoutedReader<'a> {
         }
     }
 
-    async fn read(self, read: ShardRead) -> Result<Vec<ReadResult>> {
+    async fn read(self, read: ShardRead, bytes_max: usize) -> Result<Vec<ReadResult>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
         let shards = read.shards() - self.skipped;
         let hint = match &read {
@@ -365,7 +430,7 @@ impl<'a> RoutedReader<'a> {
             _ => None,
         };
         let (found, waited) =
-            self.shards.read((self.snapshot, self.at), (shards, read), hint.as_ref(), deadline).await?;
+            self.shards.read((self.snapshot, self.at), (shards, read), hint.as_ref(), deadline, bytes_max).await?;
         self.budget.inspect(|budget| budget.add_remote_wait(waited));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }

@@ -12,6 +12,7 @@ mod locks;
 mod memo;
 mod metadata;
 mod postings;
+mod range_cursor;
 mod read_budget;
 mod refresh;
 mod savepoint;
@@ -28,6 +29,7 @@ pub use begin::Consistency;
 pub use cluster_snapshot::ClusterSnapshot;
 pub use commit::{CommitOptions, RetryTicket};
 pub use locks::LockMark;
+pub use range_cursor::RangeCursor;
 pub use read_budget::ReadLimit;
 pub use savepoint::{Savepoint, Subtransaction};
 pub(crate) use shard_map::update_shard_map;
@@ -38,7 +40,7 @@ use crate::rpc::RowLocks;
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::{ReadPurpose, RoutedReader};
-use read_budget::{KEYS_AT_ONCE, PIECE_BYTES, ReadBudget, StartedRead};
+use read_budget::{DOCUMENTS_AT_ONCE, KEYS_AT_ONCE, PIECE_BYTES, ReadBudget, StartedRead};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
@@ -306,7 +308,7 @@ impl Transaction {
         self.budget.charge_for(keys.len(), cells)
     }
 
-    /// As [`Transaction::get_many`] for documents, but long ones in the local store end the cells before the keys.
+    /// As [`Transaction::get_many`] for documents, but long documents end the cells before the keys.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -317,14 +319,54 @@ impl Transaction {
         })
     }
 
+    /// Calls `visit` with the index and the document of each key, in order, and holds few documents at a time.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn visit_documents<'f>(
+        &'f mut self,
+        keys: &'f [Key],
+        visit: &'f mut (dyn FnMut(usize, Option<&Cell>) + Send),
+    ) -> BoxFuture<'f, Result<()>> {
+        Box::pin(async move {
+            self.record_get(Space::Document, keys)?;
+            // Replicas end their answers at a number of bytes, but the local store looks up all keys of a piece together.
+            let at_once = if self.routed(Space::Document).is_some() { keys.len() } else { DOCUMENTS_AT_ONCE };
+            let mut visited = 0;
+            while visited < keys.len() {
+                let piece = &keys[visited..keys.len().min(visited + at_once)];
+                for cell in self.current(Space::Document, piece, PIECE_BYTES).await? {
+                    visit(visited, cell.as_ref());
+                    visited += 1;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Whether each key has a document. It reads as [`Transaction::visit_documents`] does.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn documents_exist<'f>(&'f mut self, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<bool>>> {
+        Box::pin(async move {
+            let mut exist = Vec::with_capacity(keys.len());
+            self.visit_documents(keys, &mut |_, cell| exist.push(cell.is_some())).await?;
+            Ok(exist)
+        })
+    }
+
     /// As [`Transaction::stored`], with its own writes. No replica is asked for a key that it has written.
     async fn current(&mut self, space: Space, keys: &[Key], bytes_max: usize) -> Result<Vec<Option<Cell>>> {
         let is_written = |writes: &WriteSet, key: &Key| writes.get(space, key).is_some();
         let mut cells = if self.routed(space).is_some() && keys.iter().any(|key| is_written(&self.writes, key)) {
             let others = Vec::from_iter(keys.iter().filter(|key| !is_written(&self.writes, key)).cloned());
-            self.budget.charge(keys.len() - others.len()).await?;
-            let mut stored = self.stored(space, &others, usize::MAX).await?.into_iter();
-            keys.iter().map(|key| if is_written(&self.writes, key) { None } else { stored.next().flatten() }).collect()
+            let mut stored = self.stored(space, &others, bytes_max).await?.into_iter();
+            let stored_count = stored.len();
+            let cell_of = |key: &Key| if is_written(&self.writes, key) { Some(None) } else { stored.next() };
+            let cells = Vec::from_iter(keys.iter().map_while(cell_of));
+            self.budget.charge(cells.len() - stored_count).await?;
+            cells
         } else {
             self.stored(space, keys, bytes_max).await?
         };
@@ -369,7 +411,8 @@ impl Transaction {
         let mut cells = Vec::new();
         let mut bytes = 0;
         for keys in keys.chunks(self.keys_at_once(space)) {
-            let found = self.open_cells(space, keys, self.get_piece(space, keys).await?)?;
+            let found = self.open_cells(space, keys, self.get_piece(space, keys, bytes_max).await?)?;
+            let count = found.len();
             bytes += found.iter().flatten().map(|cell| cell.value.len()).sum::<usize>();
             // Usually there is only one chunk.
             if cells.is_empty() {
@@ -377,7 +420,7 @@ impl Transaction {
             } else {
                 cells.extend(found)
             }
-            self.budget.charge(keys.len()).await?;
+            self.budget.charge(count).await?;
             if bytes > bytes_max {
                 break;
             }
@@ -391,9 +434,10 @@ impl Transaction {
         if self.routed(space).is_some() { usize::MAX } else { KEYS_AT_ONCE }
     }
 
-    async fn get_piece(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+    /// The cells of the keys. Replicas that have returned about `bytes_max` bytes end them early.
+    async fn get_piece(&self, space: Space, keys: &[Key], bytes_max: usize) -> Result<Vec<Option<Cell>>> {
         match self.routed(space) {
-            Some(reader) => reader.get_many(space, keys).await.map_err(|error| self.routed_error(error)),
+            Some(reader) => reader.get_within(space, keys, bytes_max).await.map_err(|error| self.routed_error(error)),
             None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error)),
         }
     }

@@ -5,7 +5,6 @@
 use super::Transaction;
 use super::cluster_snapshot::Rows;
 use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE};
-use super::scan::advance_past;
 use crate::Result;
 use std::sync::Arc;
 use vivarium_storage::engine::{PostingList, PostingListBuilder, PostingLookup, Scan};
@@ -118,7 +117,7 @@ impl Transaction {
         sometimes("a cached posting list is patched");
         let mut changes = Vec::with_capacity(stale.len());
         for keys in stale.chunks(self.keys_at_once(Space::Index)) {
-            let cells = self.get_piece(Space::Index, keys).await?;
+            let cells = self.get_piece(Space::Index, keys, usize::MAX).await?;
             changes.extend(keys.iter().zip(cells).map(|(key, cell)| (&key[range.start.len()..], cell.is_some())));
             self.budget.charge(0).await?;
         }
@@ -140,7 +139,7 @@ impl Transaction {
             if builder.count() > entries_max {
                 break;
             }
-            advance_past(&mut scan, last);
+            scan.advance_past(last);
             scan.limit = ROWS_AT_ONCE;
             self.budget.charge(0).await?;
             rows = self.stored_entries(std::slice::from_ref(&scan)).await?.pop().unwrap_or_default();

@@ -3,12 +3,29 @@
 use super::Transaction;
 use super::cluster_snapshot::{ReadPurpose, RoutedReader, Rows};
 use super::read_budget::{PIECE_BYTES, ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
+use super::scan_share;
 use super::tombstone::{self, Tombstones};
 use crate::{Error, Result};
 use vivarium_storage::engine::{Bytes, Scan, ScanRows};
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, DatabaseId, KeyRange, Space, Version};
+
+/// What a scan adds to the read set.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Recorded {
+    /// The part of its range that it has covered.
+    Range,
+    /// Only the rows that it has found.
+    Rows,
+}
+
+/// The first rows of a scan.
+pub(super) struct Batch {
+    pub rows: Rows,
+    /// Their bytes have ended them, so more rows may follow even if they are fewer than the limit.
+    pub is_cut: bool,
+}
 
 impl Transaction {
     /// The rows of each scan, own writes included. Only the range actually scanned joins the read set.
@@ -70,36 +87,87 @@ impl Transaction {
         }
     }
 
-    /// As [`Transaction::scan_many`] for one scan of documents, but long ones in the local store end it early. Returns
-    /// whether they have.
+    /// As [`Transaction::scan_many`] for one scan of documents, but long documents end it early. Returns whether they
+    /// have. A [`super::RangeCursor`] also continues the scan.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
     pub fn scan_first<'f>(&'f mut self, scan: &'f Scan) -> BoxFuture<'f, Result<(Rows, bool)>> {
-        let space = Space::Document;
         Box::pin(async move {
-            if self.routed(space).is_some() {
-                return Ok((self.scan_many(space, std::slice::from_ref(scan)).await?.pop().unwrap_or_default(), false));
-            }
-            self.node.progress.check_reads()?;
-            self.batches += 1;
-            self.prepare_reads(space, Some(&scan.range.start))?;
-            let (mut rows, is_cut) = self.first_documents(scan).map_err(|error| self.read_error(error))?;
-            self.open_rows(space, &mut rows)?;
-            let read = Scan { limit: if is_cut { rows.len() } else { scan.limit }, ..scan.clone() };
-            self.record_scans(space, &[read], std::slice::from_ref(&rows));
-            self.budget.charge(rows.len()).await?;
-            Ok((rows, is_cut))
+            let batch = self.scan_batch(Space::Document, scan, PIECE_BYTES, Recorded::Range).await?;
+            Ok((batch.rows, batch.is_cut))
         })
     }
 
-    fn first_documents(&self, scan: &Scan) -> vivarium_storage::Result<(Rows, bool)> {
-        let space = Space::Document;
-        let stored = self.snapshot.scan(space, &self.writes.widened(space, scan), self.version)?;
-        if self.writes.is_untouched(space) {
-            first_piece(stored)
+    /// The rows of a scan, up to the row that takes their values to `bytes_max`.
+    pub(super) async fn scan_batch(
+        &mut self,
+        space: Space,
+        scan: &Scan,
+        bytes_max: usize,
+        recorded: Recorded,
+    ) -> Result<Batch> {
+        if space == Space::Index {
+            let rows = match recorded {
+                Recorded::Range => self.scan_many(space, std::slice::from_ref(scan)).await?.pop().unwrap_or_default(),
+                Recorded::Rows => self.scan_rows(space, scan).await?,
+            };
+            return Ok(Batch { rows, is_cut: false });
+        }
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        self.prepare_reads(space, Some(&scan.range.start))?;
+        // A planted bug: only the number of rows ends a batch.
+        let bytes_max = if mutant("batch-ignores-bytes") { usize::MAX } else { bytes_max };
+        let mut batch = if self.routed(space).is_some() {
+            self.routed_batch(space, scan, bytes_max).await?
         } else {
-            first_piece(self.writes.merge(space, scan, stored).take(scan.limit))
+            self.local_batch(space, scan, bytes_max).map_err(|error| self.read_error(error))?
+        };
+        self.open_rows(space, &mut batch.rows)?;
+        let found = std::slice::from_ref(&batch.rows);
+        match recorded {
+            Recorded::Range if batch.is_cut => {
+                self.record_scans(space, &[Scan { limit: batch.rows.len(), ..scan.clone() }], found);
+            }
+            Recorded::Range => self.record_scans(space, std::slice::from_ref(scan), found),
+            Recorded::Rows => self.record_rows(space, &batch.rows),
+        }
+        self.budget.charge(batch.rows.len()).await?;
+        Ok(batch)
+    }
+
+    fn local_batch(&self, space: Space, scan: &Scan, bytes_max: usize) -> vivarium_storage::Result<Batch> {
+        if self.writes.is_untouched(space) {
+            return first_rows(self.snapshot.scan(space, scan, self.version)?, bytes_max);
+        }
+        let stored = self.snapshot.scan(space, &self.writes.widened(space, scan), self.version)?;
+        first_rows(self.writes.merge(space, scan, stored).take(scan.limit), bytes_max)
+    }
+
+    fn routed_batch<'f>(&'f self, space: Space, scan: &'f Scan, bytes_max: usize) -> BoxFuture<'f, Result<Batch>> {
+        Box::pin(async move {
+            let mut rest = scan.clone();
+            loop {
+                let widened = self.writes.widened(space, &rest);
+                let read = self.reader().scan_within(space, &widened, bytes_max).await;
+                let (stored, stop) = read.map_err(|error| self.routed_error(error))?;
+                let covered = scan_share::through(&rest, stop.as_deref());
+                let merged = self.writes.merge(space, &covered, stored.into_iter().map(Ok)).take(scan.limit);
+                let batch = first_rows(merged, bytes_max).map_err(|error| self.read_error(error))?;
+                match stop {
+                    None => return Ok(batch),
+                    // The transaction has deleted all rows up to there.
+                    Some(stop) if batch.rows.is_empty() => rest.advance_past(&stop),
+                    Some(_) => return Ok(Batch { is_cut: true, ..batch }),
+                }
+            }
+        })
+    }
+
+    fn record_rows(&mut self, space: Space, rows: &[(Bytes, Cell)]) {
+        if self.recording {
+            rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
         }
     }
 
@@ -115,9 +183,7 @@ impl Transaction {
             self.prepare_reads(space, Some(&scan.range.start))?;
             let mut rows = self.scan_visible(space, scan).await?;
             self.open_rows(space, &mut rows)?;
-            if self.recording {
-                rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
-            }
+            self.record_rows(space, &rows);
             Ok(rows)
         })
     }
@@ -142,7 +208,7 @@ impl Transaction {
             left -= piece.limit;
             let last = self.visit_chunk(space, &piece, visit).await?;
             match &last {
-                Some(last) if left > 0 => advance_past(&mut piece, last),
+                Some(last) if left > 0 => piece.advance_past(last),
                 _ => break last,
             }
         };
@@ -188,7 +254,7 @@ impl Transaction {
     async fn continue_scan(&mut self, space: Space, scan: &Scan, rows: &mut Vec<(Bytes, Cell)>) -> Result<()> {
         let mut rest = scan.clone();
         while let Some((last, _)) = rows.last().filter(|_| rows.len() < scan.limit) {
-            advance_past(&mut rest, last);
+            rest.advance_past(last);
             rest.limit = ROWS_AT_ONCE.min(scan.limit - rows.len());
             let found = self.scan_chunks(space, std::slice::from_ref(&rest)).await?.pop().unwrap_or_default();
             let ended = found.len() < rest.limit;
@@ -240,7 +306,7 @@ impl Transaction {
             };
             count += rows.iter().filter(|(key, cell)| !dead.hides(key, cell.version)).count();
             match rows.last() {
-                Some((last, _)) if count < limit && rows.len() == rest.limit => advance_past(&mut rest, last),
+                Some((last, _)) if count < limit && rows.len() == rest.limit => rest.advance_past(last),
                 _ => return Ok(count.min(limit)),
             }
             rest.limit = ROWS_AT_ONCE;
@@ -301,7 +367,7 @@ impl Transaction {
             self.budget.charge(rows.len()).await?;
             let more = rows.len() >= rest.limit;
             if let Some((last, _)) = rows.last() {
-                advance_past(&mut rest, last);
+                rest.advance_past(last);
             }
             let tombstones = self.tombstones.as_ref();
             let hidden = |key: &[u8], cell: &Cell| tombstones.is_some_and(|dead| dead.hides(key, cell.version));
@@ -337,35 +403,27 @@ impl Transaction {
     }
 }
 
-/// The first rows, and whether their size has ended them.
-fn first_piece(
+/// Takes rows until their values have `bytes_max` bytes.
+fn first_rows(
     all: impl Iterator<Item = vivarium_storage::Result<(Bytes, Cell)>>,
-) -> vivarium_storage::Result<(Rows, bool)> {
+    bytes_max: usize,
+) -> vivarium_storage::Result<Batch> {
     let mut rows = Vec::new();
     let mut bytes = 0;
     for row in all {
         let row = row?;
         bytes += row.1.value.len();
         rows.push(row);
-        if bytes >= PIECE_BYTES {
-            return Ok((rows, true));
+        if bytes >= bytes_max {
+            return Ok(Batch { rows, is_cut: true });
         }
     }
-    Ok((rows, false))
+    Ok(Batch { rows, is_cut: false })
 }
 
 /// The rows that the first piece reads of each of these scans.
 fn rows_per_piece(scans: &[Scan]) -> usize {
     ROWS_AT_ONCE.min(SCANS_AT_ONCE * SCANS_AT_ONCE / scans.len())
-}
-
-/// Narrows a scan's range to the keys after `last`, in scan order.
-pub(super) fn advance_past(scan: &mut Scan, last: &[u8]) {
-    if scan.reverse {
-        scan.range.end = last.into();
-    } else {
-        scan.range.start = successor(last);
-    }
 }
 
 /// The range that a scan actually covered: up to its last row if it reached its limit.

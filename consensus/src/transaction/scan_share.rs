@@ -1,12 +1,13 @@
 //! One member's share of scans that span a cover: a part of each limit at first, and more only where that was too little.
 //!
 //! Invariant: after the second round, the members together have returned the first `limit` rows of each scan.
+//! A member that has returned its share of the bytes stops, and the invariant then holds only up to its last key.
 
 use super::cluster_snapshot::Rows;
-use super::scan::advance_past;
 use std::cmp::Ordering;
 use vivarium_storage::Space;
 use vivarium_storage::engine::{Bytes, Scan, ShardSet};
+use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 
 /// The margin above a member's expected rows, in standard deviations: about one in a hundred is asked again.
@@ -29,14 +30,31 @@ pub(super) fn cut(share: &Scan, rows: &mut Rows) -> Option<Bytes> {
 }
 
 /// The second request to a member that stopped at `last`, unless the `merged` rows of all reach the limit before that.
-pub(super) fn rest(scan: &Scan, merged: &Rows, last: &[u8]) -> Option<Scan> {
+pub(super) fn rest(scan: &Scan, merged: &Rows, last: &[u8], stops: &[Bytes]) -> Option<Scan> {
     let settled = merged.partition_point(|(key, _)| order(scan, key, last).is_le());
-    let mut rest = Scan { limit: scan.limit - settled, ..scan.clone() };
-    advance_past(&mut rest, last);
+    let stop = first_stop(scan, stops).map(|stop| &**stop);
+    let mut rest = Scan { limit: scan.limit - settled, ..through(scan, stop) };
+    rest.advance_past(last);
     if rest.limit == 0 || rest.range.is_empty() || mutant("short-share-is-not-continued") {
         return None;
     }
     Some(rest)
+}
+
+/// The part of a scan up to and including the key at which a member has stopped, if one has.
+pub(super) fn through(scan: &Scan, stop: Option<&[u8]>) -> Scan {
+    let mut part = scan.clone();
+    match stop {
+        Some(stop) if scan.reverse => part.range.start = stop.into(),
+        Some(stop) => part.range.end = successor(stop),
+        None => {}
+    }
+    part
+}
+
+/// The first of the keys at which members have stopped a scan.
+pub(super) fn first_stop<'k>(scan: &Scan, stops: &'k [Bytes]) -> Option<&'k Bytes> {
+    stops.iter().min_by(|one, other| order(scan, one, other))
 }
 
 /// Keeps the first rows of several sorted runs.

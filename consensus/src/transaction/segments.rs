@@ -155,7 +155,7 @@ impl Transaction {
         while !stale.is_empty() {
             let (ids, rest) = stale.split_at(count.min(stale.len()));
             let keys = Vec::from_iter(ids.iter().map(|id| key::document(of.0, of.1, *id)));
-            let cells = self.get_piece(Space::Document, &keys).await?;
+            let cells = self.get_piece(Space::Document, &keys, usize::MAX).await?;
             for (id, cell) in ids.iter().zip(&cells) {
                 patch.change(*id, cell.as_ref().map(|cell| Document::trusted(&cell.value)));
             }

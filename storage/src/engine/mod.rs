@@ -198,6 +198,30 @@ pub struct Scan {
     pub limit: usize,
 }
 
+impl Scan {
+    /// Narrows the range to the keys after `last`, in scan order.
+    pub fn advance_past(&mut self, last: &[u8]) {
+        if self.reverse {
+            self.range.end = last.into();
+        } else {
+            self.range.start = crate::key::successor(last);
+        }
+    }
+
+    /// Narrows the range to the keys after `rows`, the result of this scan. Fewer rows than the limit leave it empty.
+    pub fn advance_over(&mut self, rows: &[(Bytes, Cell)]) {
+        match rows.last() {
+            Some((last, _)) if rows.len() >= self.limit => self.advance_past(last),
+            _ => self.finish(),
+        }
+    }
+
+    /// Empties the range.
+    pub fn finish(&mut self) {
+        self.range.end = Key::default();
+    }
+}
+
 /// The key of a database's catalog in [`Space::Meta`]: `[1][database]`.
 pub fn catalog_key(database: DatabaseId) -> Key {
     let [a, b, c, d] = database.0.to_be_bytes();

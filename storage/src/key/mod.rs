@@ -127,6 +127,14 @@ impl KeyRange {
         }
         KeyRange { start: prefix.into(), end: end.into_boxed_slice() }
     }
+    /// The range that contains `key` and no other key.
+    pub fn only(key: &[u8]) -> KeyRange {
+        KeyRange { start: key.into(), end: successor(key) }
+    }
+    /// The keys from `first` to `last`, both included.
+    pub fn inclusive(first: Key, last: &[u8]) -> KeyRange {
+        KeyRange { start: first, end: successor(last) }
+    }
     /// True if `key` is in the range.
     pub fn covers(&self, key: &[u8]) -> bool {
         *self.start <= *key && *key < *self.end

@@ -55,6 +55,8 @@ struct Routing<'a> {
     gone: Option<Version>,
     /// A peer has dropped rows of an erasure after the reader's snapshot.
     is_outdated: bool,
+    /// The bytes of values that the reader still wants.
+    bytes_left: usize,
 }
 
 /// A read that is sent to one replica.
@@ -80,6 +82,9 @@ impl LocalShards {
     /// Runs `read` on `shards` as of `at`, which `snapshot` has applied. Returns what each node found, and the time spent
     /// waiting for peers.
     ///
+    /// Once the local store or the peers have returned values of `bytes_max` bytes, each ends with its next page that has
+    /// rows, and a [`ReadResult::Stop`] marks its last row.
+    ///
     /// # Errors
     /// `ShardsUnavailable`; `DeadlineExceeded` if the replicas are only slow; `VersionGone`; `Reopened` if the read must
     /// restart at a newer snapshot; storage errors.
@@ -89,14 +94,15 @@ impl LocalShards {
         (shards, read): (ShardSet, ShardRead),
         hint: Option<&ReadHint>,
         deadline: Option<Instant>,
+        bytes_max: usize,
     ) -> Result<(Found, Duration)> {
         let (mut found, local) = (Vec::new(), shards & snapshot.holdings().held);
         let mut left = vec![(shards - local, read.only(shards - local))];
         let mut local_read = (!local.is_empty()).then(|| read.only(local));
+        let mut bytes_left = bytes_max;
         while let Some(read) = local_read {
             let reader = snapshot.read_shards(local, at).expect("the snapshot holds them, and has the version");
-            let ReadPage { found: rows, rest } = read.run(&reader)?;
-            found.push((self.client.node, rows));
+            let rest = add_page(&mut found, self.client.node, read.run(&reader)?, &mut bytes_left);
             if rest.is_some() {
                 tokio::task::yield_now().await;
             }
@@ -118,6 +124,7 @@ impl LocalShards {
             failed: BTreeSet::new(),
             gone: None,
             is_outdated: false,
+            bytes_left: bytes_max,
         };
         while !left.is_empty() {
             self.client.progress.check()?;
@@ -175,8 +182,8 @@ impl Routing<'_> {
                 Outcome::Response(Some(ShardResponse::Answer(answer))) => {
                     sometimes("a replica answers a read of another node");
                     (self.answered_at, self.heard_at) = (now(), now());
-                    found.push((node, answer.found));
-                    left.extend(answer.rest.map(|rest| (shards & rest.shards(), rest)));
+                    let rest = add_page(found, node, answer, &mut self.bytes_left);
+                    left.extend(rest.map(|rest| (shards & rest.shards(), rest)));
                 }
                 Outcome::Hedged(results) => {
                     self.local.client.suspect(node);
@@ -317,6 +324,22 @@ impl Call {
     fn heard_at(&self) -> MutexGuard<'_, Instant> {
         self.heard_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Adds a page of `node` to the results. Returns the read that continues it, unless the reader has enough bytes.
+fn add_page(found: &mut Found, node: u64, page: ReadPage, bytes_left: &mut usize) -> Option<ShardRead> {
+    let mut stop = None;
+    if let ReadResult::Rows(rows) = &page.found {
+        *bytes_left = bytes_left.saturating_sub(rows.iter().map(|row| row.cell.value.len()).sum());
+        // A planted bug: all pages are fetched, and the reader cuts its batch afterwards.
+        if *bytes_left == 0 && page.rest.is_some() && !mutant("replicas-ignore-bytes") {
+            stop = rows.last().map(|last| ReadResult::Stop { nth: last.nth, key: last.key.clone() });
+        }
+    }
+    found.push((node, page.found));
+    let Some(stop) = stop else { return page.rest };
+    found.push((node, stop));
+    None
 }
 
 #[cfg(test)]

@@ -77,8 +77,9 @@ async fn read_from(replicas: &[Replica], time_max: Option<Duration>) -> (Result<
         Box::pin(async move { Some(crate::progress::with_deadline(deadline, response).await??.encode()) })
     }));
     let read = ShardRead::Get { space: Space::Document, keys: Vec::new() };
-    let found =
-        local.read((&snapshot, Version(1)), (ShardSet::ALL, read), None, time_max.map(|time| now() + time)).await;
+    let found = local
+        .read((&snapshot, Version(1)), (ShardSet::ALL, read), None, time_max.map(|time| now() + time), usize::MAX)
+        .await;
     let asked = asked.lock().unwrap().clone();
     (found.map(|(found, _)| found.into_iter().map(|(node, _)| node).collect()), asked)
 }

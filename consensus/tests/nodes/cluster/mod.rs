@@ -8,6 +8,7 @@ mod fixture;
 mod forwarding;
 mod lost_majority;
 mod membership;
+mod range_cursor;
 mod shard_reads;
 mod shards;
 mod state_transfer;
