@@ -10,9 +10,8 @@ use crate::stored_catalog::StoredCatalog;
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
-use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::engine::{EntryEnd, ErasedIndexes, ErasedRecord, LOADED_MARKERS_MAX, Scan};
-use vivarium_storage::key::successor;
+use vivarium_consensus::{Error, RangeCursor, Transaction};
+use vivarium_storage::engine::{EntryEnd, ErasedIndexes, ErasedRecord, LOADED_MARKERS_MAX};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, MetaKind, Space, Version};
 
 /// A node compacts itself at half as many markers in memory. It reaches this many only if it cannot.
@@ -141,11 +140,10 @@ pub(crate) async fn visit_archived(
     visit: &mut (dyn FnMut(RangeInclusive<Version>, &Catalog) + Send),
 ) -> Result<(), Error> {
     let range = KeyRange::prefix(&meta::key(MetaKind::CatalogHistory, database, &[]));
-    let mut scan = Scan { range, reverse: false, limit: 1 };
-    while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
+    let mut cursor = RangeCursor::new(Space::Meta, range).recording_rows();
+    while let Some((key, cell)) = cursor.next(transaction, 1).await?.and_then(|mut rows| rows.pop()) {
         let served = Version(key.last_chunk().copied().map_or(0, u64::from_be_bytes))..=cell.version;
         visit(served, &StoredCatalog::of(transaction, database, cell)?.decode()?);
-        scan.range.start = successor(&key);
         tokio::task::yield_now().await;
     }
     Ok(())

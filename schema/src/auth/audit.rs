@@ -5,7 +5,7 @@
 use super::Digest;
 use crate::meta;
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{RangeCursor, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
@@ -111,17 +111,18 @@ pub(crate) async fn last_commit(
     since: Version,
 ) -> Result<Option<Version>> {
     let range = KeyRange { start: key(owner, 1), end: key(owner, u64::MAX) };
-    let mut scan = Scan { range, reverse: true, limit: PAGE_MAX };
-    loop {
-        let rows = transaction.scan_rows(Space::Meta, &scan).await?;
+    let mut cursor = RangeCursor::new(Space::Meta, range).descending().recording_rows();
+    while let Some(rows) = cursor.next(transaction, PAGE_MAX).await? {
         for (_, cell) in rows.iter().filter(|(_, cell)| cell.version > since) {
             if meta::decode::<AuditEntry>(&cell.value)?.action == action {
                 return Ok(Some(cell.version));
             }
         }
-        let Some((oldest, _)) = rows.last().filter(|(_, cell)| cell.version > since) else { return Ok(None) };
-        scan.range.end = Key::from(&**oldest);
+        if rows.last().is_some_and(|(_, oldest)| oldest.version <= since) {
+            break;
+        }
     }
+    Ok(None)
 }
 
 pub(crate) async fn verify(transaction: &mut Transaction, owner: DatabaseId) -> Result<AuditReport> {

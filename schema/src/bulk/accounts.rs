@@ -14,11 +14,10 @@ use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input, TransactionError, scalar};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use vivarium_consensus::{Error, Transaction};
+use vivarium_consensus::{Error, RangeCursor, Transaction};
 use vivarium_storage::cipher::Fingerprint;
-use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DatabaseId, DocumentId, Space, Value as Stored, key};
+use vivarium_storage::{DatabaseId, DocumentId, Space, Value as Stored};
 
 const ACCOUNTS_PER_READ: usize = 512;
 
@@ -47,12 +46,8 @@ pub(super) async fn missing_key(
     if transaction.keyring(database)?.is_none_or(|keyring| keyring.is_complete()) {
         return Ok(None);
     }
-    let mut range = CellKind::Account.range(database);
-    loop {
-        let scan = Scan { range: range.clone(), reverse: false, limit: ACCOUNTS_PER_READ };
-        let rows = transaction.scan_many(Space::Meta, &[scan]).await?.pop().unwrap_or_default();
-        let Some((last, _)) = rows.last() else { return Ok(None) };
-        range.start = key::successor(last);
+    let mut cursor = RangeCursor::new(Space::Meta, CellKind::Account.range(database));
+    while let Some(rows) = cursor.next(transaction, ACCOUNTS_PER_READ).await? {
         for (key, _) in &rows {
             match transaction.peek(&key[..].into()) {
                 Err(Error::KeyMissing(master)) => return Ok(Some(master)),
@@ -60,6 +55,7 @@ pub(super) async fn missing_key(
             }
         }
     }
+    Ok(None)
 }
 
 /// The members of a user's line.

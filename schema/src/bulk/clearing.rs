@@ -22,11 +22,10 @@ impl Replay<'_> {
         first: usize,
     ) -> Result<Vec<Record>, TransactionError> {
         let view = &mut self.writer.view;
-        let mut range = key::documents(view.database(), collection.id);
+        let mut scan = view.full_scan(ScanSource::Collection(collection.id));
         if let Some(after) = after {
-            range.start = key::successor(&key::document(view.database(), collection.id, document(after)?));
+            scan.skip_through(&key::document(view.database(), collection.id, document(after)?));
         }
-        let mut scan = view.scan(ScanSource::Collection(collection.id), range, false);
         let records = scan.next(view, first.clamp(1, CLEAR_MAX)).await?.records(view).await?;
         if let Some(last) = records.last().filter(|_| !scan.has_ended()) {
             self.written.after = Some(GlobalId { collection: collection.id, document: last.id }.to_string());

@@ -20,8 +20,8 @@ use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node};
-use vivarium_storage::engine::{Scan, catalog_key};
+use vivarium_consensus::{Consistency, Node, RangeCursor};
+use vivarium_storage::engine::catalog_key;
 use vivarium_storage::key;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
@@ -31,7 +31,7 @@ use vivarium_storage::{
 
 /// Maximum records per read.
 const ROWS_MAX: usize = 512;
-/// Target bytes of documents per read.
+/// The bytes after which a chunk ends.
 const BYTES_WANTED: usize = 1 << 20;
 /// Maximum links per read.
 const LINKS_MAX: usize = 1_000;
@@ -64,9 +64,8 @@ pub struct BulkRead {
     warning: Option<String>,
     with_ids: bool,
     links: Vec<Links>,
-    /// The key range that remains to be read.
-    range: KeyRange,
-    limit: usize,
+    /// The records that remain to be read.
+    records: RangeCursor,
     /// Records that were read and are not written yet, with the keys of the records that they refer to.
     rows: VecDeque<(DocumentId, Cell)>,
     keys: BTreeMap<(CollectionId, DocumentId), Vec<u8>>,
@@ -88,7 +87,7 @@ struct LinkCursor {
     record: DocumentId,
     /// An index into [`BulkRead::links`].
     at: usize,
-    range: KeyRange,
+    rest: RangeCursor,
     /// Whether the field's name has been written.
     is_open: bool,
     is_first: bool,
@@ -141,8 +140,7 @@ impl<'f> Bulk<'f> {
             warning,
             with_ids: options.with_ids || is_named_by_id(&catalog, found),
             links: links(&catalog, found, options),
-            range: key::documents(self.database.id(), found.id),
-            limit: 1,
+            records: RangeCursor::new(Space::Document, key::documents(self.database.id(), found.id)),
             rows: VecDeque::new(),
             keys: BTreeMap::new(),
             linking: None,
@@ -189,15 +187,9 @@ impl BulkRead {
         self.catalog.collection(self.collection).expect("it was found in this catalog")
     }
 
-    /// Reads the next records, as many as are likely to fit.
+    /// Reads the next records. Returns false at the end.
     async fn read(&mut self) -> Result<bool, TransactionError> {
-        let scan = Scan { range: self.range.clone(), reverse: false, limit: self.limit };
-        let rows = self.transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
-        let Some((last, _)) = rows.last() else { return Ok(false) };
-        self.range.start = key::successor(last);
-        let bytes: usize = rows.iter().map(|(_, cell)| cell.value.len()).sum();
-        let average = (bytes / rows.len()).max(1);
-        self.limit = (BYTES_WANTED / average).clamp(1, ROWS_MAX).min(self.limit * 2);
+        let Some(rows) = self.records.next(&mut self.transaction, ROWS_MAX).await? else { return Ok(false) };
         let mut referred: Vec<(CollectionId, DocumentId)> = Vec::new();
         let references: Vec<(CollectionId, &Field)> = self.collection().fields.iter().filter_map(reference).collect();
         for (_, cell) in &rows {
@@ -246,13 +238,12 @@ impl BulkRead {
         records.dedup();
         let database = self.database;
         let keys: Vec<Key> = records.iter().map(|(target, id)| key::document(database, *target, *id)).collect();
-        let cells =
-            if keys.is_empty() { Vec::new() } else { self.transaction.get_many(Space::Document, &keys).await? };
         let mut named = BTreeMap::new();
-        for ((target, id), cell) in records.into_iter().zip(cells) {
+        let mut add = |nth: usize, cell: Option<&Cell>| {
+            let (target, id) = records[nth];
             let collection = self.catalog.collection(target).expect("a relation leads to a collection");
             let mut out = vec![b'{'];
-            let natural = natural_key(&self.catalog, collection).zip(cell.as_ref());
+            let natural = natural_key(&self.catalog, collection).zip(cell);
             match natural.map(|(field, cell)| (field, Document::trusted(&cell.value).field(field.id))) {
                 Some((field, value)) if !value.is_null() => {
                     name(&field.name, &mut out);
@@ -265,7 +256,8 @@ impl BulkRead {
             }
             out.push(b'}');
             named.insert((target, id), out);
-        }
+        };
+        self.transaction.visit_documents(&keys, &mut add).await?;
         Ok(named)
     }
 
@@ -335,13 +327,13 @@ impl BulkRead {
 
     fn linking_of(&self, record: DocumentId, at: usize) -> LinkCursor {
         let under = relation_prefix(self.database, self.links[at].index, record);
-        LinkCursor { record, at, range: KeyRange::prefix(&under), is_open: false, is_first: true }
+        let rest = RangeCursor::new(Space::Index, KeyRange::prefix(&under));
+        LinkCursor { record, at, rest, is_open: false, is_first: true }
     }
 
     /// Writes some links of a record, and ends its line after the last.
     async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), TransactionError> {
-        let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
-        let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
+        let rows = linking.rest.next(&mut self.transaction, LINKS_MAX).await?.unwrap_or_default();
         let target = self.links[linking.at].target;
         let ids = rows.iter().map(|(key, _)| key::document_id(key)).collect::<Result<Vec<_>, _>>()?;
         let expired =
@@ -362,8 +354,7 @@ impl BulkRead {
             linking.is_first = false;
             out.extend_from_slice(&keys[other]);
         }
-        if let Some((last, _)) = rows.last().filter(|_| rows.len() == LINKS_MAX) {
-            linking.range.start = key::successor(last);
+        if !linking.rest.has_ended() {
             self.linking = Some(linking);
             return Ok(());
         }

@@ -7,7 +7,7 @@ use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Document, Space, key};
 
@@ -48,16 +48,18 @@ impl<'f> Users<'f> {
             let Some(collection) = attempt.catalog.account.map(|account| account.collection) else {
                 return Ok(Vec::new());
             };
-            let mut range = key::documents(self.database.id(), collection);
+            let mut cursor = RangeCursor::new(Space::Document, key::documents(self.database.id(), collection));
             if let Some(after) = after {
-                range.start = key::successor(&key::document(self.database.id(), collection, after.document));
+                cursor.skip_through(&key::document(self.database.id(), collection, after.document));
             }
-            let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
+            let limit = limit.clamp(1, PAGE_MAX);
             let mut users = Vec::new();
-            for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
-                Document::open(&cell.value)?;
-                let id = GlobalId { collection, document: key::document_id(&row)? };
-                users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
+            while let Some(rows) = cursor.next(&mut attempt.transaction, limit - users.len()).await? {
+                for (row, cell) in rows {
+                    Document::open(&cell.value)?;
+                    let id = GlobalId { collection, document: key::document_id(&row)? };
+                    users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
+                }
             }
             Ok(users)
         })

@@ -9,10 +9,9 @@ use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::migrate::declared_fields;
 use crate::{ApiError, Code, Session, TransactionError, commit, erasure, meta};
 use std::collections::BTreeMap;
-use vivarium_consensus::{Consistency, HISTORY};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{Consistency, HISTORY, RangeCursor};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, Document, Key, KeyRange, MetaKind, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, Document, Key, MetaKind, Space, Version, key};
 
 /// The records that one commit of a purge reads, and the bytes after which it ends: few enough not to delay others.
 const BATCH_RECORDS: usize = 200;
@@ -68,10 +67,13 @@ impl Database {
             });
             let (catalog, mut rewritten) = (begun.await?, Vec::new());
             for collection in with_lost_fields(&catalog) {
-                let (mut range, mut records) = (key::documents(self.id(), collection.id), 0);
-                while !range.is_empty() {
-                    let (count, next) = self.purge_batch(collection.id, &range).await?;
-                    (records, range.start) = (records + count, next);
+                let all = RangeCursor::new(Space::Document, key::documents(self.id(), collection.id));
+                let mut rest = Some(all.recording_rows().with_bytes_max(BATCH_BYTES));
+                let mut records = 0;
+                while let Some(cursor) = rest {
+                    let (count, next) = self.purge_batch(collection.id, &cursor).await?;
+                    records += count;
+                    rest = next.filter(|next| !next.has_ended());
                     tokio::task::yield_now().await;
                 }
                 rewritten.push((collection, records));
@@ -142,24 +144,27 @@ impl Database {
     }
 
     async fn needs_purge(&self, catalog: &Catalog, collection: &Collection) -> Result<bool, TransactionError> {
-        let mut scan = Scan { range: key::documents(self.id(), collection.id), reverse: false, limit: BATCH_RECORDS };
+        let mut cursor = RangeCursor::new(Space::Document, key::documents(self.id(), collection.id));
         loop {
             let mut snapshot = commit::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             snapshot.read_only();
-            let rows = snapshot.scan_rows(Space::Document, &scan).await?;
+            let Some(rows) = cursor.next(&mut snapshot, BATCH_RECORDS).await? else { return Ok(false) };
             for (_, cell) in &rows {
                 if purged(catalog, collection, cell)?.is_some() {
                     return Ok(true);
                 }
             }
-            let Some((last, _)) = rows.last() else { return Ok(false) };
-            scan.range.start = key::successor(last);
             tokio::task::yield_now().await;
         }
     }
 
-    /// Returns how many of the first records of a range it has rewritten, and where the rest begins.
-    async fn purge_batch(&self, collection: CollectionId, range: &KeyRange) -> Result<(u64, Key), TransactionError> {
+    /// Purges the next batch of a cursor. Returns how many records it has rewritten, and the cursor after them, unless
+    /// the collection has been dropped.
+    async fn purge_batch(
+        &self,
+        collection: CollectionId,
+        start: &RangeCursor,
+    ) -> Result<(u64, Option<RangeCursor>), TransactionError> {
         let options = TransactOptions::until(self.default_deadline()).on_unknown_outcome(OnUnknownOutcome::Retry);
         let batch = self.transact(options.without_triggers(), |attempt| {
             Box::pin(async move {
@@ -170,21 +175,17 @@ impl Database {
                     let message = "The schema is being changed: run the purge again when that is done.";
                     return Err(ApiError::new(Code::PreconditionFailed, message).into());
                 }
-                let Some(collection) = catalog.collection(collection) else { return Ok((0, range.end.clone())) };
-                let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_RECORDS };
-                let rows = transaction.scan_rows(Space::Document, &scan).await?;
-                let (mut rewritten, mut bytes) = (0, 0);
+                let Some(collection) = catalog.collection(collection) else { return Ok((0, None)) };
+                let mut cursor = start.clone();
+                let rows = cursor.next(transaction, BATCH_RECORDS).await?.unwrap_or_default();
+                let mut rewritten = 0;
                 for (key, cell) in &rows {
-                    if bytes >= BATCH_BYTES {
-                        return Ok((rewritten, Key::from(&**key)));
-                    }
                     if let Some(new) = purged(catalog, collection, cell)? {
-                        (rewritten, bytes) = (rewritten + 1, bytes + new.len());
+                        rewritten += 1;
                         transaction.put(Space::Document, Key::from(&**key), new);
                     }
                 }
-                let last = rows.last().filter(|_| rows.len() == BATCH_RECORDS);
-                Ok((rewritten, last.map_or_else(|| range.end.clone(), |(last, _)| key::successor(last))))
+                Ok((rewritten, Some(cursor)))
             })
         });
         batch.await

@@ -1,8 +1,7 @@
 //! Sizes of collections and indexes, counted up to a limit, for operators.
 
 use super::{Database, Error};
-use vivarium_consensus::Node;
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{Node, RangeCursor};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
 
@@ -54,11 +53,11 @@ pub(super) async fn entries(node: &Node, database: DatabaseId, index: IndexId) -
     count(node, Space::Index, KeyRange::prefix(&key::index(database, index))).await
 }
 
-async fn count(node: &Node, space: Space, mut range: KeyRange) -> vivarium_consensus::Result<Size> {
+async fn count(node: &Node, space: Space, range: KeyRange) -> vivarium_consensus::Result<Size> {
     let snapshot = node.cluster_snapshot()?;
     let mut size = Size { whole: true, ..Size::default() };
+    let mut cursor = RangeCursor::new(space, range);
     while size.whole {
-        let scan = Scan { range: range.clone(), reverse: false, limit: AT_ONCE };
         let count = &mut |key: &[u8]| {
             size.whole = size.rows < COUNTED_MAX;
             if size.whole {
@@ -66,8 +65,10 @@ async fn count(node: &Node, space: Space, mut range: KeyRange) -> vivarium_conse
                 size.key_bytes += key.len() as u64;
             }
         };
-        let Some(last) = snapshot.visit_keys(space, &scan, count).await? else { break };
-        range.start = key::successor(&last);
+        cursor.visit_stored_keys(&snapshot, AT_ONCE, count).await?;
+        if cursor.has_ended() {
+            break;
+        }
         tokio::task::yield_now().await;
     }
     Ok(size)

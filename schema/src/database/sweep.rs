@@ -8,11 +8,9 @@ use crate::TransactionError;
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, ReadSet, TombstoneId, Transaction, tombstones};
-use vivarium_storage::engine::Scan;
-use vivarium_storage::key::{self, successor};
+use vivarium_consensus::{Consistency, Error, Node, RangeCursor, ReadSet, TombstoneId, Transaction, tombstones};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes};
-use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version};
+use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version, key};
 
 /// Tombstones that are written closer together than this share a sweep.
 const DELAY: Duration = Duration::from_millis(500);
@@ -47,33 +45,29 @@ impl BackgroundTask for Sweep {
 /// Deletes all currently dead links.
 async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     // Continue after the last row: rescanning from the start would step over all deleted ones.
-    let mut range = tombstones(database);
-    loop {
+    let mut cursor = RangeCursor::new(Space::Index, tombstones(database));
+    while !cursor.has_ended() {
         let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
         if !transaction.may_have_tombstoned_links(database) {
             return Ok(());
         }
         transaction.read_only();
         transaction.include_tombstoned_links();
-        let scan = Scan { range: range.clone(), reverse: false, limit: TOMBSTONES };
-        let rows = transaction.scan_many(Space::Index, &[scan]).await?.concat();
+        let rows = cursor.next(&mut transaction, TOMBSTONES).await?.unwrap_or_default();
         drop(transaction);
         for (row, tombstone) in &rows {
             remove(node, &TombstoneId::read(row, &tombstone.value)?, tombstone.version).await?;
         }
-        match rows.last() {
-            Some((last, _)) if rows.len() == TOMBSTONES => range.start = successor(last),
-            _ => return Ok(()),
-        }
     }
+    Ok(())
 }
 
 /// Deletes a record's links that are older than its tombstone, then the tombstone.
 async fn remove(node: &Node, unlinked: &TombstoneId, tombstone: Version) -> Result<(), Error> {
-    let mut rest = KeyRange::prefix(&unlinked.near());
+    let mut rest = RangeCursor::new(Space::Index, KeyRange::prefix(&unlinked.near()));
     let options = TransactOptions::attempts(ATTEMPTS_MAX, BATCH_TIME_MAX).on_unknown_outcome(OnUnknownOutcome::Retry);
-    while !rest.is_empty() {
-        let range = &rest;
+    while !rest.has_ended() {
+        let start = &rest;
         let next = transact_internal(node, options, |InternalAttempt { transaction, .. }| {
             Box::pin(async move {
                 transaction.include_tombstoned_links();
@@ -82,8 +76,8 @@ async fn remove(node: &Node, unlinked: &TombstoneId, tombstone: Version) -> Resu
                     // Another sweep finished first, or a newer tombstone replaced this one.
                     return Ok(None);
                 }
-                let next = batch(transaction, unlinked, tombstone, range).await?;
-                if next.is_empty() {
+                let next = batch(transaction, unlinked, tombstone, start.clone()).await?;
+                if next.has_ended() {
                     transaction.delete(Space::Index, unlinked.key());
                 }
                 Ok(Some(next))
@@ -96,19 +90,14 @@ async fn remove(node: &Node, unlinked: &TombstoneId, tombstone: Version) -> Resu
     Ok(())
 }
 
-/// Deletes the first dead links of a range, and returns the remaining range.
+/// Deletes the next dead links of a cursor, and returns the cursor after them.
 async fn batch(
     transaction: &mut Transaction,
     unlinked: &TombstoneId,
     tombstone: Version,
-    range: &KeyRange,
-) -> Result<KeyRange, Error> {
-    let scan = Scan { range: range.clone(), reverse: false, limit: BATCH };
-    let rows = transaction.scan_many(Space::Index, &[scan]).await?.concat();
-    let start = match rows.last() {
-        Some((last, _)) if rows.len() == BATCH => successor(last),
-        _ => range.end.clone(),
-    };
+    mut cursor: RangeCursor,
+) -> Result<RangeCursor, Error> {
+    let rows = cursor.next(transaction, BATCH).await?.unwrap_or_default();
     let mut links: Vec<(Key, Key)> = Vec::with_capacity(rows.len());
     for (key, _) in rows.iter().filter(|(_, cell)| cell.version < tombstone) {
         let (links_back, record) = (unlinked.inverse_links, key::document_id(key)?);
@@ -125,7 +114,7 @@ async fn batch(
         }
         transaction.delete(Space::Index, link);
     }
-    Ok(KeyRange { start, end: range.end.clone() })
+    Ok(cursor)
 }
 
 fn deadline() -> Instant {

@@ -12,10 +12,10 @@ use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
 use crate::{GlobalId, blind_keys, commit, hex, kv};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
-use vivarium_storage::engine::{Bytes, Scan, catalog_key};
+use vivarium_consensus::{Consistency, Error as NodeError, Node, RangeCursor, Transaction};
+use vivarium_storage::engine::{Bytes, catalog_key};
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{
@@ -60,7 +60,7 @@ pub struct IndexInfo {
 /// The most problems that a report lists; the first ones suffice for a diagnosis.
 const PROBLEMS_MAX: usize = 100;
 
-/// Rows per chunk: enough for one sorted batch, few enough to hold in memory.
+/// The most rows of a chunk: enough for one sorted batch.
 const CHUNK_ROWS: usize = 512;
 
 /// The entries of an index are counted in so many groups of records. A prime, since ids may be sequential.
@@ -171,6 +171,9 @@ async fn catalog(transaction: &mut Transaction, database: DatabaseId) -> Result<
     }
 }
 
+/// The key and the value of an index entry.
+type Entry = (Key, Vec<u8>);
+
 /// One run.
 struct Verification<'c> {
     catalog: &'c Catalog,
@@ -207,39 +210,40 @@ impl<'c> Verification<'c> {
         Ok(())
     }
 
-    /// Reads the next rows of a range, and advances the range. Corrupt bytes are reported and end the range.
-    async fn chunk(&mut self, space: Space, range: &mut KeyRange) -> Result<Vec<(Bytes, Cell)>, Error> {
-        let scan = Scan { range: range.clone(), reverse: false, limit: CHUNK_ROWS };
-        let rows = match self.transaction.scan_many(space, &[scan]).await {
-            Ok(rows) => rows.into_iter().next().unwrap_or_default(),
+    /// Reads the next rows; `None` at the end. Corrupt bytes are reported and end the range.
+    async fn chunk(&mut self, cursor: &mut RangeCursor) -> Result<Option<Vec<(Bytes, Cell)>>, Error> {
+        match cursor.next(&mut self.transaction, CHUNK_ROWS).await {
             Err(NodeError::Storage(error @ StorageError::Corrupt { .. })) => {
                 self.problem(format!("Rows cannot be read: {error}."));
-                Vec::new()
+                Ok(None)
             }
-            Err(error) => return Err(error.into()),
-        };
-        if let Some((last, _)) = rows.last() {
-            range.start = key::successor(last);
+            rows => Ok(rows?),
         }
-        Ok(rows)
     }
 
-    /// Reads the cells of the sorted, deduplicated keys into a lookup table.
-    async fn cells(&mut self, space: Space, mut keys: Vec<Key>) -> Result<Cells, Error> {
+    fn index_cursor(&self, index: IndexId) -> RangeCursor {
+        RangeCursor::new(Space::Index, KeyRange::prefix(&key::index(self.database, index)))
+    }
+
+    /// Reads the index entries of the sorted, deduplicated keys into a lookup table.
+    async fn entries(&mut self, mut keys: Vec<Key>) -> Result<Cells, Error> {
         keys.sort_unstable();
         keys.dedup();
-        let cells = if keys.is_empty() { Vec::new() } else { self.transaction.get_many(space, &keys).await? };
+        let cells = if keys.is_empty() { Vec::new() } else { self.transaction.get_many(Space::Index, &keys).await? };
         Ok(Cells { keys, cells })
+    }
+
+    /// The keys that have no document.
+    async fn missing_documents(&mut self, keys: BTreeSet<Key>) -> Result<BTreeSet<Key>, Error> {
+        let keys = Vec::from_iter(keys);
+        let exist = self.transaction.documents_exist(&keys).await?;
+        Ok(keys.into_iter().zip(exist).filter(|(_, exists)| !exists).map(|(key, _)| key).collect())
     }
 
     /// Checks that every key-value pair decodes, and that the expiry queue lists exactly those that expire.
     async fn buckets(&mut self) -> Result<(), Error> {
-        let mut range = KeyRange::prefix(&self.database.0.to_be_bytes());
-        loop {
-            let rows = self.chunk(Space::KeyValue, &mut range).await?;
-            if rows.is_empty() {
-                return Ok(());
-            }
+        let mut cursor = RangeCursor::new(Space::KeyValue, KeyRange::prefix(&self.database.0.to_be_bytes()));
+        while let Some(rows) = self.chunk(&mut cursor).await? {
             for (key, cell) in rows {
                 if !kv::layout::is_consistent(&self.transaction, &key, &cell.value).await? {
                     self.problem(format!(
@@ -249,17 +253,15 @@ impl<'c> Verification<'c> {
                 }
             }
         }
+        Ok(())
     }
 
     /// Checks that every document decodes, has the right types and all its index entries, and has no dangling
     /// references. Returns the entries that it has found in each index.
     async fn documents(&mut self, collection: &Collection) -> Result<BTreeMap<IndexId, Tally>, Error> {
-        let (mut range, mut found) = (key::documents(self.database, collection.id), BTreeMap::new());
-        loop {
-            let rows = self.chunk(Space::Document, &mut range).await?;
-            if rows.is_empty() {
-                return Ok(found);
-            }
+        let mut cursor = RangeCursor::new(Space::Document, key::documents(self.database, collection.id));
+        let mut found = BTreeMap::new();
+        while let Some(rows) = self.chunk(&mut cursor).await? {
             let mut expected: Vec<(DocumentId, &Index, Key, Vec<u8>)> = Vec::new();
             let mut references: Vec<(DocumentId, String, CollectionId, DocumentId)> = Vec::new();
             for (key, cell) in &rows {
@@ -287,6 +289,7 @@ impl<'c> Verification<'c> {
             self.compare_entries(collection, expected, &mut found).await?;
             self.compare_references(collection, references).await?;
         }
+        Ok(found)
     }
 
     async fn compare_entries(
@@ -295,7 +298,7 @@ impl<'c> Verification<'c> {
         expected: Vec<(DocumentId, &Index, Key, Vec<u8>)>,
         found: &mut BTreeMap<IndexId, Tally>,
     ) -> Result<(), Error> {
-        let cells = self.cells(Space::Index, expected.iter().map(|(.., key, _)| key.clone()).collect()).await?;
+        let cells = self.entries(expected.iter().map(|(.., key, _)| key.clone()).collect()).await?;
         for (id, index, key, value) in expected {
             match cells.get(&key) {
                 None => self.problem(format!("{} has no entry in the index {}.", name(collection, id), index.name)),
@@ -338,9 +341,9 @@ impl<'c> Verification<'c> {
         let database = self.database;
         let at = |target: CollectionId, to: DocumentId| key::document(database, target, to);
         let keys = references.iter().map(|(.., target, to)| at(*target, *to)).collect();
-        let cells = self.cells(Space::Document, keys).await?;
+        let missing = self.missing_documents(keys).await?;
         for (id, path, target, to) in references {
-            if cells.get(&at(target, to)).is_none() {
+            if missing.contains(&at(target, to)) {
                 let to = GlobalId { collection: target, document: to };
                 self.problem(format!("{} refers with {path} to {to}, which does not exist.", name(collection, id)));
             }
@@ -349,15 +352,13 @@ impl<'c> Verification<'c> {
     }
 
     async fn count_entries(&mut self, index: &Index) -> Result<Tally, Error> {
-        let (mut range, mut stored) = (KeyRange::prefix(&key::index(self.database, index.id)), Tally::default());
-        loop {
-            let rows = self.chunk(Space::Index, &mut range).await?;
-            if rows.is_empty() {
-                return Ok(stored);
-            }
+        let mut cursor = self.index_cursor(index.id);
+        let mut stored = Tally::default();
+        while let Some(rows) = self.chunk(&mut cursor).await? {
             self.report.entries += rows.len() as u64;
             rows.iter().for_each(|row| stored.add(record_of(index, row)));
         }
+        Ok(stored)
     }
 
     /// Reports the entries that no document has. They are in the groups that have more than their documents led to.
@@ -367,15 +368,13 @@ impl<'c> Verification<'c> {
         index: &Index,
         (stored, found): (&Tally, &Tally),
     ) -> Result<(), Error> {
-        let mut range = KeyRange::prefix(&key::index(self.database, index.id));
+        let mut cursor = self.index_cursor(index.id);
         let of = format!("The index {} of {}", index.name, collection.name);
         // The entries of a text are spread over the whole index. `None` for a record that does not exist.
-        let (mut kept, mut kept_entries) = (BTreeMap::new(), 0);
+        let mut kept: BTreeMap<DocumentId, Option<Vec<Entry>>> = BTreeMap::new();
+        let mut kept_entries = 0;
         while self.report.problems.len() < PROBLEMS_MAX {
-            let mut rows = self.chunk(Space::Index, &mut range).await?;
-            if rows.is_empty() {
-                break;
-            }
+            let Some(mut rows) = self.chunk(&mut cursor).await? else { break };
             rows.retain(|row| stored.of(record_of(index, row)) > found.of(record_of(index, row)));
             if kept_entries > KEPT_ENTRIES_MAX {
                 (kept, kept_entries) = (BTreeMap::new(), 0);
@@ -383,22 +382,24 @@ impl<'c> Verification<'c> {
             let (catalog, database) = (self.catalog, self.database);
             let at = |id: DocumentId| key::document(database, collection.id, id);
             let unread = rows.iter().filter_map(|row| record_of(index, row)).filter(|id| !kept.contains_key(id));
-            let keys = Vec::from_iter(unread.map(at));
-            let cells = self.cells(Space::Document, keys).await?;
+            let unread = Vec::from_iter(BTreeSet::from_iter(unread));
+            let keys = Vec::from_iter(unread.iter().copied().map(at));
+            let mut keep = |nth: usize, cell: Option<&Cell>| {
+                let id = unread[nth];
+                let document = cell.and_then(|cell| Document::open(&cell.value).ok());
+                let entries =
+                    document.map(|it| of_document(catalog, database, collection, index, id, it).unwrap_or_default());
+                kept_entries += 1 + entries.as_ref().map_or(0, Vec::len);
+                kept.insert(id, entries);
+            };
+            self.transaction.visit_documents(&keys, &mut keep).await?;
             for row @ (key, cell) in &rows {
                 let Some(id) = record_of(index, row) else {
                     self.problem(format!("{of} has a dangling entry: {}.", hex(key)));
                     continue;
                 };
-                let entries = kept.entry(id).or_insert_with(|| {
-                    let document = cells.get(&at(id)).and_then(|cell| Document::open(&cell.value).ok());
-                    let entries = document
-                        .map(|it| of_document(catalog, database, collection, index, id, it).unwrap_or_default());
-                    kept_entries += 1 + entries.as_ref().map_or(0, Vec::len);
-                    entries
-                });
                 let record = name(collection, id);
-                let Some(entries) = entries else {
+                let Some(entries) = &kept[&id] else {
                     self.problem(format!("{of} has an entry for {record}, which does not exist."));
                     continue;
                 };
@@ -417,12 +418,8 @@ impl<'c> Verification<'c> {
         let (near, far) = (self.collection(side.collection), self.collection(side.other));
         let of = format!("{}.{}", side.declared.name, side.name);
         let prefix = key::index(self.database, side.links);
-        let mut range = KeyRange::prefix(&prefix);
-        loop {
-            let rows = self.chunk(Space::Index, &mut range).await?;
-            if rows.is_empty() {
-                return Ok(());
-            }
+        let mut cursor = self.index_cursor(side.links);
+        while let Some(rows) = self.chunk(&mut cursor).await? {
             self.report.entries += rows.len() as u64;
             let mut links: Vec<(DocumentId, DocumentId)> = Vec::with_capacity(rows.len());
             for (key, cell) in &rows {
@@ -435,18 +432,18 @@ impl<'c> Verification<'c> {
             let documents = links
                 .iter()
                 .flat_map(|(from, to)| [key::document(database, near.id, *from), key::document(database, far.id, *to)]);
-            let documents = self.cells(Space::Document, documents.collect()).await?;
+            let missing = self.missing_documents(documents.collect()).await?;
             let inverse = |(from, to): &(DocumentId, DocumentId)| {
                 let [_, inverse] = of_link(database, (side.links, *from), (side.inverse_links, *to));
                 inverse
             };
-            let inverses = self.cells(Space::Index, links.iter().map(inverse).collect()).await?;
+            let inverses = self.entries(links.iter().map(inverse).collect()).await?;
             for link in links {
                 let (from, to) = (name(near, link.0), name(far, link.1));
-                if documents.get(&key::document(database, near.id, link.0)).is_none() {
+                if missing.contains(&key::document(database, near.id, link.0)) {
                     self.problem(format!("{of} links {from}, which does not exist, to {to}."));
                 }
-                if documents.get(&key::document(database, far.id, link.1)).is_none() {
+                if missing.contains(&key::document(database, far.id, link.1)) {
                     self.problem(format!("{of} links {from} to {to}, which does not exist."));
                 }
                 if inverses.get(&inverse(&link)).is_none() {
@@ -454,6 +451,7 @@ impl<'c> Verification<'c> {
                 }
             }
         }
+        Ok(())
     }
 
     fn collection(&self, id: CollectionId) -> &'c Collection {

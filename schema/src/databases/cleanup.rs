@@ -5,9 +5,7 @@ use crate::auth::{Scope, garbage};
 use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
 use crate::database::registry::{self, DatabaseInfo};
 use crate::{Session, TransactionError};
-use vivarium_consensus::{Consistency, FeatureLevel};
-use vivarium_storage::engine::Scan;
-use vivarium_storage::key::successor;
+use vivarium_consensus::{Consistency, FeatureLevel, RangeCursor};
 use vivarium_storage::runtime::{buggify, mutant};
 use vivarium_storage::{Key, KeyRange, MetaKind, Space, Version};
 
@@ -20,13 +18,12 @@ impl Hosted {
     pub(super) async fn expire(&self, time: u64) -> Result<(), TransactionError> {
         self.mark_due_databases(time).await?;
         self.sweep_answers(Version(time)).await?;
-        let mut scan = Scan { range: KeyRange::prefix(&[MetaKind::Credential as u8]), reverse: false, limit: BATCH };
+        let mut cursor =
+            RangeCursor::new(Space::Meta, KeyRange::prefix(&[MetaKind::Credential as u8])).recording_rows();
         loop {
             // Searching in a transaction of its own keeps active users out of the commit's read set.
             let mut search = self.read(Consistency::Stale).await?;
-            let rows = search.scan_rows(Space::Meta, &scan).await?;
-            let Some((last, _)) = rows.last() else { return Ok(()) };
-            scan.range.start = successor(last);
+            let Some(rows) = cursor.next(&mut search, BATCH).await? else { return Ok(()) };
             let mut obsolete = Vec::new();
             for (key, cell) in rows {
                 if garbage::is_obsolete(&mut search, &key, &cell.value, time).await? {
@@ -117,19 +114,23 @@ impl Hosted {
 
     async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), TransactionError> {
         let limit = if buggify("buggify: a purge deletes one cell per commit") { 1 } else { BATCH };
-        let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit });
-        loop {
-            let (options, batch) = (TransactOptions::until(self.main.default_deadline()).unqueued(), &scan);
-            let last = transact_internal(node, options, |InternalAttempt { node, transaction }| {
+        let mut rest = RangeCursor::new(space, range);
+        while !rest.has_ended() {
+            let options = TransactOptions::until(self.main.default_deadline()).unqueued();
+            let start = &rest;
+            let next = transact_internal(self.main.node(), options, |InternalAttempt { node, transaction }| {
                 Box::pin(async move {
                     // Blind writes: they cannot conflict, and they include tombstoned links.
                     let snapshot = node.cluster_snapshot()?;
-                    snapshot.visit_keys(space, batch, &mut |key| transaction.delete(space, Key::from(key))).await
+                    let mut cursor = start.clone();
+                    let mut delete = |key: &[u8]| transaction.delete(space, Key::from(key));
+                    let visited = cursor.visit_stored_keys(&snapshot, limit, &mut delete).await;
+                    visited.map(|()| cursor)
                 })
             })
             .await?;
-            let Some(last) = last else { return Ok(()) };
-            scan.range.start = successor(&last);
+            rest = next;
         }
+        Ok(())
     }
 }

@@ -5,7 +5,6 @@ use crate::catalog::AccessOperation;
 use crate::view::View;
 use crate::{ApiError, Code, Input};
 use vivarium_storage::KeyRange;
-use vivarium_storage::key::successor;
 
 /// Ends the owner's part of a key, so that `ann` does not own the keys of `anna`.
 const SEPARATOR: char = '/';
@@ -22,8 +21,7 @@ pub(super) fn ranges(view: &View<'_>, bucket: &str, operation: AccessOperation) 
             value => value.map_or(&[][..], std::slice::from_ref),
         };
         for owner in owners.iter().filter_map(owner) {
-            let start = pair_key(view.database(), bucket, &owner);
-            ranges.push(KeyRange { end: successor(&start), start });
+            ranges.push(KeyRange::only(&pair_key(view.database(), bucket, &owner)));
             ranges.push(KeyRange::prefix(&pair_key(view.database(), bucket, &format!("{owner}{SEPARATOR}"))));
         }
     }

@@ -4,14 +4,13 @@ use super::{Entry, List, Page, access, layout, validate};
 use crate::catalog::AccessOperation;
 use crate::view::{Expiring, UNCOMMITTED, View};
 use crate::{ApiError, Code, TransactionError};
-use vivarium_storage::engine::Scan;
-use vivarium_storage::key::successor;
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Key, KeyRange};
+use vivarium_storage::{Key, KeyRange, Space};
 
 /// A page ends once its values have this size.
 const PAGE_BYTES_MAX: usize = 8 << 20;
-/// Pairs per read: each may be up to a megabyte.
+/// The most pairs per read.
 const BATCH: usize = 32;
 
 /// The entry under a key.
@@ -34,10 +33,11 @@ pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<
 pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Page, TransactionError> {
     let (mut page, mut bytes) = (Page::default(), 0);
     for range in ranges(view, bucket, list)? {
-        let mut scan = Scan { range, reverse: false, limit: 0 };
-        while !scan.range.is_empty() {
-            scan.limit = BATCH.min(list.first + 1 - page.entries.len());
-            let rows = view.scan_kv(&scan).await?;
+        let mut cursor = RangeCursor::new(Space::KeyValue, range);
+        if let Some(after) = &list.after {
+            cursor.skip_through(&layout::pair_key(view.database(), bucket, after));
+        }
+        while let Some(rows) = view.next_pairs(&mut cursor, BATCH.min(list.first + 1 - page.entries.len())).await? {
             for (pair, cell) in &rows {
                 let entry = layout::entry(pair, cell)?;
                 if is_expired(view, &entry).await? {
@@ -49,8 +49,6 @@ pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Resu
                 bytes += entry.value.len();
                 page.entries.push(entry);
             }
-            let Some((last, _)) = rows.last().filter(|_| rows.len() == scan.limit) else { break };
-            scan.range.start = successor(last);
         }
     }
     Ok(page)
@@ -82,7 +80,7 @@ fn check_readable(view: &mut View<'_>, bucket: &str) -> Result<(), ApiError> {
     super::check_bucket(bucket)
 }
 
-/// The parts of the requested range that the caller may read, ascending.
+/// The parts of the requested prefix that the caller may read, ascending.
 fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange>, ApiError> {
     check_readable(view, bucket)?;
     validate::check_length("prefix", &list.prefix)?;
@@ -93,7 +91,6 @@ fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange
     }
     if let Some(after) = &list.after {
         validate::check_length("after", after)?;
-        wanted.start = wanted.start.max(successor(&layout::pair_key(view.database(), bucket, after)));
     }
     let clip = |range: KeyRange| KeyRange {
         start: range.start.max(wanted.start.clone()),

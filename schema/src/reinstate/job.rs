@@ -10,10 +10,9 @@ use crate::{ApiError, Catalog, Code, TransactionError, meta};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_catalog::reinstate::{FieldKey, Object};
-use vivarium_consensus::{Result, Transaction};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{RangeCursor, Result, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Key, KeyRange, MetaKind, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Marks deleted per commit.
 const CLEANED_MAX: usize = 2_000;
@@ -202,16 +201,16 @@ impl Job {
     /// Deletes some marks; after the last of them, the plan.
     pub(super) async fn clean(&mut self, attempt: &mut Attempt<'_>) -> std::result::Result<(), TransactionError> {
         let database = attempt.database.id();
-        let mut range = KeyRange::prefix(&cell_key(database, Part::Marks, &[]));
+        let marks = KeyRange::prefix(&cell_key(database, Part::Marks, &[]));
+        let mut cursor = RangeCursor::new(Space::Meta, marks).recording_rows();
         if let Some(last) = &self.cleaned {
-            range.start = key::successor(last);
+            cursor.skip_through(last);
         }
-        let scan = Scan { range, reverse: false, limit: CLEANED_MAX };
-        let rows = attempt.transaction.scan_rows(Space::Meta, &scan).await?;
+        let rows = cursor.next(&mut attempt.transaction, CLEANED_MAX).await?.unwrap_or_default();
         for (key, _) in &rows {
             attempt.transaction.delete(Space::Meta, Key::from(&**key));
         }
-        self.cleaned = rows.last().filter(|_| rows.len() == CLEANED_MAX).map(|(key, _)| Key::from(&**key));
+        self.cleaned = if cursor.has_ended() { None } else { rows.last().map(|(key, _)| Key::from(&**key)) };
         if self.cleaned.is_some() {
             return Ok(());
         }

@@ -14,8 +14,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, Transaction};
-use vivarium_storage::engine::{Scan, catalog_key};
+use vivarium_consensus::{Consistency, Error, Node, RangeCursor, Transaction};
+use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key,
@@ -35,7 +35,7 @@ pub struct Source {
     newest: OpenTransaction,
     /// The fork at `version`. `None` in a backup, whose newest state is the source.
     past: Option<Transaction>,
-    /// Rows for the next read, by the sizes of the last ones.
+    /// The most rows of the next page. It follows the sizes of the last records with their files, which no cursor sees.
     limit: usize,
 }
 
@@ -185,19 +185,22 @@ impl Source {
 
     async fn fill(&mut self, page: &mut Page) -> Result<(), Error> {
         let database = self.database;
-        let (space, mut range) = match page.cursor.range {
+        let (space, range) = match page.cursor.range {
             Range::Records(id) | Range::Users(id) => (Space::Document, key::documents(database, id)),
             Range::Links(id) => (Space::Index, KeyRange::prefix(&key::index(database, id))),
         };
-        let (prefix, reverse) = (range.start.len(), page.cursor.reverse);
+        let prefix = range.start.clone();
+        let mut cursor = RangeCursor::new(space, range).with_bytes_max(BYTES_WANTED);
+        if page.cursor.reverse {
+            cursor = cursor.descending();
+        }
         match &page.cursor.after {
-            Some(after) if reverse => range.end = [&*range.start, after.as_slice()].concat().into(),
-            Some(after) => range.start = key::successor(&[&*range.start, after.as_slice()].concat()),
+            Some(after) => cursor.skip_through(&[&*prefix, after.as_slice()].concat()),
             // Nothing is known about the sizes of these documents.
             None => self.limit = if space == Space::Index { ROWS_MAX } else { 4 },
         }
         let limit = self.limit;
-        let rows = self.transaction().scan_many(space, &[Scan { range, reverse, limit }]).await?.concat();
+        let rows = cursor.next(self.transaction(), limit).await?.unwrap_or_default();
         let (mut bytes, mut taken) = (0, 0);
         for (key, cell) in &rows {
             let id = key::document_id(key)?;
@@ -216,8 +219,8 @@ impl Source {
                 bytes += self.add_files(collection, &page.cursor.files, row).await?;
             }
             (bytes, taken) = (bytes + cell.value.len(), taken + 1);
-            if taken == limit || bytes >= BYTES_WANTED {
-                page.rest = Rest::After(key[prefix..].to_vec());
+            if bytes >= BYTES_WANTED || taken == rows.len() && !cursor.has_ended() {
+                page.rest = Rest::After(key[prefix.len()..].to_vec());
                 break;
             }
         }

@@ -165,7 +165,7 @@ impl View<'_> {
         self.next_ids(index, &mut scans, each).await
     }
 
-    /// As [`View::ids_in_ranges`]. A scan that has yielded `each` ids then begins after the last.
+    /// As [`View::ids_in_ranges`]. Each scan then has the rest of its range.
     pub(super) async fn next_ids(
         &mut self,
         index: IndexRef,
@@ -174,7 +174,7 @@ impl View<'_> {
     ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
         let limit = (BATCH_ENTRIES_MAX / scans.len().max(1)).max(RANGE_ENTRIES_MIN).min(each);
         scans.iter_mut().for_each(|scan| scan.limit = limit);
-        let first = self.entries(index, scans).await?;
+        let first = self.next_entries(index, scans).await?;
         let mut found = Vec::with_capacity(scans.len());
         let mut held = 0;
         for (mut entries, scan) in first.into_iter().zip(scans) {
@@ -184,13 +184,11 @@ impl View<'_> {
                 for entry in &entries {
                     ids.push(entry.id()?);
                 }
-                let Some(last) = entries.last().filter(|_| entries.len() == scan.limit) else { break };
-                scan.range.start = key::successor(last.key());
-                if ids.len() >= each {
+                if scan.range.is_empty() || ids.len() >= each {
                     break;
                 }
                 scan.limit = BATCH_ENTRIES_MAX.min(each - ids.len());
-                entries = self.entries(index, std::slice::from_ref(scan)).await?.pop().unwrap_or_default();
+                entries = self.next_entries(index, std::slice::from_mut(scan)).await?.pop().unwrap_or_default();
             }
             found.push(ids);
         }
@@ -204,7 +202,23 @@ impl View<'_> {
         scans: &[Scan],
     ) -> Result<Vec<Vec<IndexEntry>>, TransactionError> {
         self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
-        let found = self.rows(ScanSource::Index(index), scans).await?;
+        let found = self.rows(index, scans).await?;
+        Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
+    }
+
+    /// The cursor over many ranges of one index: reads the next entries of each scan in one batch, and leaves the scan
+    /// with the rest of its range, which is empty at the end.
+    pub(crate) async fn next_entries(
+        &mut self,
+        index: IndexRef,
+        scans: &mut [Scan],
+    ) -> Result<Vec<Vec<IndexEntry>>, TransactionError> {
+        self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
+        let found = self.rows(index, scans).await?;
+        for (scan, rows) in scans.iter_mut().zip(&found) {
+            #[expect(clippy::disallowed_methods, reason = "this is the cursor")]
+            scan.advance_over(rows);
+        }
         Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
     }
 

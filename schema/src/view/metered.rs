@@ -8,7 +8,7 @@ use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DocumentId, Key, Space, key};
 
 /// So many documents are read without a look at their size.
-pub(super) const DOCUMENTS_AT_ONCE: usize = 64;
+const DOCUMENTS_AT_ONCE: usize = 64;
 /// A batch of candidates ends once its documents take this part of the operation's memory.
 const BATCH_SHARE: usize = 8;
 

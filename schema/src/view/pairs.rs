@@ -2,7 +2,7 @@
 
 use super::View;
 use crate::{TransactionError, feature_level};
-use vivarium_consensus::FeatureLevel;
+use vivarium_consensus::{FeatureLevel, RangeCursor};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::{Cell, Key, Space};
 
@@ -13,6 +13,16 @@ impl View<'_> {
 
     pub(crate) async fn scan_kv(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, TransactionError> {
         Ok(self.transaction.scan_many(Space::KeyValue, std::slice::from_ref(scan)).await?.pop().unwrap_or_default())
+    }
+
+    /// The next batch of a cursor over pairs.
+    pub(crate) async fn next_pairs(
+        &mut self,
+        cursor: &mut RangeCursor,
+        limit: usize,
+    ) -> Result<Option<Vec<(Bytes, Cell)>>, TransactionError> {
+        assert!(cursor.space() == Space::KeyValue, "records are read only under their rules");
+        Ok(cursor.next(self.transaction, limit).await?)
     }
 
     pub(crate) fn put_kv(&mut self, key: Key, value: Vec<u8>) {

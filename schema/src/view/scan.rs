@@ -2,11 +2,12 @@
 
 use super::View;
 use super::index::{IndexEntry, IndexRef, entry_id};
-use super::metered::{DOCUMENTS_AT_ONCE, hold_documents};
+use super::metered::hold_documents;
 use super::record::Record;
 use super::vector_scan::NearScan;
 use crate::TransactionError;
 use crate::filter::Filter;
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, KeyRange, Space, key};
@@ -24,10 +25,7 @@ pub(crate) enum ScanSource {
 /// A scan in progress.
 pub(crate) struct RangeScan {
     source: ScanSource,
-    /// The part that has not been read yet.
-    range: KeyRange,
-    reverse: bool,
-    ended: bool,
+    cursor: RangeCursor,
     /// See [`RangeScan::narrow`].
     near: Option<Box<NearScan>>,
 }
@@ -44,18 +42,18 @@ impl View<'_> {
     /// Opens a scan of `range`, which must lie within `source`.
     pub(crate) fn scan(&self, source: ScanSource, range: KeyRange, reverse: bool) -> RangeScan {
         self.assert_within(source, [&range].into_iter());
-        RangeScan { source, ended: range.is_empty(), range, reverse, near: None }
+        RangeScan { source, cursor: source.cursor(range, reverse), near: None }
     }
 
     /// Opens an ascending scan of a whole index or collection.
     pub(crate) fn full_scan(&self, source: ScanSource) -> RangeScan {
-        RangeScan { source, range: source.range(self.database), reverse: false, ended: false, near: None }
+        RangeScan { source, cursor: RangeCursor::new(source.space(), source.range(self.database)), near: None }
     }
 
     /// Continues a scan of [`View::entries`] after its last entry.
     pub(crate) fn scan_after(&self, index: IndexRef, scan: &Scan, last: &IndexEntry) -> RangeScan {
         let mut rest = self.scan(ScanSource::Index(index), scan.range.clone(), scan.reverse);
-        rest.advance_past(last.key());
+        rest.skip_through(last.key());
         rest
     }
 
@@ -92,6 +90,11 @@ impl ScanSource {
         }
     }
 
+    pub(super) fn cursor(self, range: KeyRange, reverse: bool) -> RangeCursor {
+        let cursor = RangeCursor::new(self.space(), range);
+        if reverse { cursor.descending() } else { cursor }
+    }
+
     fn range(self, database: DatabaseId) -> KeyRange {
         match self {
             ScanSource::Collection(collection) => key::documents(database, collection),
@@ -104,7 +107,7 @@ impl RangeScan {
     /// The next rows, at most `limit`; none at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let mut batch = self.next_rows(view, limit).await?;
-        while !self.ended && batch.len() < limit {
+        while !self.has_ended() && batch.len() < limit {
             hold_documents(batch.rows.iter().map(|(_, cell)| cell.value.len()).sum()).await?;
             let left = limit - batch.len();
             batch.rows.extend(Box::pin(self.next_rows(view, left)).await?.rows);
@@ -123,31 +126,26 @@ impl RangeScan {
     /// Lets an ascending scan of a collection skip the records whose vectors are too far for a filter, or not null
     /// as it demands. It is then read only by [`RangeScan::next_piece`].
     pub(crate) async fn narrow(&mut self, view: &mut View<'_>, filter: Option<&Filter>) {
-        if let (ScanSource::Collection(collection), false) = (self.source, self.reverse || self.ended)
+        if let (ScanSource::Collection(collection), false) = (self.source, self.cursor.is_descending())
+            && let Some(rest) = self.cursor.rest()
             && let Some(filter) =
                 filter.filter(|filter| filter.root.has_ball() || !filter.root.null_fields().is_empty())
         {
-            self.near = Box::pin(NearScan::open(view, collection, &self.range, filter)).await.map(Box::new);
+            self.near = Box::pin(NearScan::open(view, collection, rest, filter)).await.map(Box::new);
         }
     }
 
     /// As [`RangeScan::next_piece`], with every row of the range.
     pub(super) async fn next_rows(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let source = self.source;
-        if self.ended || limit == 0 {
+        if self.has_ended() || limit == 0 {
             return Ok(RowBatch { source, rows: Vec::new(), ids: Vec::new() });
         }
-        let scan = self.batch(limit);
-        let (rows, is_cut) = match source {
-            ScanSource::Collection(collection) if limit > DOCUMENTS_AT_ONCE && !view.screens(collection).await? => {
-                view.transaction.scan_first(&scan).await?
-            }
-            _ => (view.rows(source, &[scan]).await?.pop().unwrap_or_default(), false),
+        let rows = if view.screens(source.collection()).await? {
+            Box::pin(view.screened_rows(source, &mut self.cursor, limit)).await?
+        } else {
+            self.cursor.next(view.transaction, limit).await?.unwrap_or_default()
         };
-        self.ended = rows.len() < limit && !is_cut;
-        if let Some((last, _)) = rows.last() {
-            self.advance_past(last);
-        }
         Ok(RowBatch { source, rows, ids: Vec::new() })
     }
 
@@ -162,17 +160,18 @@ impl RangeScan {
             Box::pin(self.next(view, limit)).await?.rows.iter().for_each(|(key, _)| visit(key));
             return Ok(());
         }
-        match view.transaction.visit_keys(self.source.space(), &self.batch(limit), visit).await? {
-            Some(last) => self.advance_past(&last),
-            None => self.ended = true,
-        }
-        Ok(())
+        Ok(self.cursor.visit_keys(view.transaction, limit, visit).await?)
+    }
+
+    /// Skips the rows up to and including a key, without reading them.
+    pub(crate) fn skip_through(&mut self, key: &[u8]) {
+        self.cursor.skip_through(key);
     }
 
     /// Skips up to `count` rows and returns how many there were.
     pub(crate) async fn skip(&mut self, view: &mut View<'_>, count: usize) -> Result<usize, TransactionError> {
         let mut skipped = 0;
-        while skipped < count && !self.ended {
+        while skipped < count && !self.has_ended() {
             self.visit_keys(view, (count - skipped).min(SKIP_BATCH), &mut |_| skipped += 1).await?;
         }
         Ok(skipped)
@@ -185,24 +184,13 @@ impl RangeScan {
 
     /// Whether it has yet to read the rest of a collection, in the order of the ids.
     pub(crate) fn reads_collection_to_its_end(&self, view: &View<'_>) -> bool {
-        let is_forward = matches!(self.source, ScanSource::Collection(_)) && !self.reverse;
-        is_forward && self.near.is_none() && !self.ended && self.range.end == self.source.range(view.database).end
+        let is_forward = matches!(self.source, ScanSource::Collection(_)) && !self.cursor.is_descending();
+        let reaches_end = |rest: &KeyRange| rest.end == self.source.range(view.database).end;
+        is_forward && self.near.is_none() && self.cursor.rest().is_some_and(reaches_end)
     }
 
     pub(crate) fn has_ended(&self) -> bool {
-        self.ended
-    }
-
-    fn batch(&self, limit: usize) -> Scan {
-        Scan { range: self.range.clone(), reverse: self.reverse, limit }
-    }
-
-    fn advance_past(&mut self, key: &[u8]) {
-        if self.reverse {
-            self.range.end = key.into();
-        } else {
-            self.range.start = key::successor(key);
-        }
+        self.cursor.has_ended()
     }
 }
 

@@ -3,12 +3,13 @@
 //! a reason exists.
 
 use super::gate::{BATCH, Evaluation};
-use super::{ScanSource, View};
+use super::{IndexRef, ScanSource, View};
 use crate::TransactionError;
 use std::collections::BTreeSet;
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, CollectionId, DocumentId, key};
+use vivarium_storage::{Cell, CollectionId, DocumentId};
 
 impl View<'_> {
     /// Whether the rows that point to the collection's records must be screened.
@@ -31,18 +32,20 @@ impl View<'_> {
         Ok(ids)
     }
 
-    /// The rows of each scan. Only those that pass screening count towards its limit.
+    /// The entries of each scan of an index. Only those that pass screening count towards its limit.
     pub(super) async fn rows(
         &mut self,
-        source: ScanSource,
+        index: IndexRef,
         scans: &[Scan],
     ) -> Result<Vec<Vec<(Bytes, Cell)>>, TransactionError> {
+        let source = ScanSource::Index(index);
         if !self.screens(source.collection()).await? {
             return Ok(self.transaction.scan_many(source.space(), scans).await?);
         }
         let mut found = Vec::with_capacity(scans.len());
         for scan in scans {
-            found.push(Box::pin(self.screened_rows(source, scan)).await?);
+            let mut cursor = source.cursor(scan.range.clone(), scan.reverse);
+            found.push(Box::pin(self.screened_rows(source, &mut cursor, scan.limit)).await?);
         }
         Ok(found)
     }
@@ -62,22 +65,35 @@ impl View<'_> {
         })
     }
 
-    async fn screened_rows(&mut self, source: ScanSource, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, TransactionError> {
-        let (mut kept, mut rest) = (Vec::new(), Scan { limit: scan.limit.min(BATCH), ..scan.clone() });
-        while kept.len() < scan.limit && !rest.range.is_empty() {
-            let rows = self.transaction.scan_many(source.space(), std::slice::from_ref(&rest)).await?.concat();
-            match rows.last().filter(|_| rows.len() == rest.limit) {
-                Some((last, _)) if scan.reverse => rest.range.end = (**last).into(),
-                Some((last, _)) => rest.range.start = key::successor(last),
-                None => rest.range.start = rest.range.end.clone(),
-            }
-            rest.limit = BATCH.min(2 * rest.limit);
+    /// The next rows of a cursor that pass screening: `limit` of them, unless the range ends or they are large documents.
+    pub(super) async fn screened_rows(
+        &mut self,
+        source: ScanSource,
+        cursor: &mut RangeCursor,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Cell)>, TransactionError> {
+        let mut ahead = cursor.clone();
+        let mut kept: Vec<(Bytes, Cell)> = Vec::new();
+        let mut document_bytes = 0;
+        let mut rows_max = limit.min(BATCH);
+        while kept.len() < limit && document_bytes < RangeCursor::BYTES_MAX {
+            let Some(rows) = ahead.next(self.transaction, rows_max).await? else { break };
+            rows_max = BATCH.min(2 * rows_max);
             let ids =
                 rows.iter().map(|(key, cell)| source.id(key, cell)).collect::<Result<Vec<_>, TransactionError>>()?;
             let passing = self.passing(source.collection(), &ids).await?;
-            kept.extend(rows.into_iter().zip(&ids).filter(|(_, id)| passing.contains(id)).map(|(row, _)| row));
+            for (row, _) in rows.into_iter().zip(&ids).filter(|(_, id)| passing.contains(id)) {
+                if let ScanSource::Collection(_) = source {
+                    document_bytes += row.1.value.len();
+                }
+                kept.push(row);
+            }
         }
-        kept.truncate(scan.limit);
+        kept.truncate(limit);
+        match kept.last() {
+            Some((last, _)) if kept.len() == limit => cursor.skip_through(last),
+            _ => *cursor = ahead,
+        }
         Ok(kept)
     }
 }

@@ -310,7 +310,9 @@ impl Pass<'_> {
                 }
             }
         }
-        self.cursor.start = key::successor(&due[0].key);
+        #[expect(clippy::disallowed_methods, reason = "it steps over one item of a queue, and continues no scan")]
+        let behind = key::successor(&due[0].key);
+        self.cursor.start = behind;
         if self.cursor.skipped.replace((self.cursor.start.clone(), runtime::now() + RETRY_PAUSE)).is_none() {
             self.cursor.skipped_expiry = Some(due[0].expiry);
             tracing::warn!(

@@ -4,8 +4,7 @@ use crate::GlobalId;
 use crate::catalog::{Collection, Field};
 use crate::file::File;
 use crate::file::chunks::{self, Chunks};
-use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{Error, RangeCursor, Transaction};
 use vivarium_storage::{DatabaseId, Document, Space, key};
 
 /// Rows for one read.
@@ -20,11 +19,8 @@ pub(in crate::database) async fn problems(
     (collection, field): (&Collection, &Field),
 ) -> Result<Vec<String>, Error> {
     let (mut problems, mut expected) = (Vec::new(), 0);
-    let mut scan = Scan { range: key::documents(database, collection.id), reverse: false, limit: ROWS_MAX };
-    loop {
-        let rows = transaction.scan_rows(Space::Document, &scan).await?;
-        let Some((last, _)) = rows.last() else { break };
-        scan.range.start = key::successor(last);
+    let mut records = RangeCursor::new(Space::Document, key::documents(database, collection.id));
+    while let Some(rows) = records.next(transaction, ROWS_MAX).await? {
         for (row, cell) in &rows {
             let Some(file) = File::of(Document::open(&cell.value)?.field(field.id)) else { continue };
             let id = key::document_id(row)?;
@@ -39,10 +35,10 @@ pub(in crate::database) async fn problems(
             }
         }
     }
-    scan.range = key::chunks(database, collection.id.of_chunks(field.id, 0));
+    let mut all_chunks = RangeCursor::new(Space::Document, key::chunks(database, collection.id.of_chunks(field.id, 0)));
     let mut stored = 0;
-    while let Some(last) = transaction.visit_keys(Space::Document, &scan, &mut |_| stored += 1).await? {
-        scan.range.start = key::successor(&last);
+    while !all_chunks.has_ended() {
+        all_chunks.visit_keys(transaction, ROWS_MAX, &mut |_| stored += 1).await?;
     }
     if stored > expected {
         problems

@@ -15,10 +15,9 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use vivarium_consensus::{Consistency, Error, Transaction};
-use vivarium_storage::key::successor;
+use vivarium_consensus::{Consistency, Error, RangeCursor, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
-use vivarium_storage::{DocumentId, Key, KeyRange};
+use vivarium_storage::{DocumentId, Key, KeyRange, Space};
 
 /// The longest pause between the rounds of a lane that has rows.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -144,7 +143,7 @@ impl Lane {
         let key = |time| self.key(database, time);
         let start = key(if is_rescan { 0 } else { self.start_micros.min(now) });
         let range = KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) };
-        let places = self.unparked_rows(database, snapshot, range).await?;
+        let places = self.unparked_rows(snapshot, range).await?;
         if is_rescan {
             self.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
         }
@@ -153,19 +152,15 @@ impl Lane {
     }
 
     /// The first rows of a range that are not parked, up to a batch.
-    async fn unparked_rows(
-        &self,
-        database: &Database,
-        snapshot: &mut Transaction,
-        mut range: KeyRange,
-    ) -> Result<Vec<Place>, Error> {
+    async fn unparked_rows(&self, snapshot: &mut Transaction, range: KeyRange) -> Result<Vec<Place>, Error> {
         let mut found = Vec::new();
+        let mut cursor = RangeCursor::new(Space::Meta, range);
         loop {
-            let page = row::places(snapshot, range.clone(), BATCH).await?;
-            let next = page.get(BATCH - 1).map(|last| successor(&last.key(database.id())));
+            let page = row::next_places(snapshot, &mut cursor, BATCH).await?;
             found.extend(page.into_iter().filter(|place| !self.parked.contains(place)));
-            let Some(next) = next.filter(|_| found.len() < BATCH) else { break };
-            range.start = next;
+            if cursor.has_ended() || found.len() >= BATCH {
+                break;
+            }
             tokio::task::yield_now().await;
         }
         found.truncate(BATCH);

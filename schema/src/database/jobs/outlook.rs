@@ -8,10 +8,9 @@ use super::stranded::is_ahead;
 use crate::database::expiry::Clock;
 use crate::{Database, commit};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node, Result, Transaction};
-use vivarium_storage::key::successor;
+use vivarium_consensus::{Consistency, Node, RangeCursor, Result, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DatabaseId, DocumentId};
+use vivarium_storage::{DatabaseId, DocumentId, Space};
 
 /// Counting reads every key.
 const COUNTED_MAX: usize = 100_000;
@@ -77,10 +76,10 @@ pub(in crate::database) async fn next_due(
     }
     let failed = row::places(snapshot, JobState::Failed.range(database), 1).await?;
     let mut times = Vec::from_iter(failed.iter().map(|place| place.time_micros + FAILED_RETENTION_MICROS + 1));
-    let mut lanes = JobState::Waiting.range(database);
-    while let Some(first) = row::places(snapshot, lanes.clone(), 1).await?.pop() {
+    let mut lanes = RangeCursor::new(Space::Meta, JobState::Waiting.range(database));
+    while let Some(first) = row::next_places(snapshot, &mut lanes, 1).await?.pop() {
         times.push(first.time_micros);
-        lanes.start = successor(&Place { time_micros: i64::MAX, id: DocumentId([u8::MAX; 16]), ..first }.key(database));
+        lanes.skip_through(&Place { time_micros: i64::MAX, id: DocumentId([u8::MAX; 16]), ..first }.key(database));
     }
     Ok(times.into_iter().min())
 }

@@ -10,8 +10,7 @@ use crate::catalog::{Logic, Schedule};
 use crate::database::{Outgoing, TraceContext};
 use crate::meta;
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{Error, Result, Transaction};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{Error, RangeCursor, Result, Transaction};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, ValueRef};
 
@@ -263,8 +262,17 @@ impl Place {
 
 /// The keys of the first `limit` rows of a range. No row is opened.
 pub(super) async fn places(transaction: &mut Transaction, range: KeyRange, limit: usize) -> Result<Vec<Place>> {
-    let (scan, mut places) = (Scan { range, reverse: false, limit }, Vec::new());
-    transaction.visit_keys(Space::Meta, &scan, &mut |key| places.extend(Place::parse(key))).await?;
+    next_places(transaction, &mut RangeCursor::new(Space::Meta, range), limit).await
+}
+
+/// The keys of the next `limit` rows of a cursor. No row is opened.
+pub(super) async fn next_places(
+    transaction: &mut Transaction,
+    cursor: &mut RangeCursor,
+    limit: usize,
+) -> Result<Vec<Place>> {
+    let mut places = Vec::new();
+    cursor.visit_keys(transaction, limit, &mut |key| places.extend(Place::parse(key))).await?;
     Ok(places)
 }
 

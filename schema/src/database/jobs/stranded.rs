@@ -6,9 +6,9 @@
 use super::row::{self, Job, Place, Work};
 use crate::{Database, TransactionError, commit};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Transaction};
+use vivarium_consensus::{Consistency, RangeCursor, Transaction};
 use vivarium_storage::runtime::{self, Instant, mutant};
-use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, Version, key};
+use vivarium_storage::{DatabaseId, DocumentId, KeyRange, Space, Version};
 
 const TOLERANCE_MICROS: i64 = runtime::CLOCK_TOLERANCE_MICROS.cast_signed();
 /// The rows that one round opens, and the bytes that it moves.
@@ -22,7 +22,7 @@ const ROUTINE_PAUSE: Duration = Duration::from_secs(20);
 /// The search of one lane.
 pub(super) struct Search {
     /// Where it goes on; `None` before the first row.
-    next: Option<Key>,
+    next: Option<RangeCursor>,
     resumes_at: Instant,
     routine_at: Instant,
 }
@@ -77,8 +77,9 @@ impl Search {
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         snapshot.read_only();
         let before = |time| Place::waiting(lane, time, DocumentId([0; 16])).key(database.id());
-        let start = self.next.take().unwrap_or_else(|| before(now + TOLERANCE_MICROS));
-        let places = row::places(&mut snapshot, KeyRange { start, end: before(i64::MAX) }, BATCH).await?;
+        let later = KeyRange { start: before(now + TOLERANCE_MICROS), end: before(i64::MAX) };
+        let mut cursor = self.next.take().unwrap_or_else(|| RangeCursor::new(Space::Meta, later));
+        let places = row::next_places(&mut snapshot, &mut cursor.clone(), BATCH).await?;
         let (mut stranded, mut bytes) = (Vec::new(), 0);
         for (nth, place) in places.iter().enumerate() {
             // A row whose key is missing cannot run either.
@@ -89,7 +90,8 @@ impl Search {
                 stranded.push(place.clone());
             }
             if nth + 1 == BATCH || bytes >= BATCH_BYTES {
-                self.next = Some(key::successor(&place.key(database.id())));
+                cursor.skip_through(&place.key(database.id()));
+                self.next = Some(cursor);
                 return Ok(stranded);
             }
         }

@@ -16,15 +16,13 @@ use crate::database::size;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, Transaction};
+use vivarium_consensus::{Consistency, Error, Node, RangeCursor, Transaction};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key};
 
 /// Rows processed before yielding to other tasks.
 const SCAN_ROWS: usize = 256;
-/// The same for the chunks of files.
-const SCAN_CHUNKS: usize = BATCH_BYTES / key::CHUNK_BYTES;
 /// A batch ends at this many bytes, regardless of its row count.
 const BATCH_BYTES: usize = 1 << 20;
 /// Attempts per batch. Each conflict halves the batch, down to a single document.
@@ -272,19 +270,15 @@ impl<'a> Backfill<'a> {
                 transaction.leave_sealed();
             }
             let (mut rows, mut changed, mut bytes) = (0, 0, 0);
-            let mut rest = range.clone();
-            let has_chunks = task.space() == Space::Document && key::is_chunk(&range.start);
-            let at_once = if has_chunks { SCAN_CHUNKS } else { SCAN_ROWS };
+            let mut cursor = RangeCursor::new(task.space(), range.clone()).recording_rows().with_bytes_max(BATCH_BYTES);
             loop {
-                let scan = Scan { range: rest.clone(), reverse: false, limit: at_once.min(rows_max - rows) };
-                let found = transaction.scan_rows(task.space(), &scan).await?;
+                let found = cursor.next(&mut transaction, SCAN_ROWS.min(rows_max - rows)).await?.unwrap_or_default();
                 rows += found.len();
                 bytes += found.iter().map(|(key, cell)| key.len() + cell.value.len()).sum::<usize>();
                 changed += self.process(task, &mut transaction, &found).await?;
-                let next = found.last().filter(|_| found.len() == scan.limit).map(|(last, _)| key::successor(last));
-                match next {
-                    Some(start) if rows < rows_max && bytes < BATCH_BYTES => rest.start = start,
-                    next => return Ok(Batch { transaction, rows: rows as u64, changed, next }),
+                if cursor.has_ended() || rows >= rows_max || bytes >= BATCH_BYTES {
+                    let next = cursor.rest().map(|rest| rest.start.clone());
+                    return Ok(Batch { transaction, rows: rows as u64, changed, next });
                 }
                 tokio::task::yield_now().await;
             }
@@ -332,8 +326,8 @@ pub(super) async fn link(
     // An entry may outlive a record that it refers to.
     let end = |collection, id| key::document(database, collection, id);
     let ends: Vec<Key> = found.iter().flat_map(|(one, other)| [end(*near, *one), end(*far, *other)]).collect();
-    let ends = transaction.get_many(Space::Document, &ends).await?;
-    let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| ends.iter().all(Option::is_some));
+    let ends = transaction.documents_exist(&ends).await?;
+    let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| !ends.contains(&false));
     // Planted bug: the first link of each batch is lost.
     let forgotten = usize::from(runtime::mutant("link-conversion-skips-first-pair"));
     let mut alive: BTreeSet<_> = alive.map(|(pair, _)| pair).collect();
@@ -356,13 +350,11 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
 
 /// Truncates a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under
 /// any write load.
-pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
+pub(super) async fn occupied_range(node: &Node, space: Space, range: KeyRange) -> Result<Option<KeyRange>, Error> {
     let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     transaction.leave_sealed();
     let scan = Scan { range: range.clone(), reverse: true, limit: 1 };
     let rows = transaction.scan_many(space, &[scan]).await?.pop().unwrap_or_default();
-    let Some((last, _)) = rows.first() else { return Ok(None) };
-    range.end = key::successor(last);
-    Ok(Some(range))
+    Ok(rows.first().map(|(last, _)| KeyRange::inclusive(range.start, last)))
 }

@@ -19,10 +19,10 @@ use crate::write::Sequences;
 use crate::{ApiError, Catalog, Code, blind_keys, meta};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_consensus::{Error as NodeError, FeatureLevel, ReadSet, Transaction};
-use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet, Transaction};
+use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{Runtime, mutant, sometimes};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
+use vivarium_storage::{CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
 
 /// Rows that are migrated between two checks of the transaction's size.
 const BATCH_ROWS: usize = 256;
@@ -356,8 +356,8 @@ impl Migrator<'_> {
     ) -> Result<(), SchemaRefusal> {
         for collection in collections {
             let migrator = RecordMigrator::new(self.database, self.migration, self.clock, |id| id == collection.id);
-            let mut rest = Some(key::documents(self.database, collection.id));
-            while let Some(rows) = next_rows(transaction, Space::Document, &mut rest).await? {
+            let mut cursor = migration_cursor(Space::Document, key::documents(self.database, collection.id));
+            while let Some(rows) = cursor.next(transaction, BATCH_ROWS).await? {
                 sometimes("a transaction migrates records");
                 let batch = records(&rows)?;
                 if self.to_migrate.contains(&collection.id) {
@@ -375,8 +375,9 @@ impl Migrator<'_> {
         for conversion in &self.migration.target.conversions {
             let Conversion::Links { from, .. } = conversion else { continue };
             for from in from {
-                let mut rest = Some(KeyRange::prefix(&key::index(self.database, from.index)));
-                while let Some(rows) = next_rows(transaction, Space::Index, &mut rest).await? {
+                let entries = KeyRange::prefix(&key::index(self.database, from.index));
+                let mut cursor = migration_cursor(Space::Index, entries);
+                while let Some(rows) = cursor.next(transaction, BATCH_ROWS).await? {
                     link(self.database, (conversion, from), transaction, &rows).await?;
                     transaction.check_size()?;
                 }
@@ -386,23 +387,11 @@ impl Migrator<'_> {
     }
 }
 
-/// Takes the next batch from the front of a range; `None` at its end.
-async fn next_rows(
-    transaction: &mut Transaction,
-    space: Space,
-    rest: &mut Option<KeyRange>,
-) -> Result<Option<Vec<(Bytes, Cell)>>, NodeError> {
-    let Some(range) = rest.take() else { return Ok(None) };
-    let scan = Scan { range, reverse: false, limit: BATCH_ROWS };
+/// A cursor whose whole range joins the read set.
+fn migration_cursor(space: Space, range: KeyRange) -> RangeCursor {
+    let cursor = RangeCursor::new(space, range);
     // Planted bug: a record that another transaction creates meanwhile is not migrated.
-    let rows = if mutant("transaction-migrates-without-its-range") {
-        transaction.scan_rows(space, &scan).await?
-    } else {
-        transaction.scan_many(space, std::slice::from_ref(&scan)).await?.pop().unwrap_or_default()
-    };
-    let Some((last, _)) = rows.last() else { return Ok(None) };
-    *rest = (rows.len() == BATCH_ROWS).then(|| KeyRange { start: key::successor(last), end: scan.range.end });
-    Ok(Some(rows))
+    if mutant("transaction-migrates-without-its-range") { cursor.recording_rows() } else { cursor }
 }
 
 /// The pending change, which joins no read set. A new one changes the catalog, and the end of its deletes is no

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
@@ -111,7 +110,7 @@ async fn last_from(
     database: DatabaseId,
     version: Version,
 ) -> Result<Option<(Version, Cell)>> {
-    let range = KeyRange { end: successor(&key(database, version)), ..all(database) };
+    let range = KeyRange::inclusive(all(database).start, &key(database, version));
     let row = transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: 1 }).await?.pop();
     Ok(row.and_then(|(key, cell)| Some((Version(u64::from_be_bytes(*key.last_chunk()?)), cell))))
 }

@@ -11,7 +11,7 @@ use crate::write::sequence_key;
 use crate::{Catalog, meta};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
-use vivarium_consensus::{FeatureLevel, Node, Result, Retention, Transaction};
+use vivarium_consensus::{FeatureLevel, Node, RangeCursor, Result, Retention, Transaction};
 use vivarium_storage::engine::{self, Scan};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version};
 
@@ -245,11 +245,11 @@ pub(super) async fn admit_deltas(node: &Node, transaction: &mut Transaction, cat
 
 /// Whether any database has got its first schema from a release that reads no deltas.
 async fn has_schema_of_earlier_release(transaction: &mut Transaction) -> Result<bool> {
-    let mut scan = Scan { range: KeyRange::prefix(&[MetaKind::SchemaHistory as u8]), reverse: false, limit: 1 };
-    while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
+    let mut cursor = RangeCursor::new(Space::Meta, KeyRange::prefix(&[MetaKind::SchemaHistory as u8])).recording_rows();
+    while let Some((key, cell)) = cursor.next(transaction, 1).await?.and_then(|mut rows| rows.pop()) {
         let first: Entry = meta::decode(&cell.value)?;
         let Some(database) = first.release_level.and(first_schema_of(&key)) else { return Ok(true) };
-        scan.range.start = history_key(database, u32::MAX);
+        cursor.skip_through(&history_key(database, u32::MAX));
     }
     Ok(false)
 }

@@ -17,8 +17,7 @@ use crate::{TransactionError, meta, sdl};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use vivarium_consensus::{Error as NodeError, FeatureLevel, ReadSet, Transaction};
-use vivarium_storage::engine::Scan;
+use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet, Transaction};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version, key};
 
@@ -150,7 +149,7 @@ impl HeldWrites {
         let mut rows_left = ROWS_READ_MAX;
         for (space, first_new) in [(Space::Document, new_documents), (Space::Index, new_entries)] {
             let (keys, ranges) = reads.in_space(space);
-            let points = keys.iter().map(|key| (key.clone(), key::successor(key)));
+            let points = keys.iter().map(|key| KeyRange::only(key)).map(|point| (point.start, point.end));
             let ranges = ranges.iter().map(|range| (range.start.clone(), range.end.clone()));
             for (start, end) in BTreeSet::from_iter(points.chain(ranges)) {
                 let range = KeyRange { start, end: end.min(first_new.clone()) };
@@ -306,9 +305,12 @@ async fn versions(
     range: &KeyRange,
     expected: usize,
 ) -> Result<Vec<(Key, Version)>, NodeError> {
-    let scan = Scan { range: range.clone(), reverse: false, limit: expected + 1 };
-    let rows = transaction.scan_many(space, &[scan]).await?.pop().unwrap_or_default();
-    Ok(rows.into_iter().map(|(key, cell)| (Key::from(&*key), cell.version)).collect())
+    let mut cursor = RangeCursor::new(space, range.clone());
+    let mut found = Vec::new();
+    while let Some(rows) = cursor.next(transaction, expected + 1 - found.len()).await? {
+        found.extend(rows.into_iter().map(|(key, cell)| (Key::from(&*key), cell.version)));
+    }
+    Ok(found)
 }
 
 /// The ID in `next` of each index of `own`; `None` unless both store their records and entries alike.

@@ -10,7 +10,7 @@ use crate::migrate::{LostValues, Migration};
 use crate::{blind_keys, commit};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_consensus::{Consistency, Node, RangeCursor, Transaction};
 use vivarium_storage::cipher::DataKey;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, Space, key};
@@ -80,15 +80,15 @@ impl Validator<'_> {
         self.report.begin(&collection.name, SchemaChangeStep::Check, 0, of);
         let migrator = self.migrator(collection);
         let all = key::documents(self.database, collection.id);
-        let Some(mut range) = occupied_range(self.node, Space::Document, all).await? else {
+        let Some(range) = occupied_range(self.node, Space::Document, all).await? else {
             return Ok(migrator.lost());
         };
+        let mut cursor = RangeCursor::new(Space::Document, range);
         let mut throttle = Throttle::new(self.node);
         loop {
             let mut transaction = commit::begin(self.node, Consistency::Strong, deadline()).await?;
             transaction.read_only();
-            let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
-            let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
+            let rows = cursor.next(&mut transaction, BATCH_DOCUMENTS).await?.unwrap_or_default();
             let records = records(&rows)?;
             let made = match migrator.documents(&mut transaction, collection, &records).await {
                 Err(InvalidDocument::Data(..)) => {
@@ -100,9 +100,8 @@ impl Validator<'_> {
                 visit(record.id, Document::trusted(made.as_deref().unwrap_or(&cell.value)))?;
             }
             self.report.add(rows.len() as u64);
-            match rows.last() {
-                Some((row, _)) if rows.len() == BATCH_DOCUMENTS => range.start = key::successor(row),
-                _ => return Ok(migrator.lost()),
+            if cursor.has_ended() {
+                return Ok(migrator.lost());
             }
             drop(transaction);
             // On a single node, nothing above yields.

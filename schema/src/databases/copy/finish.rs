@@ -10,11 +10,10 @@ use crate::database::schema_change::copied;
 use crate::view::View;
 use crate::write::{Deferred, Origin, Sequences, Writer};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, erasure, meta};
-use vivarium_consensus::Error;
-use vivarium_storage::engine::{ErasedIndexes, ErasedRecord, Scan};
-use vivarium_storage::key::{self, successor};
+use vivarium_consensus::{Error, RangeCursor};
+use vivarium_storage::engine::{ErasedIndexes, ErasedRecord};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{DocumentBuilder, KeyRange, MetaKind, Space};
+use vivarium_storage::{DocumentBuilder, KeyRange, MetaKind, Space, key};
 
 /// The markers of erased records in one read.
 const MARKERS_AT_ONCE: usize = 1_000;
@@ -95,11 +94,9 @@ impl Copier<'_> {
         let mut snapshot = self.read().await?;
         for collection in &catalog.collections {
             let range = KeyRange::prefix(&ErasedIndexes::key(*source, collection.id));
-            let mut scan = Scan { range, reverse: false, limit: MARKERS_AT_ONCE };
+            let mut cursor = RangeCursor::new(Space::Meta, range).recording_rows();
             while erasure::has_erased_since(&snapshot, (*source, collection.id), *version)? {
-                let rows = snapshot.scan_rows(Space::Meta, &scan).await?;
-                let Some((last, _)) = rows.last() else { break };
-                scan.range.start = successor(last);
+                let Some(rows) = cursor.next(&mut snapshot, MARKERS_AT_ONCE).await? else { break };
                 let later = rows.iter().filter(|(_, marker)| marker.version > *version);
                 for record in later.filter_map(|(key, _)| ErasedRecord::of_marker(key)) {
                     if snapshot.erased_at(ErasedRecord { database: self.id, ..record })?.is_none() {

@@ -11,9 +11,8 @@ use crate::database::schema_change::copied;
 use crate::view::{CLOCK, Expiring, Horizons};
 use crate::{Catalog, GlobalId, TransactionError, meta};
 use std::collections::BTreeMap;
-use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::engine::{Bytes, Scan};
-use vivarium_storage::key::successor;
+use vivarium_consensus::{Error, RangeCursor, Transaction};
+use vivarium_storage::engine::Bytes;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, MetaKind, Space};
 
@@ -27,6 +26,12 @@ struct Mirror<'a> {
     rows: usize,
     /// Set if the cells are accounts.
     accounts_of: Option<&'a Catalog>,
+}
+
+/// The next cells of one side of a mirror.
+struct Side {
+    rows: Vec<(Bytes, Cell)>,
+    has_more: bool,
 }
 
 impl Copier<'_> {
@@ -129,13 +134,19 @@ impl Mirror<'_> {
         // Only steps write these cells, and all steps conflict through the job.
         let found = self.read(&mut copy.at(copy.version())?, &self.copy, limit).await?;
         let mut both = BTreeMap::<&[u8], [Option<&Cell>; 2]>::new();
-        for (side, rows) in [&wanted, &found].into_iter().enumerate() {
-            rows.iter().for_each(|(key, cell)| both.entry(&key[self.copy.len()..]).or_default()[side] = Some(cell));
+        for (side, read) in [&wanted, &found].into_iter().enumerate() {
+            read.rows
+                .iter()
+                .for_each(|(key, cell)| both.entry(&key[self.copy.len()..]).or_default()[side] = Some(cell));
         }
-        // Both reads cover the first `limit` keys of their union.
+        // Both reads cover the keys up to the first at which one of them has stopped.
+        let stops = [&wanted, &found].into_iter().filter(|side| side.has_more).filter_map(|side| side.rows.last());
+        let stop = stops.map(|(key, _)| &key[self.copy.len()..]).min();
+        let mut done = self.cursor(&self.copy);
         let (mut rows, mut bytes) = (0, 0);
         for (rest, [wanted, found]) in both.iter().take(limit) {
             let key = Key::from([&self.copy[..], rest].concat());
+            done.skip_through(&key);
             bytes += wanted.map_or(0, |cell| key.len() + cell.value.len());
             match wanted.filter(|_| self.accounts_of.is_none_or(|catalog| is_declared(catalog, rest))) {
                 Some(_) if self.accounts_of.is_some() => {
@@ -146,24 +157,31 @@ impl Mirror<'_> {
                 None if found.is_some() => copy.delete(self.space, key),
                 None => {}
             }
-            (rows, self.next) = (rows + 1, Some(successor(rest)));
-            if bytes >= size.bytes {
+            rows += 1;
+            if bytes >= size.bytes || stop == Some(*rest) {
                 break;
             }
         }
-        self.next.take_if(|_| rows == both.len() && rows < limit);
+        let has_ended = stop.is_none() && rows == both.len() && rows < limit;
+        self.next = if has_ended { None } else { done.rest().map(|rest| Key::from(&rest.start[self.copy.len()..])) };
         self.rows = 2 * rows;
         Ok(bytes as u64)
     }
 
-    async fn read(&self, snapshot: &mut Transaction, prefix: &[u8], limit: usize) -> Result<Vec<(Bytes, Cell)>, Error> {
+    /// The keys under a prefix that are still to do.
+    fn cursor(&self, prefix: &[u8]) -> RangeCursor {
         let start = [prefix, self.next.as_deref().unwrap_or_default()].concat().into();
-        let scan = Scan { range: KeyRange { start, ..KeyRange::prefix(prefix) }, reverse: false, limit };
-        match snapshot.scan_rows(self.space, &scan).await {
+        RangeCursor::new(self.space, KeyRange { start, ..KeyRange::prefix(prefix) }).recording_rows()
+    }
+
+    async fn read(&self, snapshot: &mut Transaction, prefix: &[u8], limit: usize) -> Result<Side, Error> {
+        let mut cursor = self.cursor(prefix);
+        let rows = match cursor.next(snapshot, limit).await {
             // A replica has forgotten the pairs of this snapshot. A newer one will do.
-            Err(Error::VersionGone { .. }) => Err(Error::Reopened),
-            rows => rows,
-        }
+            Err(Error::VersionGone { .. }) => return Err(Error::Reopened),
+            rows => rows?.unwrap_or_default(),
+        };
+        Ok(Side { rows, has_more: !cursor.has_ended() })
     }
 }
 

@@ -10,10 +10,11 @@ use crate::write::delete::link_sides;
 use crate::write::{entries, sequence_key};
 use crate::{Catalog, TransactionError, sequence};
 use std::collections::BTreeMap;
-use vivarium_storage::engine::Scan;
-use vivarium_storage::key::{self, successor};
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef};
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, key,
+};
 
 /// One collection or index, since retained history is read for one at a time.
 #[derive(Clone, Copy)]
@@ -104,25 +105,30 @@ impl Reader<'_> {
         while let Some(&part) = self.parts.get(self.position.part).filter(|_| batch.rows < size.rows) {
             let mut range = part.range(self.copier.job.source);
             range.start = range.start.max(self.position.next.clone());
-            let scan = Scan { range, reverse: false, limit: self.rows_to_fill(&batch, size) };
-            let (rows, is_cut) = match part {
-                Part::Links { .. } => (then.scan_rows(Space::Index, &scan).await?, false),
-                Part::Records(_) | Part::Chunks(_) => then.scan_first(&scan).await?,
+            let mut cursor = match part {
+                Part::Links { .. } => RangeCursor::new(Space::Index, range).recording_rows(),
+                Part::Records(_) | Part::Chunks(_) => RangeCursor::new(Space::Document, range),
             };
+            let rows_max = self.rows_to_fill(&batch, size);
+            let rows = cursor.next(&mut then, rows_max).await?.unwrap_or_default();
             for (key, cell) in &rows {
                 let before = batch.writes.len();
                 self.add(part, key, cell, &mut batch)?;
                 let bytes: usize = batch.writes[before..].iter().map(|(_, key, value)| key.len() + value.len()).sum();
                 if batch.rows > 0 && batch.bytes + bytes > size.bytes {
                     batch.writes.truncate(before);
+                    self.position.next = Key::from(&**key);
                     self.seen = (self.seen.0 / 2 + 1, self.seen.1 / 2 + bytes);
                     return Ok(batch);
                 }
                 (batch.rows, batch.bytes) = (batch.rows + 1, batch.bytes + bytes);
-                (self.position.next, self.seen) = (successor(key), (self.seen.0 + 1, self.seen.1 + bytes));
+                self.seen = (self.seen.0 + 1, self.seen.1 + bytes);
             }
-            if rows.len() < scan.limit && !is_cut {
-                (self.position, self.seen) = (Position { part: self.position.part + 1, next: Key::default() }, (0, 0));
+            if let Some(rest) = cursor.rest() {
+                self.position.next = rest.start.clone();
+            } else {
+                self.position = Position { part: self.position.part + 1, next: Key::default() };
+                self.seen = (0, 0);
             }
         }
         Ok(batch)

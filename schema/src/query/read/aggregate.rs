@@ -15,9 +15,8 @@ use crate::query::planner::alternatives::Alternative;
 use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{Record, ScanSource, Tried};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{DocumentId, FieldId, KeyRange};
+use vivarium_storage::{DocumentId, FieldId, KeyRange, key};
 
 /// Entries that are aggregated between deadline checks: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
@@ -190,13 +189,12 @@ impl Reader<'_> {
                 of.push(at);
             }
         }
-        let found = self.view.entries(access_path.index(), &scans).await?;
-        for ((rows, scan), at) in found.iter().zip(&scans).zip(of) {
+        let found = self.view.next_entries(access_path.index(), &mut scans).await?;
+        for ((rows, rest), at) in found.iter().zip(scans).zip(of) {
             self.record_step(access_path, rows.len(), None);
             rows.iter().try_for_each(|entry| aggregates[at].entry(entry.key(), budget))?;
-            if let Some(last) = rows.last().filter(|_| rows.len() == scan.limit) {
-                let rest = KeyRange { start: successor(last.key()), end: scan.range.end.clone() };
-                self.aggregate_range(access_path, rest, &mut aggregates[at], budget).await?;
+            if !rest.range.is_empty() {
+                self.aggregate_range(access_path, rest.range, &mut aggregates[at], budget).await?;
             }
         }
         Ok(())

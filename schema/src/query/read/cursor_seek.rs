@@ -134,6 +134,7 @@ impl OrderedRange {
 }
 
 impl CursorPosition {
+    #[expect(clippy::disallowed_methods, reason = "it is the bound of a page, and continues no scan")]
     fn row(key: Key) -> CursorPosition {
         CursorPosition { behind: successor(&key), at: key, shared: false }
     }

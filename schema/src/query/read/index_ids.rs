@@ -9,7 +9,6 @@ use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBou
 use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{IndexRef, ScanSource, Tried};
 use std::collections::BTreeSet;
-use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange, Value, ValueRef, key};
 
@@ -283,7 +282,7 @@ impl Reader<'_> {
             key::push_id(&mut key, id);
             key
         };
-        Some(KeyRange { start: at(least).into_boxed_slice(), end: successor(&at(greatest)) })
+        Some(KeyRange::inclusive(at(least).into_boxed_slice(), &at(greatest)))
     }
 
     async fn points_and_ranges(

@@ -64,7 +64,7 @@ impl Reader<'_> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
         let mut batch = (4 * (slice.offset + slice.count + 1)).clamp(BATCH_MIN, BATCH);
         while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < id_scan.ids.len() {
-            let rows = stream.next(&mut self.view, batch.min(id_scan.left)).await?;
+            let rows = stream.next_piece(&mut self.view, batch.min(id_scan.left)).await?;
             if rows.is_empty() {
                 if !stream.has_ended() {
                     return Ok(Tried::GaveUp);

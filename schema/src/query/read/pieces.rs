@@ -67,15 +67,15 @@ impl Pieces {
         let count = self.ranges.len().min(BATCH);
         let limit = self.entries.min(ENTRIES_MAX / count);
         self.entries = GROWTH * limit;
-        let scans: Vec<Scan> = self.ranges.drain(..count).map(|range| Scan { range, reverse: false, limit }).collect();
-        let found = reader.view.entries(self.index, &scans).await?;
+        let mut scans: Vec<Scan> =
+            self.ranges.drain(..count).map(|range| Scan { range, reverse: false, limit }).collect();
+        let found = reader.view.next_entries(self.index, &mut scans).await?;
         for (entries, Scan { range, .. }) in found.iter().zip(scans) {
             for entry in entries {
                 self.ids.push(entry.id()?);
             }
-            if let Some(last) = entries.last().filter(|_| entries.len() == limit && !mutant("piece-ends-its-range")) {
-                let rest = KeyRange { start: key::successor(last.key()), ..range };
-                self.ranges.extend(Some(rest).filter(|rest| !rest.is_empty()));
+            if !range.is_empty() && !mutant("piece-ends-its-range") {
+                self.ranges.push_back(range);
             }
         }
         self.ids.sort_unstable_by(|one, other| other.cmp(one));

@@ -127,11 +127,11 @@ impl Reader<'_> {
         while !ranges.is_empty() {
             self.check_deadline()?;
             let (began, limit) = (self.start_step(), ENTRIES_MAX / ranges.len());
-            let scans =
-                Vec::from_iter(ranges.iter().map(|(_, range)| Scan { range: range.clone(), reverse: false, limit }));
-            let found = self.view.entries(index.access_path.index(), &scans).await?;
+            let (terms, mut scans): (Vec<usize>, Vec<Scan>) =
+                ranges.drain(..).map(|(term, range)| (term, Scan { range, reverse: false, limit })).unzip();
+            let found = self.view.next_entries(index.access_path.index(), &mut scans).await?;
             self.record_step(index.access_path, found.iter().map(Vec::len).sum(), began);
-            for ((term, range), entries) in std::mem::take(&mut ranges).into_iter().zip(found) {
+            for ((term, rest), entries) in terms.into_iter().zip(scans).zip(found) {
                 // Entries are sorted by word, so each word is stemmed once.
                 let (field, mut last, mut likeness) = (index.field, Spelling::default(), None);
                 for entry in &entries {
@@ -143,8 +143,9 @@ impl Reader<'_> {
                         postings.push(Posting { id: entry.id()?, term, likeness, field, count, length_class });
                     }
                 }
-                let last = entries.last().filter(|_| entries.len() == limit);
-                ranges.extend(last.map(|last| (term, KeyRange { start: key::successor(last.key()), ..range })));
+                if !rest.range.is_empty() {
+                    ranges.push((term, rest.range));
+                }
             }
             self.memory.check(size_of_val(postings.as_slice()))?;
         }

@@ -13,7 +13,7 @@ use crate::query::order::Order;
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
 use crate::view::Tried;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::key::{self, Direction, successor};
+use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{DocumentId, Value};
 
@@ -277,8 +277,8 @@ impl<'a> Merge<'a> {
             let scan = &self.unread[*at].0;
             Scan { limit: (2 * scan.limit).min(HELD_MAX / due.len()).max(share), ..scan.clone() }
         };
-        let scans = Vec::from_iter(due.iter().map(grown));
-        let found = reader.view.entries(path.index(), &scans).await?;
+        let mut scans = Vec::from_iter(due.iter().map(grown));
+        let found = reader.view.next_entries(path.index(), &mut scans).await?;
         for ((at, mut scan), entries) in due.iter().zip(scans).zip(found) {
             reader.record_step(path, entries.len(), None);
             for entry in &entries {
@@ -289,10 +289,8 @@ impl<'a> Merge<'a> {
                 }
                 self.held.push((position, id));
             }
-            match entries.get(scan.limit - 1).filter(|_| !mutant("merge-reads-each-stream-once")) {
-                Some(last) if scan.reverse => scan.range.end = last.key().into(),
-                Some(last) => scan.range.start = successor(last.key()),
-                None => scan.range.start = scan.range.end.clone(),
+            if mutant("merge-reads-each-stream-once") {
+                scan.finish();
             }
             let last = entries.last().and(self.held.last()).map(|(position, _)| position.clone());
             self.unread[*at] = (scan, last);

@@ -12,7 +12,7 @@ use crate::migrate::LostValues;
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};
 use std::collections::BTreeMap;
-use vivarium_consensus::{Consistency, Node, Result};
+use vivarium_consensus::{Consistency, Node, RangeCursor, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
@@ -261,23 +261,21 @@ impl DataCounter<'_> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
         let mut transaction = commit::begin(self.node, Consistency::Stale, deadline()).await?;
         transaction.read_only();
-        let mut range = key::documents(self.database, id);
+        let mut cursor = RangeCursor::new(Space::Document, key::documents(self.database, id));
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };
         while !is_enough(&value_count) {
-            let scan = Scan { range: range.clone(), reverse: false, limit: SCAN_ROWS };
-            let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
+            // The count ends at a round number, also after a batch that large documents have shortened.
+            let rows_max = SCAN_ROWS - value_count.of % SCAN_ROWS;
+            let rows = cursor.next(&mut transaction, rows_max).await?.unwrap_or_default();
             let has = |cell: &[u8]| {
                 let seen = computing.and_then(|known| compute::read(known, Document::trusted(cell)));
                 passes(Document::trusted(seen.as_deref().unwrap_or(cell)).field(field))
             };
             value_count.with += rows.iter().filter(|(_, cell)| has(&cell.value)).count();
             value_count.of += rows.len();
-            match rows.last() {
-                Some((last, _)) if rows.len() == SCAN_ROWS => range.start = key::successor(last),
-                _ => {
-                    value_count.whole = true;
-                    break;
-                }
+            if cursor.has_ended() {
+                value_count.whole = true;
+                break;
             }
             tokio::task::yield_now().await;
         }
