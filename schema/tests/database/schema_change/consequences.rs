@@ -41,6 +41,7 @@ async fn a_plan_says_who_loses_or_gains_access() {
     }
     assert_snapshot!(plans.join("\n"), @r#"
     Safe User: Users without verifiedAt cannot sign in until they have verified their address. This concerns 1 of 2 records.
+    Breaking User: /auth/sign-up answers 202 without a session from now on. The app needs a page that posts the mailed token to /auth/verify.
 
     Safe User: Users sign in with their nick from now on. Those without one cannot sign in. This concerns all 2 records.
 
@@ -65,6 +66,21 @@ async fn a_plan_says_who_loses_or_gains_access() {
     Safe Draft.open: Changes the default of new records.
     Safe Draft.open: A rule reads the field, so the default can change who has access to a record. This concerns the only record.
     "#);
+}
+
+#[tokio::test]
+async fn a_plan_says_when_a_verification_begins_to_need_the_password() {
+    let with =
+        |methods: &str| STAFF.replace(r#"role: "role""#, &format!(r#"verified: "verifiedAt", methods: [{methods}]"#));
+    let Host { main: db, .. } = &Host::open(&with("PASSWORD")).await;
+    let said = "Breaking User: /auth/verify needs the user's password";
+    for methods in ["PASSWORD, CODE", "PASSWORD, PROVIDER", "PASSWORD, PASSKEY"] {
+        assert!(plan(db, &with(methods)).await.contains(said), "{methods}");
+    }
+    let Host { main: db, .. } = &Host::open(&with("PASSWORD, CODE")).await;
+    for methods in ["PASSWORD, CODE, PASSKEY", "PASSWORD", "CODE"] {
+        assert!(!plan(db, &with(methods)).await.contains("Breaking"), "{methods}");
+    }
 }
 
 #[tokio::test]

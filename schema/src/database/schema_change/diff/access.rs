@@ -6,8 +6,8 @@ use crate::catalog::{Catalog, Owner, Rule};
 
 impl Differ<'_> {
     pub(super) fn access(&mut self) {
-        for (coordinate, sentence, effect) in account::changes(self.previous, self.next) {
-            self.add_with(coordinate, Safety::Safe, sentence, effect);
+        for change in account::changes(self.previous, self.next) {
+            self.add_with(change.coordinate, change.safety, change.sentence, change.effect);
         }
         for (coordinate, sentence) in rule_changes(self.previous, self.next) {
             self.add(coordinate, Safety::Safe, sentence);
@@ -20,7 +20,7 @@ impl Differ<'_> {
 
 /// Each change of access: its schema coordinate, and a description.
 pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
-    let of_account = account::changes(previous, next).into_iter().map(|(coordinate, text, _)| (coordinate, text));
+    let of_account = account::changes(previous, next).into_iter().map(|change| (change.coordinate, change.sentence));
     of_account.chain(rule_changes(previous, next)).collect()
 }
 

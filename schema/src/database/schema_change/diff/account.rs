@@ -1,5 +1,6 @@
 //! What a change of `@account`, or of the roles that its users hold, means for those users.
 
+use super::Safety;
 use super::effect::Effect;
 use crate::access::grants;
 use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner, SignInMethod};
@@ -7,8 +8,21 @@ use crate::sdl::outline::literal;
 use std::collections::BTreeSet;
 use vivarium_storage::FieldId;
 
-/// A schema coordinate, a description, and the records that it concerns.
-type Consequence = (String, String, Effect);
+/// One line of a plan.
+pub(super) struct Consequence {
+    pub coordinate: String,
+    pub safety: Safety,
+    pub sentence: String,
+    /// The records that it concerns.
+    pub effect: Effect,
+}
+
+impl Consequence {
+    /// A change of who has access is safe, so that revoking access never needs `--force`.
+    fn safe(coordinate: &str, sentence: String, effect: Effect) -> Consequence {
+        Consequence { coordinate: coordinate.to_owned(), safety: Safety::Safe, sentence, effect }
+    }
+}
 
 /// The collection of users in two catalogs.
 #[derive(Clone, Copy)]
@@ -35,16 +49,20 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
             let users = Users { previous, next, known, collection };
             let all = [users.login(), users.verified(), users.subject(), users.role(), users.default_role()];
             let all = all.into_iter().flatten().chain(users.methods());
-            let all = all.map(|(sentence, effect)| (collection.name.clone(), sentence, effect));
-            all.chain(users.renamed_roles()).collect()
+            let all = all.map(|(sentence, effect)| Consequence::safe(&collection.name, sentence, effect));
+            all.chain(users.broken_requests()).chain(users.renamed_roles()).collect()
         }
         (known, collection) => {
             let removed = known.map(|known| {
                 let sentence = "Removes @account: its users can no longer sign in, and their sessions end.";
-                (known.name.clone(), sentence.to_owned(), Effect::ConcernsAll(known.id))
+                Consequence::safe(&known.name, sentence.to_owned(), Effect::ConcernsAll(known.id))
             });
             let added = collection.map(|collection| {
-                (collection.name.clone(), "Adds @account: its records are the users.".to_owned(), Effect::None)
+                Consequence::safe(
+                    &collection.name,
+                    "Adds @account: its records are the users.".to_owned(),
+                    Effect::None,
+                )
             });
             removed.into_iter().chain(added).collect()
         }
@@ -69,7 +87,9 @@ impl<'a> Users<'a> {
         match self.argument(|account| account.verified) {
             Argument::Absent | Argument::Kept(..) => None,
             Argument::Removed => {
-                Some(("Removes verified from @account: logins need no verification.".to_owned(), Effect::None))
+                let sentence = "Removes verified from @account: logins need no verification. /auth/sign-up answers with a \
+                                session, and /auth/email with 404.";
+                Some((sentence.to_owned(), Effect::None))
             }
             Argument::Set(field) => self.for_nulls(
                 field,
@@ -96,6 +116,26 @@ impl<'a> Users<'a> {
             }
         };
         SignInMethod::ALL.into_iter().filter_map(change).collect()
+    }
+
+    /// The change of `/auth` that the sign-up pages of an existing app cannot follow, if there is one.
+    fn broken_requests(self) -> Option<Consequence> {
+        let (old, new) = self.previous.account.zip(self.next.account)?;
+        let has_passwords = |account: Account| account.login.is_some() && account.methods.has(SignInMethod::Password);
+        if !has_passwords(old) || !has_passwords(new) || new.verified.is_none() {
+            return None;
+        }
+        let sentence = if old.verified.is_none() {
+            "/auth/sign-up answers 202 without a session from now on. The app needs a page that posts the mailed token to \
+             /auth/verify."
+        } else if old.methods.is_default() && !new.methods.is_default() {
+            "/auth/verify needs the user's password beside the token from now on. A page that posts only the token gets \
+             400, and no new user can finish a sign-up there."
+        } else {
+            return None;
+        };
+        let coordinate = self.collection.name.clone();
+        Some(Consequence { coordinate, safety: Safety::Breaking, sentence: sentence.to_owned(), effect: Effect::None })
     }
 
     fn subject(self) -> Option<(String, Effect)> {
@@ -153,12 +193,12 @@ impl<'a> Users<'a> {
             for coordinate in rules_for(self.next, old) {
                 let sentence =
                     format!("A rule still says role: \"{old}\". Users whose role becomes {new} lose that access.");
-                consequences.push((coordinate, sentence, Effect::None));
+                consequences.push(Consequence::safe(&coordinate, sentence, Effect::None));
             }
             for coordinate in rules_for(self.next, new).intersection(&rules_for(self.previous, new)) {
                 let sentence =
                     format!("A rule already says role: \"{new}\". Users whose role was {old} gain that access.");
-                consequences.push((coordinate.clone(), sentence, Effect::None));
+                consequences.push(Consequence::safe(coordinate, sentence, Effect::None));
             }
         }
         consequences
