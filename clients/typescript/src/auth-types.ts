@@ -69,7 +69,12 @@ export interface Auth {
   /** Confirms an address. It needs the password if the schema has other methods too. */
   verify(form: { token: string; password?: string | undefined }): Promise<void>;
   /** With a mailed `token` it signs in, and returns the session. A first password needs a fresh session, and no `old`. */
-  setPassword(form: { new: string; old?: string } | { new: string; token: string }): Promise<SignedIn | null>;
+  setPassword(
+    form:
+      | { new: string; old?: string }
+      | { new: string; token: string }
+      | { new: string; token: string; data: object | undefined },
+  ): Promise<SignedIn | null>;
   /** With `email`, in a fresh session, it has a token mailed there. With that token it changes the address. */
   changeEmail(form: { email: string } | { token: string }): Promise<void>;
   /** Leaves for the provider, and returns null; `finish` goes on. With `browse` or `idToken` it returns the result. */

@@ -7,6 +7,7 @@
 use super::cells::CellKind;
 use super::time::{DAY, HOUR, MINUTE, SECOND};
 use super::token::Salt;
+use super::unproved::Unproved;
 use super::user::User;
 use super::{Digest, LinkedIdentity, Mail, MailKind, Passkey, Secret, Token, TokenKind, activity, invalid_token};
 use crate::meta::{self, Marker};
@@ -82,6 +83,14 @@ pub(crate) struct Revival {
     pub is_blocked: bool,
 }
 
+/// The credential that the first proof of an address leaves, because it is the prover's own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kept {
+    Nothing,
+    Password,
+    Session(u64),
+}
+
 /// The stored form of an account.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct AccountState {
@@ -95,6 +104,8 @@ pub(crate) struct AccountState {
     pub identities: Vec<LinkedIdentity>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passkeys: Vec<Passkey>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unproved: Option<Unproved>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -227,9 +238,10 @@ impl Account {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let AccountState { password, blocked, sessions, mails, identities, passkeys, created: _ } = &self.state;
+        let AccountState { password, blocked, sessions, mails, identities, passkeys, unproved, created: _ } =
+            &self.state;
         let has_links = !identities.is_empty() || !passkeys.is_empty();
-        password.is_none() && !blocked && sessions.is_empty() && mails.is_empty() && !has_links
+        password.is_none() && !blocked && sessions.is_empty() && mails.is_empty() && !has_links && unproved.is_none()
     }
 
     pub(crate) fn save(&self, transaction: &mut Transaction) {
@@ -245,19 +257,23 @@ impl Account {
         self.user.id == compared.user && self.state.password.as_deref() == Some(compared.hash.expose())
     }
 
-    /// Sets the password, and invalidates all mailed tokens.
+    /// Sets the password, and invalidates all mailed tokens. The account is then no longer that of an earlier sign-up.
     pub(crate) fn set_password(&mut self, hash: &Secret) {
         self.state.password = Some(hash.expose().to_owned());
+        self.state.unproved = None;
         self.state.mails.clear();
     }
 
-    /// Removes every way in. Whoever set them up has not proved the address, and another now has.
-    pub(crate) fn evict(&mut self, transaction: &mut Transaction) -> Result<(), Error> {
-        self.state.password.take_if(|_| !mutant("first-proof-keeps-password"));
+    /// Removes every way in but `kept`. Whoever set them up had not proved the address, and its owner now has.
+    pub(crate) fn evict(&mut self, transaction: &mut Transaction, kept: Kept) -> Result<(), Error> {
+        self.state.unproved = None;
+        if kept != Kept::Password && !mutant("first-proof-keeps-password") {
+            self.state.password = None;
+        }
         self.state.passkeys.retain(|_| mutant("first-proof-keeps-passkey"));
         self.unlink(transaction, &|_| !mutant("first-proof-keeps-identity"))?;
         self.invalidate_all_mails();
-        self.end_sessions(transaction, |_| true);
+        self.end_sessions(transaction, |session| kept != Kept::Session(session));
         Ok(())
     }
 
@@ -271,6 +287,8 @@ impl Account {
         transaction: &mut Transaction,
         runtime: &Runtime,
     ) -> Result<SignedIn, Error> {
+        // From now on the user can write data of their own.
+        self.state.unproved = None;
         if self.state.sessions.len() >= SESSIONS_MAX {
             let first = self.session_expiries(transaction)?.into_iter().min().map(|(_, id)| id);
             self.end_sessions(transaction, |id| Some(id) == first);

@@ -39,6 +39,47 @@ pub struct Mail {
     pub code: Option<Secret>,
 }
 
+/// A mail without a token, which tells a user about their ways to sign in.
+pub struct Notice {
+    /// The address, as a login is stored.
+    pub to: String,
+    /// What it says.
+    pub kind: NoticeKind,
+}
+
+/// What a notice says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NoticeKind {
+    /// A passkey was added to the account.
+    PasskeyAdded,
+    /// An identity at this provider was linked to the account.
+    IdentityAdded(String),
+    /// The account has no password to reset, and its user signs in through this provider.
+    UseProvider(String),
+}
+
+impl NoticeKind {
+    /// Its name for hooks and functions.
+    pub fn name(&self) -> &'static str {
+        match self {
+            NoticeKind::PasskeyAdded => "PASSKEY_ADDED",
+            NoticeKind::IdentityAdded(_) => "IDENTITY_ADDED",
+            NoticeKind::UseProvider(_) => "USE_PROVIDER",
+        }
+    }
+}
+
+impl Notice {
+    /// What a hook or a function gets of it.
+    pub fn members(&self) -> Map<String, Value> {
+        let mut members = vec![("to", self.to.as_str()), ("kind", self.kind.name()), ("token", "")];
+        if let NoticeKind::IdentityAdded(provider) | NoticeKind::UseProvider(provider) = &self.kind {
+            members.push(("provider", provider.as_str()));
+        }
+        members.into_iter().map(|(name, text)| (name.into(), text.into())).collect()
+    }
+}
+
 impl MailKind {
     /// Its name for hooks and functions.
     pub fn name(self) -> &'static str {
@@ -67,14 +108,20 @@ impl Mail {
 /// `BAD_USER_INPUT`, with nothing of the address.
 pub(crate) fn check_address(address: &str) -> Result<String, ApiError> {
     let login = normalize_login(address);
-    let is_plain = |part: &str| {
-        let is_special = |letter: char| letter == '@' || letter.is_whitespace() || SEPARATORS.contains(letter);
-        !part.is_empty() && !part.contains(is_special)
-    };
     let is_mailbox = login.split_once('@').is_some_and(|(name, domain)| is_plain(name) && is_plain(domain));
     if is_mailbox && login.len() <= ADDRESS_BYTES_MAX && !address.contains(char::is_control) {
         return Ok(login);
     }
     let message = format!("email must be one address of at most {ADDRESS_BYTES_MAX} bytes, such as ada@example.com.");
     Err(ApiError::new(Code::BadUserInput, message))
+}
+
+/// Whether a mailer can read a login only as one recipient: a mailbox, or a plain word such as a phone number.
+pub(super) fn is_one_recipient(login: &str) -> bool {
+    is_plain(login) || check_address(login).is_ok()
+}
+
+fn is_plain(part: &str) -> bool {
+    let is_special = |letter: char| letter == '@' || letter.is_whitespace() || letter.is_control();
+    !part.is_empty() && !part.contains(|letter: char| is_special(letter) || SEPARATORS.contains(letter))
 }

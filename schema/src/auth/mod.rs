@@ -23,6 +23,7 @@ pub(crate) mod session_cutoff;
 pub(crate) mod sign_in_mails;
 pub(crate) mod time;
 mod token;
+pub(crate) mod unproved;
 pub(crate) mod user;
 
 pub use crate::login::normalize_login;
@@ -38,7 +39,7 @@ pub use identity::{
 };
 pub use links::{LinkedIdentity, Passkey, ProvedIdentity};
 pub(crate) use mail::check_address;
-pub use mail::{Mail, MailKind};
+pub use mail::{Mail, MailKind, Notice, NoticeKind};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};

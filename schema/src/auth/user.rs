@@ -1,5 +1,6 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
+use super::mail::is_one_recipient;
 use super::{LinkedIdentity, Passkey, check_address};
 use crate::catalog::{FieldKind, Scalar, SignInMethods};
 use crate::login::{UserIndex, normalize_login};
@@ -70,6 +71,11 @@ impl User {
         self.text(catalog.account?.login?)
     }
 
+    /// The login, if a mail may go to it. A login of the type `String` can be a list of addresses.
+    pub(crate) fn recipient(&self, catalog: &Catalog) -> Option<&str> {
+        self.login(catalog).filter(|login| is_one_recipient(login))
+    }
+
     pub(crate) fn subject(&self, catalog: &Catalog) -> Option<&str> {
         self.text(catalog.account?.subject?)
     }
@@ -79,7 +85,7 @@ impl User {
         Some(!matches!(Document::trusted(&self.cell.value).field(catalog.account?.verified?), ValueRef::Null))
     }
 
-    fn text(&self, field: FieldId) -> Option<&str> {
+    pub(crate) fn text(&self, field: FieldId) -> Option<&str> {
         match Document::trusted(&self.cell.value).field(field) {
             ValueRef::String(text) => Some(text),
             _ => None,

@@ -2,6 +2,7 @@
 
 use super::Accounts;
 use super::mail::invalid_mail;
+use super::proof::Proof;
 use crate::auth::account::Account;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::{Mail, MailKind, Secret, Token, check_address, normalize_login};
@@ -46,8 +47,9 @@ impl<'f> Accounts<'f> {
     /// the notice for the old address.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` unless the token is valid, and was issued for the user of the session; `UNIQUE_VIOLATION`; those
-    /// of updating the record as its user.
+    /// `UNAUTHENTICATED` unless the token is valid, and was issued for the user of the session; `UNIQUE_VIOLATION` if
+    /// the address has more than an unproved sign-up; `FORBIDDEN` if no sign-up could have it; those of updating the record
+    /// as its user.
     pub fn change_address(
         self,
         session: &'f Session,
@@ -93,7 +95,17 @@ impl Attempt<'_> {
             account.mail(token.digest, self.now).filter(|mail| mail.kind == MailKind::NewEmail && holder.is_some());
         let new = mail.ok_or_else(invalid_mail)?.to.clone();
         let old = account.user.login(&self.catalog).map(normalize_login);
+        let recipient = account.user.recipient(&self.catalog).map(normalize_login);
+        if let Some(holder) = self.account_by_login(&new).await?
+            && self.is_unproved(&holder)
+            && !holder.state.blocked
+            && !mutant("unproved-address-refuses-move")
+        {
+            self.release_address(holder).await?;
+        }
         self.database.change_login(&mut self.transaction, account.user.id.document, &new).await?;
+        // The account still has its record from before the change, so this evicts if that was unverified.
+        account = self.prove_address(account, Proof::NewAddress { session: own }).await?.account;
         self.fire_triggers_as(account.user.id.document).await?;
         if !mutant("token-outlives-change-of-address") {
             account.invalidate_all_mails();
@@ -105,7 +117,7 @@ impl Attempt<'_> {
         account.end_sessions(&mut self.transaction, |session| session != own);
         account.save(&mut self.transaction);
         let notice = |to| Mail { to, kind: MailKind::EmailChanged, token: Secret::new(String::new()), code: None };
-        Ok(old.filter(|old| *old != new).map(notice))
+        Ok(recipient.filter(|old| *old != new).map(notice))
     }
 
     /// Elsewhere the rules of the login's field decide, and an update changes it.

@@ -1,13 +1,12 @@
 //! Signing in and up with a mailed code or link. Known and unknown addresses act alike until one is redeemed.
 
 use super::Accounts;
-use super::accounts::refuse_blocked;
-use crate::auth::account::Account;
+use super::proof::Proved;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::{Digest, Entered, Mail, Secret, check_address, invalid_proof};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, TransactionError};
+use crate::{ApiError, TransactionError};
 use vivarium_storage::MetaKind;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -71,8 +70,10 @@ impl<'f> Accounts<'f> {
                     let login = &attempt.login_for_code(address)?;
                     let mails = attempt.sign_in_mails(login)?;
                     attempt.transaction.check_room_for(MetaKind::Credential)?;
-                    let account = attempt.account_by_login(login).await?;
-                    let is_barred = account.is_some_and(|it| it.state.blocked || attempt.belongs_to_issuer(&it));
+                    let is_barred = match attempt.account_by_login(login).await? {
+                        Some(account) => account.state.blocked || attempt.belongs_to_issuer(&account),
+                        None => !self.database.is_sign_up_open(attempt.schema.clone()),
+                    };
                     // Issued for a barred user too, so that wrong codes take as long as for any other.
                     let mail = mails.issue(&mut attempt.transaction, login, self.database.node().runtime());
                     Ok(mail.filter(|_| !is_barred))
@@ -88,16 +89,11 @@ impl<'f> Accounts<'f> {
         data_json: Option<&str>,
     ) -> Result<Entered, TransactionError> {
         self.database
-            .transact(self.database.control_options(), |attempt| {
+            .transact(self.proof_options(login).await?, |attempt| {
                 Box::pin(async move {
                     attempt.sign_in_mails(login)?.redeem(&mut attempt.transaction, token)?;
-                    let (account, is_created) = match attempt.account_by_login(login).await? {
-                        Some(mut account) => {
-                            attempt.enter_by_address(&mut account).await?;
-                            (account, false)
-                        }
-                        None => (attempt.create_verified_user(login, data_json).await?, true),
-                    };
+                    let holder = attempt.account_by_login(login).await?;
+                    let Proved { account, is_created } = attempt.enter_by_address(login, holder, data_json).await?;
                     Ok(Entered { session: attempt.start_session(account)?, is_created })
                 })
             })
@@ -106,16 +102,6 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
-    /// Lets the owner of a user's address into the account. The caller saves it.
-    pub(super) async fn enter_by_address(&mut self, account: &mut Account) -> Result<(), TransactionError> {
-        refuse_blocked(account)?;
-        if self.belongs_to_issuer(account) {
-            let message = "This account belongs to an outside issuer: sign in there.";
-            return Err(ApiError::new(Code::Forbidden, message).into());
-        }
-        self.prove_address(account).await
-    }
-
     fn login_for_code(&mut self, address: &str) -> Result<String, ApiError> {
         self.require_method(SignInMethod::Code)?;
         self.directory().0.login_for(address)

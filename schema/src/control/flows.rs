@@ -4,6 +4,7 @@
 
 use super::Accounts;
 use super::accounts::{has_session_token, refuse_blocked};
+use super::proof::{Proof, Proved};
 use crate::auth::account::Account;
 use crate::auth::{
     self, Entered, Flow, FlowPurpose, Passkey, ProvedIdentity, Secret, SignedIn, check_address, invalid_proof,
@@ -12,7 +13,7 @@ use crate::auth::{
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// The user in whose session a flow begins, as an authenticator needs it.
 pub struct PasskeyOwner {
@@ -103,8 +104,12 @@ impl<'f> Accounts<'f> {
         data_json: Option<&'f str>,
     ) -> BoxFuture<'f, Result<ProviderOutcome, TransactionError>> {
         Box::pin(async move {
+            let options = match login_of(proved) {
+                Some(login) => self.proof_options(&login).await?,
+                None => self.database.control_options(),
+            };
             self.database
-                .transact(self.database.control_options(), |attempt| {
+                .transact(options, |attempt| {
                     Box::pin(async move {
                         attempt.spend_flow(flow, SignInMethod::Provider)?;
                         let holder = attempt.account_by_identity(proved).await?;
@@ -210,7 +215,10 @@ impl Attempt<'_> {
         }
     }
 
-    async fn account_by_identity(&mut self, proved: &ProvedIdentity) -> Result<Option<Account>, TransactionError> {
+    pub(super) async fn account_by_identity(
+        &mut self,
+        proved: &ProvedIdentity,
+    ) -> Result<Option<Account>, TransactionError> {
         let (directory, transaction) = self.directory();
         let account = Account::by_identity(transaction, directory.database, proved.id()).await?;
         Ok(account.filter(|account| directory.covers(account.user.id)))
@@ -236,11 +244,7 @@ impl Attempt<'_> {
         Ok(own.user.id)
     }
 
-    async fn enter_linked(
-        &mut self,
-        mut account: Account,
-        proved: &ProvedIdentity,
-    ) -> Result<Entered, TransactionError> {
+    async fn enter_linked(&mut self, account: Account, proved: &ProvedIdentity) -> Result<Entered, TransactionError> {
         let is_its_address =
             account.user.login(&self.catalog).is_some_and(|it| Some(normalize_login(it)) == login_of(proved));
         if !is_its_address || account.user.verified(&self.catalog) != Some(false) {
@@ -248,7 +252,7 @@ impl Attempt<'_> {
         }
         // An admin has changed the login to the provider's address.
         refuse_blocked(&account)?;
-        self.prove_address(&mut account).await?;
+        let mut account = self.prove_address(account, Proof::Mailbox { data_json: None }).await?.account;
         account.link(&mut self.transaction, proved, self.now)?;
         Ok(Entered { session: self.start_session(account)?, is_created: false })
     }
@@ -263,19 +267,23 @@ impl Attempt<'_> {
                            link the provider.";
             return Err(ApiError::new(Code::Forbidden, message).into());
         };
-        let (mut account, is_created) = match self.account_by_login(&login).await? {
-            None => (self.create_verified_user(&login, data_json).await?, true),
-            Some(mut account) if proved.links_by_address => {
-                self.enter_by_address(&mut account).await?;
-                (account, false)
-            }
-            Some(_) => {
-                let message = "This address has an account already: sign in another way, and then link the provider.";
-                return Err(ApiError::new(Code::UniqueViolation, message).into());
-            }
-        };
+        let holder = self.account_by_login(&login).await?;
+        if !proved.links_by_address && holder.as_ref().is_some_and(|holder| self.resists_provider(holder)) {
+            let message = "This address has an account already: sign in another way, and then link the provider.";
+            return Err(ApiError::new(Code::UniqueViolation, message).into());
+        }
+        let Proved { mut account, is_created } = self.enter_by_address(&login, holder, data_json).await?;
         account.link(&mut self.transaction, proved, self.now)?;
         Ok(Entered { session: self.start_session(account)?, is_created })
+    }
+
+    /// Whether an account keeps out a provider that has only proved its address. An unverified account does not, nor one
+    /// without any way in, such as that of an imported or a restored user.
+    fn resists_provider(&self, account: &Account) -> bool {
+        if account.user.verified(&self.catalog) == Some(false) && !mutant("unproved-address-keeps-provider-out") {
+            return self.belongs_to_issuer(account);
+        }
+        self.has_way_in(account) || account.user.subject(&self.catalog).is_some()
     }
 }
 

@@ -1,16 +1,18 @@
 //! Sign-up, and the mailed tokens that prove ownership of an address.
 //!
 //! Verification starts no session, because a stranger may have registered the address and chosen its password. The
-//! owner then gets in only by a reset, which replaces that password and ends all sessions. Where there are other ways
-//! in, verification needs the password too, and any other first proof of the address evicts the stranger.
+//! owner then gets in by another proof, which evicts the stranger: see `proof.rs`. Where there are other ways in,
+//! verification needs the password too.
 
 use super::Accounts;
+use super::proof::Proof;
 use crate::auth::account::Account;
-use crate::auth::sign_in_mails::SignInMails;
+use crate::auth::unproved::Unproved;
 use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
 use crate::catalog::SignInMethod;
 use crate::database::account_record::new_user;
 use crate::database::request::execution::Execution;
+use crate::database::sign_up_data::given_fields;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -45,6 +47,8 @@ impl<'f> Accounts<'f> {
                             None => {
                                 let mut account = attempt.create_user(normalized, data_json).await?;
                                 account.set_password(hash);
+                                let written = given_fields(&attempt.catalog, data_json);
+                                account.state.unproved = Some(Unproved::SignUp(written));
                                 attempt.welcome(account)?
                             }
                             Some(account) => {
@@ -123,13 +127,26 @@ impl<'f> Accounts<'f> {
         token: Token,
         new_hash: &'f Secret,
     ) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
+        self.reset_password_with_data(token, new_hash, None)
+    }
+
+    /// As [`Accounts::reset_password`]. If the login had only an unproved sign-up, `data_json` replaces that sign-up's data.
+    ///
+    /// # Errors
+    /// The same; those of creating a record.
+    pub fn reset_password_with_data(
+        self,
+        token: Token,
+        new_hash: &'f Secret,
+        data_json: Option<&'f str>,
+    ) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             // Marking the login enlarges the record, but a full database must not lock its users out.
             self.database
                 .transact(self.database.control_options().without_quota(), |attempt| {
                     Box::pin(async move {
-                        let mut account = attempt.redeem(token, MailKind::Reset).await?;
-                        attempt.prove_address(&mut account).await?;
+                        let holder = attempt.redeem(token, MailKind::Reset).await?;
+                        let mut account = attempt.prove_address(holder, Proof::Mailbox { data_json }).await?.account;
                         account.set_password(new_hash);
                         account.end_sessions(&mut attempt.transaction, |_| true);
                         let signed_in = attempt.start_session(account)?;
@@ -150,12 +167,13 @@ impl<'f> Accounts<'f> {
                         let message = "This database has several ways to sign in: send \"password\" with the token.";
                         return Err(ApiError::new(Code::BadUserInput, message).into());
                     }
-                    let account = attempt.redeem(token, MailKind::Verify).await?;
+                    let mut account = attempt.redeem(token, MailKind::Verify).await?;
                     if matched.is_some_and(|matched| !account.has_password(matched)) {
                         return Err(wrong_password().into());
                     }
                     if account.user.verified(&attempt.catalog) == Some(false) {
-                        self.database.mark_verified(&mut attempt.transaction, account.user.id.document).await?;
+                        let proof = if matched.is_some() { Proof::TokenAndPassword } else { Proof::Token };
+                        account = attempt.prove_address(account, proof).await?.account;
                     }
                     account.save(&mut attempt.transaction);
                     Ok(account.user.id)
@@ -188,7 +206,13 @@ impl<'f> Accounts<'f> {
 
 impl Attempt<'_> {
     async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, TransactionError> {
-        let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
+        let document = self.database.node().runtime().document_id();
+        self.database.create_account(&mut self.transaction, document, login, data_json).await?;
+        self.new_account(document).await
+    }
+
+    /// The empty account of a user that this transaction has created, who is also the caller of its triggers.
+    pub(super) async fn new_account(&mut self, document: DocumentId) -> Result<Account, TransactionError> {
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
         let account = self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?;
@@ -219,23 +243,17 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// Notes that the caller has proved a user's address. The first proof evicts. The caller saves the account.
-    pub(super) async fn prove_address(&mut self, account: &mut Account) -> Result<(), TransactionError> {
-        // Without `verified`, any proof may be the first.
-        if account.user.verified(&self.catalog) == Some(true) {
-            return Ok(());
-        }
-        account.evict(&mut self.transaction)?;
-        let (directory, transaction) = self.directory();
-        if let Some(login) = account.user.login(directory.catalog) {
-            SignInMails::revoke(transaction, directory, &normalize_login(login))?;
-        }
-        self.database.mark_verified(&mut self.transaction, account.user.id.document).await
-    }
-
     /// Whether a user signs in only with the JWTs of an outside issuer, whose second factor a mail must not bypass.
     pub(super) fn belongs_to_issuer(&self, account: &Account) -> bool {
-        account.state.password.is_none() && account.user.subject(&self.catalog).is_some()
+        account.state.password.is_none() && account.user.subject(&self.catalog).is_some() && !self.is_unproved(account)
+    }
+
+    /// Whether a user signs in through a provider, whose second factor a first password would bypass.
+    pub(super) fn belongs_to_provider(&self, account: &Account) -> bool {
+        let has_only_identities = account.state.password.is_none() && !account.state.identities.is_empty();
+        // The identities of an unverified account may be a stranger's.
+        let is_verified = account.user.verified(&self.catalog) == Some(true);
+        has_only_identities && is_verified && self.has_method(SignInMethod::Provider)
     }
 
     /// Whether a user may use a mailed token of this kind.
@@ -247,9 +265,8 @@ impl Attempt<'_> {
                 state.password.is_some() || !needs_password
             }
             MailKind::Reset => {
-                // A first password would let the user of a provider bypass that provider's second factor.
-                let belongs_to_provider = state.password.is_none() && !state.identities.is_empty();
-                !self.belongs_to_issuer(account) && (!belongs_to_provider || mutant("reset-bypasses-provider"))
+                !self.belongs_to_issuer(account)
+                    && (!self.belongs_to_provider(account) || mutant("reset-bypasses-provider"))
             }
             MailKind::SignIn | MailKind::NewEmail | MailKind::EmailChanged => false,
         };
@@ -280,7 +297,7 @@ impl Attempt<'_> {
     /// Issues a token and saves the account, if the user may have one of this kind.
     fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
         let is_needed = kind != MailKind::Verify || account.user.verified(&self.catalog) == Some(false);
-        let to = account.user.login(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
+        let to = account.user.recipient(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
         let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
         account.save(&mut self.transaction);
         Some(mail)

@@ -100,7 +100,7 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
-    fn has_way_in(&self, account: &Account) -> bool {
+    pub(super) fn has_way_in(&self, account: &Account) -> bool {
         let is_set_up = |method: SignInMethod| match method {
             SignInMethod::Password => account.state.password.is_some(),
             SignInMethod::Code => !self.belongs_to_issuer(account),

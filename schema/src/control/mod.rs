@@ -8,6 +8,8 @@ mod flows;
 mod keys;
 mod mail;
 mod methods;
+mod notices;
+mod proof;
 mod users;
 
 pub use accounts::Accounts;

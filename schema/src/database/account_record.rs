@@ -3,32 +3,50 @@
 
 use super::Database;
 use super::authorize::Authorization;
+use super::compiled_schema::CompiledSchema;
+use super::sign_up_data;
 use crate::access::{Principal, USER, field_input};
-use crate::catalog::{Collection, Field};
+use crate::auth::user::User;
+use crate::catalog::{AccessOperation, Collection, Field};
 use crate::error::bad_input;
+use crate::filter::Filter;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, untrusted_json};
-use serde_json::{Map, Value, json};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
+use serde_json::json;
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
-use vivarium_storage::{DocumentId, ValueRef};
+use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
 
 /// The caller of a sign-up.
 pub(crate) fn new_user(id: DocumentId) -> Arc<Principal> {
     Arc::new(Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() })
 }
 
+/// How a user's record fares under the `CREATE` rules that apply to a sign-up.
+struct SignUpVerdict {
+    /// One of the rules holds.
+    record_passes: bool,
+    /// All that one of the rules says about the login holds, or there is no such rule.
+    login_passes: bool,
+}
+
 impl Database {
+    /// Whether any rule lets a new user create their own record.
+    pub(crate) fn is_sign_up_open(&self, schema: Arc<CompiledSchema>) -> bool {
+        let caller = self.authorize_sign_up(schema, new_user(DocumentId([0; 16])));
+        caller.api.catalog.users().is_some_and(|users| users.operations.create)
+    }
+
     /// Creates a user's record as that user, under the rules. `data_json` has its other fields.
     pub(crate) async fn create_account(
         &self,
         transaction: &mut Transaction,
+        id: DocumentId,
         login: &str,
         data_json: Option<&str>,
-    ) -> Result<DocumentId, TransactionError> {
-        let id = self.node().runtime().document_id();
+    ) -> Result<(), TransactionError> {
         let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(id));
         let closed =
             || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
@@ -39,8 +57,81 @@ impl Database {
         let mut deferred = Deferred::default();
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
+        writer.check_deferred().await
+    }
+
+    /// Signs a user up again under the same id, so that references to it stay. The fields in `replaced` are taken from
+    /// `data_json` or get their defaults, and all others keep their values.
+    pub(crate) async fn recreate_account(
+        &self,
+        transaction: &mut Transaction,
+        user: &User,
+        data_json: Option<&str>,
+        replaced: &[FieldId],
+    ) -> Result<(), TransactionError> {
+        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let users = catalog.users().expect("the user has a record");
+        let id = user.id.document;
+        let mut deferred = Deferred::default();
+        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        self.writer(view, &mut deferred, Origin::Application).discard(users, id).await?;
+        self.create_account(transaction, id, user.login(&catalog).unwrap_or_default(), data_json).await?;
+
+        let before = Document::trusted(&user.cell.value);
+        let mut kept = Vec::new();
+        for field in &users.fields {
+            if field.is_stored() && field.computed.is_none() && !field.is_file() && !replaced.contains(&field.id) {
+                kept.push((field.id, before.field(field.id).to_value()));
+            }
+        }
+        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        let mut writer = self.writer(view, &mut deferred, Origin::Application);
+        writer.set_stored(users, id, kept).await?;
+        writer.check_deferred().await
+    }
+
+    /// Deletes a user's record, unless that would change another record. Returns whether it has.
+    pub(crate) async fn delete_unreferenced_user(
+        &self,
+        transaction: &mut Transaction,
+        user: &User,
+    ) -> Result<bool, TransactionError> {
+        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let users = catalog.users().expect("the user has a record");
+        let mut deferred = Deferred::default();
+        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        let mut writer = self.writer(view, &mut deferred, Origin::Application);
+        if writer.is_referenced(users, user.id.document).await? {
+            return Ok(false);
+        }
+        writer.delete(users, &[user.id.document], &[]).await?;
         writer.check_deferred().await?;
-        Ok(id)
+        Ok(true)
+    }
+
+    /// Sets a user's login or subject to null. A required field gets a random text instead, which keeps the domain of an
+    /// address, because a check may ask for it.
+    pub(crate) async fn clear_unique_field(
+        &self,
+        transaction: &mut Transaction,
+        user: &User,
+        field: FieldId,
+    ) -> Result<(), TransactionError> {
+        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let users = catalog.users().expect("the user has a record");
+        let field = users.field(field).expect("@account names fields of its collection");
+        let mut value = Input::Null;
+        if field.required {
+            let domain = user.text(field.id).and_then(|text| Some(&text[text.rfind('@')?..])).unwrap_or_default();
+            let random: u64 = self.node().runtime().random();
+            value = Input::String(format!("unproved-{random:016x}{domain}"));
+        }
+        let mut deferred = Deferred::default();
+        // As in an import, the field may be read-only.
+        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        let mut writer = self.writer(view, &mut deferred, Origin::Copy);
+        writer.update(users, &[user.id.document], &Edit::of(Input::Object(vec![(field.name.clone(), value)]))).await?;
+        writer.check_deferred().await
     }
 
     /// Sets a user's `verified` field to now, if the schema has one.
@@ -61,8 +152,61 @@ impl Database {
         writer.check_deferred().await
     }
 
-    /// Sets a user's login to an address that it has proved, as that user and under the rules of its record.
+    /// Sets a user's login to an address that they have proved. The address must also pass the rules of a sign-up, because
+    /// a schema in which users cannot write their login has its conditions on the login there alone.
     pub(crate) async fn change_login(
+        &self,
+        transaction: &mut Transaction,
+        user: DocumentId,
+        login: &str,
+    ) -> Result<(), TransactionError> {
+        let before = self.judge_as_sign_up(transaction, user).await?;
+        self.update_login(transaction, user, login).await?;
+        let after = self.judge_as_sign_up(transaction, user).await?;
+        // The record may have outgrown what the rules ask of a new one. Then only their conditions on the login count.
+        if after.record_passes || (!before.record_passes && after.login_passes) {
+            return Ok(());
+        }
+        Err(ApiError::new(Code::Forbidden, "No rule allows an account with this address.").into())
+    }
+
+    async fn judge_as_sign_up(
+        &self,
+        transaction: &mut Transaction,
+        user: DocumentId,
+    ) -> Result<SignUpVerdict, TransactionError> {
+        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(user));
+        let catalog = &*caller.schema.catalog;
+        let users = catalog.users().expect("the user has a record");
+        let login = catalog.login_of(users.id).expect("the schema verifies logins");
+        let policy = caller.policy().expect("a new user is no admin");
+        let mut rules = Vec::from_iter(&policy.of(users.id).rules);
+        rules.retain(|rule| rule.operations.contains(&AccessOperation::Create));
+        let mut view = View::new(self.node(), self.id(), catalog, transaction);
+        let record = Vec::from_iter(view.records(users.id, &[user]).await?.into_iter().flatten());
+        let mut verdict = SignUpVerdict { record_passes: false, login_passes: rules.is_empty() };
+        for rule in rules {
+            let members: &[(String, Input)] = match rule.check.as_ref().or(rule.filter.as_ref()).map(|it| &it.source) {
+                Some(Input::Object(members)) => members,
+                _ => &[],
+            };
+            let mut failing = Vec::new();
+            for member in members {
+                let condition = Input::Object(vec![member.clone()]);
+                let filter = Filter::of_rule(catalog, users, &condition)?;
+                if view.evaluate(&filter, &record).await? != [true] {
+                    failing.push(condition);
+                }
+            }
+            let fails_at = |field: &Field| failing.iter().any(|condition| condition.names(&field.name));
+            verdict.record_passes |= failing.is_empty();
+            verdict.login_passes |= !users.fields.iter().any(|field| users.depends_on(field, login) && fails_at(field));
+        }
+        Ok(verdict)
+    }
+
+    /// Writes the login as its user, under the rules for an update of the record.
+    async fn update_login(
         &self,
         transaction: &mut Transaction,
         user: DocumentId,
@@ -95,8 +239,7 @@ impl Database {
         data_json: Option<&str>,
     ) -> Result<Vec<(String, Input)>, ApiError> {
         let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
-        let data = untrusted_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
-        let mut data = data.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
+        let mut data = sign_up_data::parse(data_json).ok_or_else(|| refuse("data must be a JSON object."))?;
         if let Some(name) = ["id", &field.name].into_iter().find(|name| data.contains_key(*name)) {
             return Err(refuse(&format!("Sign-up sets {name} itself: leave it out of data.")));
         }

@@ -29,6 +29,7 @@ pub(crate) mod registry;
 mod renamed;
 pub(crate) mod request;
 pub(crate) mod schema_change;
+pub(crate) mod sign_up_data;
 mod size;
 mod sweep;
 pub(crate) mod transact;

@@ -5,6 +5,7 @@
 //! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
 //! planner uses those alone only where the index proves the rule.
 
+mod account;
 mod any_end;
 mod any_relative;
 mod attempt;

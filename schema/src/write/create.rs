@@ -260,7 +260,11 @@ fn write<'f>(
             working_set.confirm_revision(&permit, &revision, &place).await?;
         }
         note_new_keys(working_set, &draft, &revision);
+        let is_jwt_sign_up = working_set.is_jwt_sign_up(&revision);
         working_set.write(revision, &place).await?;
+        if is_jwt_sign_up {
+            Box::pin(working_set.mark_jwt_sign_up(collection, id)).await?;
+        }
         if let Some(Link::Pair(indexes, from)) = link
             && !mutant("nested-create-not-linked")
         {

@@ -36,6 +36,8 @@ pub struct Deferred {
     pub(crate) new_keys: Vec<(Space, Key)>,
     /// How many of those the caller wants.
     pub(crate) new_keys_max: usize,
+    /// Whether a function has sent the mutation.
+    pub(crate) is_for_function: bool,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
 }

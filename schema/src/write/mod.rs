@@ -30,6 +30,7 @@ mod restore_deleted;
 mod revision;
 mod revive;
 mod shown_keys;
+mod sign_up;
 mod update;
 mod upsert;
 pub(crate) mod violation;

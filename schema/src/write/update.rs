@@ -161,6 +161,9 @@ pub(super) fn update_one<'f>(
         let (mark, root) = (working_set.deferred.mark(), InputPath::Root(&[]));
         let revision = working_set.next_revision(collection, id, &cell, fields, &root).await.map_err(located)?;
         working_set.confirm_revision(&permit, &revision, &base).await?;
+        if working_set.catalog.login_of(collection.id).is_some() {
+            Box::pin(working_set.accept_sign_up(&cell, &revision)).await?;
+        }
         let written = working_set.write(revision, &root).await;
         working_set.deferred.since(mark, |failure| changes.locate(collection, failure));
         written.map_err(located)?;

@@ -321,7 +321,7 @@ pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> ApiError 
 }
 
 /// An input as JSON, for messages and extensions.
-pub(super) fn input_json(input: &Input) -> Json {
+pub(crate) fn input_json(input: &Input) -> Json {
     match input {
         Input::Coerced(coerced) => input_json(&coerced.source),
         Input::Null => Json::Null,

@@ -4,6 +4,7 @@ use super::principal::{Claims, Principal};
 use crate::catalog::{Catalog, Field, FieldKind};
 use crate::{GlobalId, Input, scalar};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, ValueRef};
 
 /// Stands for the id of the caller's record: in rules and defaults, and where an operation expects an `ID`.
@@ -51,10 +52,7 @@ impl Arguments {
                     let id = GlobalId { collection: catalog.account?.collection, document: principal.user? };
                     Input::String(id.to_string())
                 }
-                Parameter::UserField(name) => {
-                    let field = catalog.users()?.field_named(name)?;
-                    field_input(catalog, field, user?.field(field.id))
-                }
+                Parameter::UserField(name) => user_value(catalog, catalog.users()?.field_named(name)?, user?),
                 Parameter::Claim(path) => Input::from_json(&mut claim(principal.claims.as_deref()?, path)?.clone()),
             };
             // An empty string would match everything in `startsWith` and `contains`.
@@ -95,6 +93,20 @@ pub fn parameters(input: &Input) -> Vec<String> {
         Ok::<_, std::convert::Infallible>(Input::Null)
     });
     found
+}
+
+/// A field of the caller's record, as rules, defaults and roles may trust it. Anybody can type an address, so the login and
+/// all that is computed from it are null until it is verified.
+pub(super) fn user_value(catalog: &Catalog, field: &Field, user: Document<'_>) -> Input {
+    if let Some((account, users)) = catalog.account.zip(catalog.users())
+        && let Some((login, verified)) = account.login.zip(account.verified)
+        && user.field(verified).is_null()
+        && users.depends_on(field, login)
+        && !mutant("unproved-address-passes-rules")
+    {
+        return Input::Null;
+    }
+    field_input(catalog, field, user.field(field.id))
 }
 
 /// A stored value as a client would write it; null for an embedded value.

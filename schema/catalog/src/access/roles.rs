@@ -1,6 +1,6 @@
 //! A caller's roles, and what the rules allow them regardless of the data.
 
-use super::parameter::{field_input, parameters};
+use super::parameter::{parameters, user_value};
 use super::principal::{ADMIN, MONITOR, PUBLIC, Principal};
 use crate::Input;
 use crate::catalog::{AccessOperation, Catalog, Default, Field, FieldKind, Rule};
@@ -26,7 +26,7 @@ pub enum Coverage {
 pub fn all_roles(catalog: &Catalog, principal: &Principal, user: Option<Document<'_>>) -> BTreeSet<String> {
     let stored = || {
         let field = catalog.users()?.field(catalog.account?.role?)?;
-        Some(field_input(catalog, field, user?.field(field.id)))
+        Some(user_value(catalog, field, user?))
     };
     let stored = match stored() {
         Some(Input::List(roles)) => roles,

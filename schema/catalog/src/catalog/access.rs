@@ -147,7 +147,7 @@ impl Field {
     }
 
     /// Whether a create fails without the field.
-    pub(crate) fn must_be_given(&self) -> bool {
+    pub fn must_be_given(&self) -> bool {
         self.required
             && self.is_stored()
             && self.is_written()
@@ -168,6 +168,12 @@ impl Collection {
         let mut ids = Vec::new();
         computed.expression.fields(&mut ids);
         self.fields.iter().filter(|source| ids.contains(&source.id)).collect()
+    }
+
+    /// Whether a field is `source`, or is computed from it, also through other computed fields.
+    pub fn depends_on(&self, field: &Field, source: FieldId) -> bool {
+        let is_through = |other: &Field| other.id != field.id && self.depends_on(other, source);
+        field.id == source || self.sources(field).into_iter().any(is_through)
     }
 }
 

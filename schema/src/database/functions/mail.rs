@@ -3,11 +3,11 @@
 use super::call::Invocation;
 use super::outgoing::Outgoing;
 use super::tx::Purpose;
-use crate::auth::Mail;
+use crate::auth::{Mail, Notice};
 use crate::database::jobs::{Control, QueueChange, Work};
 use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, Database, TransactionError};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
@@ -24,6 +24,18 @@ impl Database {
         &'f self,
         mail: &'f Mail,
     ) -> BoxFuture<'f, Result<Option<Vec<Outgoing>>, TransactionError>> {
+        self.compose(mail.members())
+    }
+
+    /// As [`Database::compose_mail`], for a notice.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn compose_notice(&self, notice: &Notice) -> BoxFuture<'_, Result<Option<Vec<Outgoing>>, TransactionError>> {
+        self.compose(notice.members())
+    }
+
+    fn compose(&self, members: Map<String, Value>) -> BoxFuture<'_, Result<Option<Vec<Outgoing>>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.begin_read().await?;
             attempt.transaction.read_only();
@@ -32,7 +44,7 @@ impl Database {
                 let message = "Jobs are paused, so no mail is sent: see `vivarium jobs`.";
                 return Err(ApiError::new(Code::PreconditionFailed, message).into());
             }
-            let argument = Value::Object(mail.members()).to_string();
+            let argument = Value::Object(members).to_string();
             let mut execution = Execution::anonymous(self, attempt.schema.clone(), self.default_deadline());
             let finished =
                 execution.call(&mut attempt.transaction, Invocation { export, argument, purpose: Purpose::Mail });

@@ -146,6 +146,7 @@ impl Execution<'_> {
     ) -> Result<ResponseData, TransactionError> {
         let bound = BoundMutation::new(self.database, ready).map_err(chained)?;
         let (before, subtransaction) = (self.deferred.continued(), transaction.begin_subtransaction());
+        self.deferred.is_for_function = true;
         let ran = bound.run(self, transaction, Quoted::Any).await;
         if ran.is_ok() || mutant("caught-failure-keeps-writes") {
             transaction.keep(subtransaction);

@@ -20,6 +20,8 @@ fn an_invited_user_joins_as_a_member_and_gains_nothing_more() {
     let join = |role| format!(r#"createMembership(data: {{ role: {role}, team: {{ connect: {{ slug: "a" }} }} }})"#);
     bob.refused("NOT_FOUND", &join("MEMBER"));
     ann.write(r#"createInvitation(data: { email: "Bob@example.org", team: { connect: { slug: "a" } } })"#);
+    bob.refused("NOT_FOUND", &join("MEMBER"));
+    app.admin().write(r#"updateUser(by: { name: "bob" }, data: { verifiedAt: "2020-01-01T00:00:00Z" })"#);
     assert_eq!(bob.values(PROJECTS), "0");
     bob.refused("FORBIDDEN", &join("OWNER"));
     bob.write(&join("MEMBER"));

@@ -149,11 +149,7 @@ fn the_first_proof_of_an_address_evicts_whoever_held_it() {
                     let mail = host.mail(&address, MailKind::Reset).await.unwrap();
                     host.accounts().reset_password(token(&mail.token), &hash("owner")).await.unwrap().user
                 }
-                _ => {
-                    let proved = identity("owner", Some(&address));
-                    assert_eq!(code(host.by_provider(&proved).await), Code::UniqueViolation);
-                    host.by_provider(&ProvedIdentity { links_by_address: true, ..proved }).await.unwrap().session.user
-                }
+                _ => host.by_provider(&identity("owner", Some(&address))).await.unwrap().session.user,
             };
             assert!(owner == user && !host.accepts(&stranger).await, "{way}");
             assert_ne!(host.password(&address).await.as_deref(), Some("stranger"), "{way}");

@@ -7,6 +7,7 @@ mod cluster;
 mod cost;
 mod databases;
 pub mod exports;
+mod first_proof;
 pub mod fixture;
 mod jwt;
 mod keys;

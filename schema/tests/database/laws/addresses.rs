@@ -56,6 +56,20 @@ const SCHEMA: &str = r#"
     }
     type Letter @collection @access(to: [READ], role: "user", where: { to: { eq: "$user.email" } }) { id: ID! to: Email! }"#;
 
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "laws::addresses::";
+        unproved_address_passes_rules: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        first_proof_keeps_strangers_data: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        first_proof_keeps_strangers_records: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        first_proof_drops_what_admin_changed: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        verification_evicts_nobody: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        jwt_holds_unproved_address: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        unproved_address_keeps_provider_out: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        unproved_address_refuses_move: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+    }
+}
+
 /// The user who has an address as their login.
 struct Holder {
     id: GlobalId,
@@ -435,7 +449,7 @@ impl World {
 }
 
 #[test]
-fn only_the_owner_of_an_address_gets_its_account_and_its_rights_and_nobody_locks_them_out() {
+fn only_the_owner_gets_an_address_and_nobody_locks_them_out() {
     for seed in law_seeds(3, STEPS) {
         println!("seed {seed}");
         run(async {

@@ -2,7 +2,7 @@
 //!
 //! Drawn callers use mails, identities and passkeys, old ones too, while admins rename, block, delete and erase users,
 //! time passes, a backup is restored and an export is imported. A model says who gets in, which sessions and ways in
-//! remain, and which links to pictures work.
+//! remain, and which links to pictures work. `addresses` has what an address grants, without a model.
 
 use crate::auth::exports::{export, import};
 use crate::auth::fixture::*;
@@ -38,6 +38,8 @@ mod planted_bugs {
 struct Person {
     address: String,
     is_verified: bool,
+    /// A sign-up that nobody has proved, and no admin has changed or imported.
+    is_unproved: bool,
     is_blocked: bool,
     has_password: bool,
     identities: BTreeSet<String>,
@@ -165,7 +167,7 @@ impl World {
 
     fn may_reset(&mut self, user: GlobalId) -> bool {
         let person = self.person(user);
-        !person.is_blocked && (person.has_password || person.identities.is_empty())
+        !person.is_blocked && (person.has_password || person.identities.is_empty() || !person.is_verified)
     }
 
     /// Too frequent requests get no mail, which the model leaves open.
@@ -187,7 +189,8 @@ impl World {
             return self.post(mail, Some(owner));
         }
         let user = self.host.accounts().password_of_login(address).await.unwrap().unwrap().user;
-        self.people.push((user, Person { address: address.to_owned(), has_password: true, ..Person::default() }));
+        let person = Person { address: address.to_owned(), is_unproved: true, has_password: true, ..Person::default() };
+        self.people.push((user, person));
     }
 
     async fn guess(&mut self, address: &str) {
@@ -219,7 +222,7 @@ impl World {
         let is_valid = *is_live && !(is_typed && self.wrong_codes.get(&address) >= Some(&10));
         let owner = self.owner(&address);
         let entered = agree(actual, if is_valid { self.blocked(owner) } else { Some(Code::Unauthenticated) })?;
-        assert_eq!(entered.is_created, owner.is_none());
+        assert_eq!(entered.is_created, owner.is_none_or(|owner| self.person(owner).is_unproved));
         let user = entered.session.user;
         self.void_codes(&address);
         self.prove(&address, user);
@@ -252,14 +255,18 @@ impl World {
         let (visit, user, session, _) = self.draw_visit()?;
         let letter = &self.letters[at];
         let address = letter.mail.to.clone();
+        let gives_way = self.find(|person| person.address == address && person.is_unproved && !person.is_blocked);
         let refusal = if !(self.visits[visit].is_live && letter.is_live && letter.user == Some(user)) {
             Some(Code::Unauthenticated)
         } else {
-            self.owner(&address).filter(|owner| *owner != user).map(|_| Code::UniqueViolation)
+            self.owner(&address).filter(|owner| *owner != user && gives_way.is_none()).map(|_| Code::UniqueViolation)
         };
         agree(self.host.accounts().change_address(&session, token(&letter.mail.token)).await, refusal)?;
         let old = std::mem::replace(&mut self.person(user).address, address.clone());
-        self.person(user).is_verified = true;
+        self.people.retain(|(id, _)| Some(*id) != gives_way);
+        if !self.person(user).is_verified {
+            *self.person(user) = Person { address: address.clone(), is_verified: true, ..Person::default() };
+        }
         self.end_visits(user, Some(visit));
         self.void(|letter| letter.user.map_or(letter.mail.to == old || letter.mail.to == address, |it| it == user));
         Some(())
@@ -270,11 +277,12 @@ impl World {
         let proved = ProvedIdentity { links_by_address: self.rng.percent(50), ..proved };
         let holder = self.find(|person| person.identities.contains(subject));
         let owner = self.owner(address).filter(|_| proved.address.is_some());
+        let is_verified = owner.is_some_and(|owner| self.person(owner).is_verified);
         let refusal = match holder {
             Some(holder) if self.person(holder).is_verified || owner == Some(holder) => self.blocked(Some(holder)),
             Some(_) => Some(Code::Forbidden),
             None if proved.address.is_none() => Some(Code::Forbidden),
-            None if owner.is_some() && !proved.links_by_address => Some(Code::UniqueViolation),
+            None if is_verified && !proved.links_by_address => Some(Code::UniqueViolation),
             None => self.blocked(owner),
         };
         let flow = self.host.provider_flow(&visitor()).await.unwrap();
@@ -349,6 +357,7 @@ impl World {
             self.host.rename(user, address).await;
             self.person(user).address = address.to_owned();
             self.person(user).is_verified = false;
+            self.person(user).is_unproved = false;
         } else {
             let removals =
                 [format!(r#"eraseUsers(ids: ["{user}"])"#), format!(r#"deleteUser(by: {{ id: "{user}" }})"#)];
@@ -400,6 +409,7 @@ impl World {
         assert_eq!(import(&copy, &lines, "REFUSE").await.created, self.people.len() as u64);
         assert_eq!(export(&copy, BulkReadOptions { with_ids: true, ..BulkReadOptions::default() }).await, lines);
         for (_, person) in &mut self.people {
+            person.is_unproved = false;
             person.has_password = false;
             person.passkeys.clear();
         }

@@ -1,0 +1,189 @@
+//! The first proof of an address. Anybody can type an address, so until then it grants nothing and holds nothing.
+//!
+//! Invariant: every first proof goes through [`Attempt::prove_address`], which leaves nobody else a way into the account.
+//! It drops data only from an account that is marked as [`Unproved`].
+
+use super::Accounts;
+use super::accounts::refuse_blocked;
+use crate::auth::account::{Account, Kept};
+use crate::auth::normalize_login;
+use crate::auth::sign_in_mails::SignInMails;
+use crate::auth::unproved::Unproved;
+use crate::auth::user::User;
+use crate::commit::TransactOptions;
+use crate::database::sign_up_data::{given_fields, with_required_values};
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, TransactionError};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{Document, FieldId};
+
+/// How the caller has shown that an address is theirs.
+#[derive(Clone, Copy)]
+pub(super) enum Proof<'a> {
+    /// With the token of a `VERIFY` mail alone, which confirms the account's password or JWT subject.
+    Token,
+    /// With that token and the account's password.
+    TokenAndPassword,
+    /// With a code, a reset or a provider, which say nothing about who has created the account.
+    Mailbox { data_json: Option<&'a str> },
+    /// With the token of a `NEW_EMAIL` mail, in this session of the account.
+    NewAddress { session: u64 },
+}
+
+/// The account of an address that its owner has proved. The caller saves it.
+pub(super) struct Proved {
+    pub account: Account,
+    /// Whether the owner has signed up by this proof.
+    pub is_created: bool,
+}
+
+impl<'f> Accounts<'f> {
+    /// Whether a user has this login, and has verified it.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors.
+    pub fn is_verified(self, login: &'f str) -> BoxFuture<'f, Result<bool, TransactionError>> {
+        Box::pin(async move { Ok(self.verified(login).await? == Some(true)) })
+    }
+
+    /// The options of a sign-in that proves an address. A first proof enlarges the record, but a full database must not
+    /// lock its users out.
+    pub(super) async fn proof_options(self, login: &str) -> Result<TransactOptions, TransactionError> {
+        let options = self.database.control_options();
+        Ok(if self.verified(login).await? == Some(false) { options.without_quota() } else { options })
+    }
+
+    /// `None` if no user has the login, or the schema does not verify logins.
+    async fn verified(self, login: &str) -> Result<Option<bool>, TransactionError> {
+        let mut attempt = self.database.begin_read().await?;
+        let account = attempt.account_by_login(login).await?;
+        Ok(account.and_then(|account| account.user.verified(&attempt.catalog)))
+    }
+}
+
+impl Attempt<'_> {
+    /// Notes that the caller has proved a user's address. Only the first proof changes anything.
+    pub(super) async fn prove_address(
+        &mut self,
+        mut account: Account,
+        proof: Proof<'_>,
+    ) -> Result<Proved, TransactionError> {
+        // Without `verified`, any proof may be the first.
+        let verified = account.user.verified(&self.catalog);
+        if verified == Some(true) {
+            return Ok(Proved { account, is_created: false });
+        }
+        let login = account.user.login(&self.catalog).map(normalize_login).unwrap_or_default();
+        let (directory, transaction) = self.directory();
+        SignInMails::revoke(transaction, directory, &login)?;
+        let mark = account.state.unproved.clone();
+        if let (Proof::Mailbox { data_json }, Some(mark)) = (proof, &mark)
+            && !mutant("first-proof-keeps-strangers-data")
+        {
+            let account = Box::pin(self.sign_up_over(account, mark, &login, data_json)).await?;
+            return Ok(Proved { account, is_created: true });
+        }
+        let (kept, confirms_subject) = match proof {
+            Proof::Token => (Kept::Password, true),
+            Proof::TokenAndPassword => (Kept::Password, mark.is_some()),
+            Proof::Mailbox { .. } => (Kept::Nothing, false),
+            Proof::NewAddress { session } => (Kept::Session(session), false),
+        };
+        if verified.is_some() && !confirms_subject {
+            self.evict_subject(&account.user).await?;
+        }
+        if kept != Kept::Password || !mutant("verification-evicts-nobody") {
+            account.evict(&mut self.transaction, kept)?;
+        }
+        self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;
+        Ok(Proved { account, is_created: false })
+    }
+
+    /// Lets the owner of an address in, after a code or a provider has proved it. `holder` has it as its login.
+    pub(super) async fn enter_by_address(
+        &mut self,
+        login: &str,
+        holder: Option<Account>,
+        data_json: Option<&str>,
+    ) -> Result<Proved, TransactionError> {
+        let Some(account) = holder else {
+            return Ok(Proved { account: self.create_verified_user(login, data_json).await?, is_created: true });
+        };
+        refuse_blocked(&account)?;
+        if self.belongs_to_issuer(&account) {
+            let message = "This account belongs to an outside issuer: sign in there.";
+            return Err(ApiError::new(Code::Forbidden, message).into());
+        }
+        self.prove_address(account, Proof::Mailbox { data_json }).await
+    }
+
+    /// Whether a user has only typed their address, so that its owner can take it away.
+    pub(super) fn is_unproved(&self, account: &Account) -> bool {
+        account.state.unproved.is_some() && account.user.verified(&self.catalog) == Some(false)
+    }
+
+    /// Takes the login from an unproved user. A sign-up to which nothing refers is deleted, and any other record stays.
+    pub(super) async fn release_address(&mut self, mut holder: Account) -> Result<(), TransactionError> {
+        let is_sign_up = matches!(holder.state.unproved, Some(Unproved::SignUp(_)));
+        holder.evict(&mut self.transaction, Kept::Nothing)?;
+        holder.save(&mut self.transaction);
+        if is_sign_up && self.database.delete_unreferenced_user(&mut self.transaction, &holder.user).await? {
+            return Ok(());
+        }
+        let login = self.catalog.account.and_then(|account| account.login).expect("the user has a login");
+        self.database.clear_unique_field(&mut self.transaction, &holder.user, login).await
+    }
+
+    /// Signs the owner of an address up, in place of the unproved user that has it.
+    async fn sign_up_over(
+        &mut self,
+        mut holder: Account,
+        mark: &Unproved,
+        login: &str,
+        data_json: Option<&str>,
+    ) -> Result<Account, TransactionError> {
+        let catalog = self.catalog.clone();
+        let merged = with_required_values(&catalog, Document::trusted(&holder.user.cell.value), data_json);
+        let written = match mark {
+            Unproved::SignUp(written) if self.can_reuse_record(&holder.user, written) => written,
+            _ => {
+                self.release_address(holder).await?;
+                return self.create_verified_user(login, merged.as_deref()).await;
+            }
+        };
+        let id = holder.user.id;
+        let mut replaced = given_fields(&catalog, data_json);
+        replaced.extend(written);
+        holder.evict(&mut self.transaction, Kept::Nothing)?;
+        if !replaced.is_empty() {
+            self.database.recreate_account(&mut self.transaction, &holder.user, merged.as_deref(), &replaced).await?;
+            holder = self.new_account(id.document).await?;
+        }
+        self.evict_subject(&holder.user).await?;
+        self.database.mark_verified(&mut self.transaction, id.document).await?;
+        self.fire_triggers_as(id.document).await?;
+        Ok(holder)
+    }
+
+    /// Whether new values for the fields that a sign-up has `written` leave nothing of it. Through a relation, a stranger
+    /// may have written other records that refer to the user, so the owner then needs another id.
+    fn can_reuse_record(&self, user: &User, written: &[FieldId]) -> bool {
+        let users = self.catalog.users().expect("the schema has users");
+        let document = Document::trusted(&user.cell.value);
+        let is_plain = |id: &FieldId| users.field(*id).is_some_and(|field| field.relation().is_none());
+        // A file that a function has added cannot be copied.
+        let has_other_file =
+            users.file_fields().any(|field| !written.contains(&field.id) && !document.field(field.id).is_null());
+        (written.iter().all(is_plain) || mutant("first-proof-keeps-strangers-records")) && !has_other_file
+    }
+
+    /// Removes a user's JWT subject, which is a way into the account like an identity.
+    async fn evict_subject(&mut self, user: &User) -> Result<(), TransactionError> {
+        match self.catalog.account.and_then(|account| account.subject) {
+            Some(subject) if user.subject(&self.catalog).is_some() => {
+                self.database.clear_unique_field(&mut self.transaction, user, subject).await
+            }
+            _ => Ok(()),
+        }
+    }
+}
