@@ -79,12 +79,15 @@ const MAILS = {
   SIGN_IN: ['Sign in to the chat', 'Or sign in here:'],
   NEW_EMAIL: ['Confirm your new address', 'Confirm it in a browser in which you are signed in:'],
   EMAIL_CHANGED: ['Your address has changed', 'Your account no longer has this address.'],
+  PASSKEY_ADDED: ['Your account has a new passkey', 'If you did not add it, sign in and remove it.'],
+  IDENTITY_ADDED: ['Your account has a new way to sign in', 'If you did not link it, sign in and remove it.'],
+  USE_PROVIDER: ['Your account has no password', 'Sign in through your provider instead.'],
 };
 
 /** Words the mails of accounts. Under `npm run dev` the terminal shows their codes and tokens too. */
-export function sendMail({ to, kind, token, code }, tx) {
+export function sendMail({ to, kind, token, code, provider }, tx) {
   if (!tx.env.MAIL_FROM) return;
   const [subject, words] = MAILS[kind];
-  const lines = [code && `Your code is ${code}.`, words, token && `${tx.env.SITE}/mail#${kind}=${token}`];
+  const lines = [code && `Your code is ${code}.`, words, provider && `The provider is ${provider}.`, token && `${tx.env.SITE}/mail#${kind}=${token}`];
   tx.send('mail', { json: { from: tx.env.MAIL_FROM, to, subject, text: lines.filter(Boolean).join('\n') } });
 }

@@ -31,6 +31,16 @@ impl Rate {
         Rate { events, period: Duration::from_secs(60) }
     }
 
+    /// 0 is unlimited.
+    pub fn per_hour(events: u32) -> Rate {
+        Rate { events, period: Duration::from_secs(3_600) }
+    }
+
+    /// 0 is unlimited.
+    pub fn per_day(events: u32) -> Rate {
+        Rate { events, period: Duration::from_secs(86_400) }
+    }
+
     /// When the allowance is full again after one more event, or the wait until that event is allowed.
     fn after_event(self, full_at: Option<&Instant>, now: Instant) -> Result<Instant, Duration> {
         let interval = self.period.checked_div(self.events).unwrap_or_default();

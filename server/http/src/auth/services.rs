@@ -19,6 +19,8 @@ pub struct ServiceSettings {
     pub mail_hook: Option<String>,
     /// The file with the secret that signs calls to the hook.
     pub mail_hook_secret_file: Option<PathBuf>,
+    /// Whether the hook or the mail function also gets notices. Code that does not know their kinds might word them wrongly.
+    pub mail_notices: bool,
     /// The issuer of JWTs.
     pub issuer: Option<IssuerSettings>,
     /// Further issuers.
@@ -77,7 +79,7 @@ impl OutsideServices {
             issuers,
             providers,
             passkeys,
-            mailer: Mailer::new(hooks, Arc::clone(&functions)),
+            mailer: Mailer::new(settings, hooks, Arc::clone(&functions)),
             functions,
         })
     }

@@ -16,6 +16,7 @@ pub(super) struct AuthFile {
     pub admin_key_file: Option<PathBuf>,
     mail_hook: Option<String>,
     mail_hook_secret_file: Option<PathBuf>,
+    mail_notices: bool,
     issuer: Option<IssuerSettings>,
     issuers: Vec<IssuerSettings>,
     providers: BTreeMap<String, ProviderSettings>,
@@ -37,9 +38,16 @@ pub struct AuthSettings {
 impl AuthFile {
     /// The services by database name.
     pub(super) fn services(self) -> Result<BTreeMap<String, ServiceSettings>, &'static str> {
-        let AuthFile { mail_hook, mail_hook_secret_file, issuer, issuers, providers, passkeys, mut databases, .. } =
-            self;
-        let main = ServiceSettings { mail_hook, mail_hook_secret_file, issuer, issuers, providers, passkeys };
+        let mut databases = self.databases;
+        let main = ServiceSettings {
+            mail_hook: self.mail_hook,
+            mail_hook_secret_file: self.mail_hook_secret_file,
+            mail_notices: self.mail_notices,
+            issuer: self.issuer,
+            issuers: self.issuers,
+            providers: self.providers,
+            passkeys: self.passkeys,
+        };
         if main != ServiceSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
             return Err("Both [auth] and [auth.databases.main] configure the database main. Keep one of them.");
         }
@@ -57,6 +65,10 @@ pub struct RateLimitSettings {
     pub sign_ins_per_minute: u32,
     /// The same, for one account.
     pub account_sign_ins_per_minute: u32,
+    /// Mails of one database to unverified addresses. Those to verified addresses, and notices, each have as many.
+    pub mails_per_day: u32,
+    /// Requests for a mail from one address.
+    pub address_mails_per_day: u32,
     /// Requests without a credential from one address.
     pub public_requests_per_second: u32,
     /// Requests of one user.
@@ -96,6 +108,8 @@ impl Default for RateLimitSettings {
             failures_per_minute: 20,
             sign_ins_per_minute: 20,
             account_sign_ins_per_minute: 5,
+            mails_per_day: 10_000,
+            address_mails_per_day: 1_000,
             public_requests_per_second: 50,
             user_requests_per_second: 200,
             uploads_max: 4,

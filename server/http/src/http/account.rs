@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
-    Entered, LinkedIdentity, Mail, MailKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword, Token,
-    normalize_login, wrong_password,
+    Entered, LinkedIdentity, Mail, MailKind, Notice, NoticeKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword,
+    Token, normalize_login, wrong_password,
 };
 use vivarium_schema::catalog::SignInMethod;
 use vivarium_schema::{Code, Database, GlobalId, TransactionError, control};
@@ -125,6 +125,9 @@ impl Accounts<'_> {
             SignedUp::SignedIn(session) => Ok(self.signed_in("sign-up", &session)),
             SignedUp::Pending(mail) => {
                 self.context.audit("sign-up", "awaits verification");
+                // Only now is it known that the schema sends a mail for a sign-up.
+                self.charge(Limit::Mails)?;
+                self.name_provider(email);
                 Ok(self.send(async move { Ok(mail) }))
             }
         }
@@ -160,25 +163,29 @@ impl Accounts<'_> {
 
     async fn set_password(&self, form: NewPassword) -> Result<Response, HttpError> {
         let (passwords, session) = (self.context.service.passwords(), &self.caller.session);
-        match form {
-            NewPassword::Change { new, old } => {
+        let NewPassword { new, old, token, data } = form;
+        match (old, token, data) {
+            (Some(old), None, None) => {
                 self.charge_account(&self.caller.principal.name)?;
                 let stored = self.check_password(old, self.stored().password_of_session(session).await?).await?;
                 self.stored().change_password(session, &stored, &passwords.hash(new).await?).await?;
                 self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
-            NewPassword::First { new } => {
+            (None, None, None) => {
                 self.charge_account(&self.caller.principal.name)?;
                 self.stored().set_first_password(session, &passwords.hash(new).await?).await?;
                 self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
-            NewPassword::Reset { new, token } => {
+            (None, Some(token), data) => {
                 let token = self.mailed_token(&token)?;
-                let reset = self.stored().reset_password(token, &passwords.hash(new).await?).await;
+                let hash = passwords.hash(new).await?;
+                let reset =
+                    self.stored().reset_password_with_data(token, &hash, data.as_deref().map(RawValue::get)).await;
                 Ok(self.signed_in("password.reset", &reset.map_err(|abort| self.token_refused(abort))?))
             }
+            _ => Err(NewPassword::misshapen()),
         }
     }
 
@@ -189,7 +196,11 @@ impl Accounts<'_> {
             MailRequest::Reset { email } => (email, MailKind::Reset),
             MailRequest::SignIn { email } => (self.stored().login_for_code(&email).await?, MailKind::SignIn),
         };
+        self.charge(Limit::Mails)?;
         self.context.audit("mail.requested", "");
+        if kind == MailKind::Reset {
+            self.name_provider(email.clone());
+        }
         let database = self.database.clone();
         Ok(self.send(async move { control::Accounts::of(&database).request_mail(&email, kind).await }))
     }
@@ -214,6 +225,7 @@ impl Accounts<'_> {
         match form {
             NewAddress::Request { email } => {
                 self.charge_account(&self.caller.principal.name)?;
+                self.charge(Limit::Mails)?;
                 let mail = self.stored().request_address(session, &email).await?;
                 self.context.audit("email.requested", &self.caller.loggable_name());
                 Ok(self.send(async move { Ok(mail) }))
@@ -272,7 +284,12 @@ impl Accounts<'_> {
 
     fn token_refused(&self, abort: TransactionError) -> HttpError {
         let refusal = HttpError::from(abort);
-        self.context.audit("token.refused", &refusal.message);
+        if refusal.code == Code::Unauthenticated {
+            self.context.audit("token.refused", &refusal.message);
+        } else {
+            // Its message may quote `data`.
+            self.context.audit("token.refused", &format!("status {}", refusal.status.as_u16()));
+        }
         refusal
     }
 
@@ -304,6 +321,25 @@ impl Accounts<'_> {
             self.context.audit("mail.dropped", reason);
         }
         self.empty(StatusCode::ACCEPTED)
+    }
+
+    /// Tells the user of a login which provider they sign in with, if they have no password to reset.
+    fn name_provider(&self, login: String) {
+        let database = self.database.clone();
+        self.notify(async move { control::Accounts::of(&database).provider_notice(&login).await });
+    }
+
+    /// Tells a user that their account has a new way in, which an intruder may have added.
+    pub(super) fn announce(&self, user: GlobalId, kind: NoticeKind) {
+        let database = self.database.clone();
+        self.notify(async move { control::Accounts::of(&database).notice(user, kind).await });
+    }
+
+    fn notify(&self, notice: impl Future<Output = Result<Option<Notice>, TransactionError>> + Send + 'static) {
+        let mailer = &self.context.service.services().mailer;
+        if let Err(reason) = mailer.notify(&self.caller.database_name, self.database, notice) {
+            self.context.audit("mail.dropped", reason);
+        }
     }
 
     pub(super) fn signed_in(&self, event: &'static str, session: &SignedIn) -> Response {

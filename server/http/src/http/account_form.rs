@@ -46,15 +46,16 @@ impl Form for SignIn {
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
-pub enum NewPassword {
-    Change { new: Secret, old: Secret },
-    Reset { new: Secret, token: Secret },
-    First { new: Secret },
+#[serde(deny_unknown_fields)]
+pub struct NewPassword {
+    pub new: Secret,
+    pub old: Option<Secret>,
+    pub token: Option<Secret>,
+    pub data: Option<Box<RawValue>>,
 }
 
 impl Form for NewPassword {
-    const SHAPE: &str = r#"the strings "new" and "old", or "new" and "token", or "new" for a first password"#;
+    const SHAPE: &str = r#"the strings "new" and "old", or "new" and "token" and optionally the object "data", or "new" for a first password"#;
 }
 
 #[derive(Deserialize)]

@@ -47,6 +47,7 @@ pub enum Limit<'a> {
     Failures,
     SignIns,
     AccountSignIns(DatabaseId, &'a str),
+    Mails,
     Public,
     User(DatabaseId, &'a str),
     Database { id: DatabaseId, per_second: u32, public: bool },
@@ -59,6 +60,7 @@ impl Limit<'_> {
             Limit::Failures => "rate_limits.failures_per_minute",
             Limit::SignIns => "rate_limits.sign_ins_per_minute",
             Limit::AccountSignIns(..) => "rate_limits.account_sign_ins_per_minute",
+            Limit::Mails => "rate_limits.address_mails_per_day",
             Limit::Public => "rate_limits.public_requests_per_second",
             Limit::User(..) => "rate_limits.user_requests_per_second",
             Limit::Database { .. } => "requestsPerSecond",
@@ -219,6 +221,9 @@ impl<'a> RequestContext<'a> {
             Limit::SignIns => (address, Rate::per_minute(limits.sign_ins_per_minute), "attempts from this address"),
             Limit::AccountSignIns(..) => {
                 (address, Rate::per_minute(limits.account_sign_ins_per_minute), "attempts for this account")
+            }
+            Limit::Mails => {
+                (address, Rate::per_day(limits.address_mails_per_day), "requests for a mail from this address")
             }
             Limit::Public => {
                 (address, Rate::per_second(limits.public_requests_per_second), "requests from this address")

@@ -1,5 +1,6 @@
 //! Mailed tokens through a hook, and the absence of all secrets from logs and files.
 
+use super::outside::{ALL_METHODS, Outside};
 use crate::app::*;
 use crate::harness::cluster::until;
 use crate::harness::{TestDir, stored_bytes, vivarium};
@@ -134,4 +135,72 @@ fn verification_without_a_hook_is_named_at_start_and_in_plans() {
     assert!(plan(&app, &edited).contains("no new user can sign in: set auth.mail_hook"));
     assert!(!plan(&app, &schema).contains("mail_hook") && !plan(&app, SCHEMA).contains("mail_hook"));
     assert!(!plan(&start("info").0, &edited).contains("mail_hook"));
+}
+
+/// Signs in or up with a mailed code.
+fn enter(app: &App, outside: &Outside, email: &str) -> String {
+    app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": email }));
+    let mail = outside.mail();
+    assert_eq!([&mail["to"], &mail["kind"]], [email, "SIGN_IN"]);
+    token(&app.post("/auth/sign-in", None, &json!({ "token": mail["token"] })))
+}
+
+#[test]
+fn notices_reach_only_an_app_that_has_asked_for_them() {
+    for has_notices in [true, false] {
+        let outside = Outside::start();
+        let dir = TestDir::new();
+        let config = outside.config(&dir).replace("[auth]", &format!("[auth]\nmail_notices = {has_notices}"));
+        let app = App::start_in(dir, ALL_METHODS, &config);
+        let session = enter(&app, &outside, ADA);
+        let notice =
+            |kind: &str| json!({ "database": "main", "to": ADA, "kind": kind, "token": "", "provider": "sso" });
+        // The second time, the identity is linked already.
+        for _ in 0..2 {
+            let started = app.post("/auth/start", Some(&session), &json!({ "provider": "sso" })).json();
+            let id_token = outside.id_token(1, started["nonce"].as_str().unwrap(), &json!({}));
+            let body = json!({ "flow": started["flow"], "idToken": id_token });
+            assert_eq!(app.post("/auth/finish", Some(&session), &body).status, 200);
+        }
+        if has_notices {
+            assert_eq!(outside.mail(), notice("IDENTITY_ADDED"));
+        }
+        for (route, body) in [("mail", json!({ "kind": "RESET", "email": ADA })), ("sign-up", login(ADA, PASSWORD))] {
+            assert_eq!(app.post(&format!("/auth/{route}"), None, &body).status, 202);
+            if has_notices {
+                assert_eq!(outside.mail(), notice("USE_PROVIDER"));
+            }
+        }
+        // No other mail is ahead of this code.
+        enter(&app, &outside, "bob@example.com");
+    }
+}
+
+#[test]
+fn mails_to_strangers_are_bounded_and_use_up_none_for_users() {
+    let outside = Outside::start();
+    let dir = TestDir::new();
+    let limits = "[rate_limits]\nmails_per_day = 2\naddress_mails_per_day = 4";
+    let config = outside.config(&dir).replace("[rate_limits]", limits);
+    let app = App::start_in(dir, ALL_METHODS, &config);
+    let request = |email: &str| app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": email }));
+    enter(&app, &outside, ADA);
+    enter(&app, &outside, "bob@example.com");
+    assert_eq!(request("eve@example.com").status, 202);
+    app.await_log("rate_limits.mails_per_day");
+    enter(&app, &outside, ADA);
+    refused(&request(ADA), 429, "RATE_LIMITED");
+}
+
+#[test]
+fn mails_that_await_a_retry_keep_no_other_mail_from_the_hook() {
+    let outside = Outside::start();
+    let app = outside.app();
+    outside.answer("/mail", 422, &json!({}));
+    // One more than a queue holds.
+    for number in 0..65 {
+        let email = format!("{number}@example.com");
+        app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": email }));
+        until("the first attempt arrives", || (outside.mail()["to"] == email).then_some(()));
+    }
 }

@@ -2,6 +2,7 @@
 
 use super::outside::*;
 use crate::app::*;
+use crate::harness::TestDir;
 use crate::instance::{cli, column};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::rand::SystemRandom;
@@ -73,6 +74,20 @@ fn enter(app: &App, outside: &Outside) -> String {
     let started = app.post("/auth/start", None, &json!({ "provider": "sso" })).json();
     let id_token = outside.id_token(1, started["nonce"].as_str().unwrap(), &json!({}));
     token(&app.post("/auth/finish", None, &json!({ "flow": started["flow"], "idToken": id_token })))
+}
+
+#[test]
+fn the_owner_gets_a_notice_of_a_new_passkey() {
+    let outside = Outside::start();
+    let dir = TestDir::new();
+    let config = outside.config(&dir).replace("[auth]", "[auth]\nmail_notices = true");
+    let app = App::start_in(dir, ALL_METHODS, &config);
+    let session = enter(&app, &outside);
+    let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
+    let body = respond(&rcgen::KeyPair::generate().unwrap(), &creation, &creation["options"]["user"]["id"], 0, |_| ());
+    assert_eq!(app.post("/auth/finish", Some(&session), &body).status, 200);
+    let notice = json!({ "database": "main", "to": "ada@example.com", "kind": "PASSKEY_ADDED", "token": "" });
+    assert_eq!(outside.mail(), notice);
 }
 
 #[test]

@@ -134,11 +134,14 @@ export interface HookRequest {
 /** The argument of `@account(mail:)`. */
 export interface Mail {
   to: string;
-  kind: "VERIFY" | "RESET" | "SIGN_IN" | "NEW_EMAIL" | "EMAIL_CHANGED";
-  /** Empty for EMAIL_CHANGED. */
+  /** The last three need the setting `auth.mail_notices`. */
+  kind: "VERIFY" | "RESET" | "SIGN_IN" | "NEW_EMAIL" | "EMAIL_CHANGED" | "PASSKEY_ADDED" | "IDENTITY_ADDED" | "USE_PROVIDER";
+  /** Empty for EMAIL_CHANGED and the kinds after it. */
   token: string;
   /** Eight digits, for SIGN_IN. */
   code?: string;
+  /** The provider's name in the configuration, for IDENTITY_ADDED and USE_PROVIDER. */
+  provider?: string;
 }
 
 /** What a trigger gets for one record. */
