@@ -199,12 +199,17 @@ mod tests {
 
     #[test]
     fn the_steps_of_all_features_are_valid_side_by_side() {
-        let (first, _) = accepted(None, &mut {
+        let (mut first, _) = accepted(None, &mut {
             let mut rng = Rng::stream(1, "all features");
             // It has no steps, and the compiler refuses it beside a tree and a trigger.
             let has_place = |slot: &Slot| slot.feature().name != "expiry";
             move || Design(Slot::all().filter(has_place).map(|slot| (slot, rng.next())).collect())
         });
+        // A workload has no room for the operations of all slots, so only the first collection has these features.
+        for name in ["tree", "checked lineage"] {
+            let slot = Slot::all().filter(|slot| slot.feature().name == name).max().unwrap();
+            assert!(first.0.remove(&slot).is_some());
+        }
         assert!(Drawn { first, next: None }.load().workload().warnings().is_empty());
     }
 
