@@ -66,7 +66,9 @@ impl ChangeStream {
                 Box::pin(refresh_idle_version(database.node(), self.position.version)).await;
             }
             let batch = retrying(|| {
-                database.inner.shared.subscriptions.evaluate(party, self.took, read(subscriber.clone(), self.position))
+                let claim = database.claim_for(&subscriber.request);
+                let batch = read(subscriber.clone(), self.position);
+                database.inner.shared.subscriptions.evaluate(party, claim, self.took, batch)
             })
             .await?;
             let is_empty = batch.is_empty;

@@ -67,8 +67,11 @@ impl LiveQuery {
             self.source = None;
             runtime::sleep(pause_after(self.took)).await;
             let subscriptions = &subscriber.database.inner.shared.subscriptions;
-            let (restarted, message) =
-                retrying(|| subscriptions.evaluate(party, self.took, restart(subscriber.clone(), at_least))).await?;
+            let evaluate = || {
+                let claim = subscriber.database.claim_for(&subscriber.request);
+                subscriptions.evaluate(party, claim, self.took, restart(subscriber.clone(), at_least))
+            };
+            let (restarted, message) = retrying(evaluate).await?;
             if std::mem::replace(self, restarted).digest != self.digest {
                 return Ok(message);
             }

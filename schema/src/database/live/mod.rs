@@ -40,6 +40,7 @@ use subscription_registry::Reservation;
 use tracing::Instrument;
 use vivarium_storage::Version;
 use vivarium_storage::fair_queue::Party;
+use vivarium_storage::meter::Claim;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// A running subscription. Dropping it unsubscribes.
@@ -93,6 +94,11 @@ impl Database {
                 }
             }
         })
+    }
+
+    /// An empty memory claim for a later run of a subscription.
+    fn claim_for(&self, request: &Request) -> Claim {
+        self.untimed_claim().of_visitor(request.visitor_percent)
     }
 
     /// The counters of the subscriptions of all databases of this node.

@@ -226,8 +226,11 @@ impl Query {
                 sometimes("a commit concerns a live query during its pause");
                 runtime::sleep(left).await;
             }
-            let evaluated =
-                retrying(|| subscriptions.evaluate(&party, latest.took, self.clone().refresh(since))).await?;
+            let evaluate = || {
+                let claim = self.database.claim_for(&self.request);
+                subscriptions.evaluate(&party, claim, latest.took, self.clone().refresh(since))
+            };
+            let evaluated = retrying(evaluate).await?;
             let Some(evaluated) = evaluated else { return Ok(()) };
             (latest, reads) = evaluated;
             drop(memory);

@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::{Error, Node};
 use vivarium_storage::fair_queue::{FairQueue, Party, Share};
+use vivarium_storage::meter::Claim;
 use vivarium_storage::runtime;
 
 /// Concurrent evaluations, each of which holds a snapshot and what it has read.
@@ -135,11 +136,12 @@ impl SubscriptionRegistry {
         })
     }
 
-    /// Runs an evaluation in the turn of its party. It gets a task of its own, so that a subscriber that is no longer
-    /// polled holds neither a slot nor a snapshot.
+    /// Runs an evaluation in the turn of its party, under a memory claim. It gets a task of its own, so that a
+    /// subscriber that is no longer polled holds neither a slot nor a snapshot.
     pub(super) fn evaluate<T: Send + 'static>(
         &self,
         party: &Party,
+        claim: Claim,
         expected: Duration,
         work: impl Future<Output = Result<T, Interruption>> + Send + 'static,
     ) -> impl Future<Output = Result<T, Interruption>> {
@@ -160,7 +162,8 @@ impl SubscriptionRegistry {
                 }
                 pending().await
             };
-            let working = runtime::offload(expected, Box::pin(async move { catch_panic(work.as_mut()).await }));
+            let claimed = claim.scope(async move { catch_panic(work.as_mut()).await });
+            let working = runtime::offload(expected, Box::pin(claimed));
             let caught = race(pin!(working), pin!(step_aside)).await;
             // The subscriber may have left.
             let _ = send.send(caught.unwrap_or_else(|panic| Err(panic.into())));
