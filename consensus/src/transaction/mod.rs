@@ -40,7 +40,7 @@ use crate::rpc::RowLocks;
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::{ReadPurpose, RoutedReader};
-use read_budget::{DOCUMENTS_AT_ONCE, KEYS_AT_ONCE, PIECE_BYTES, ReadBudget, StartedRead};
+use read_budget::{KEYS_AT_ONCE, PIECE_BYTES, POINT_BYTES_AT_ONCE, ReadBudget, StartedRead};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
@@ -287,21 +287,29 @@ impl Transaction {
     /// `VersionGone`, `Storage`, `ShardsUnavailable`, `KeyMissing`, `Reopened` (retry); `ReadsTooMuch`,
     /// `DeadlineExceeded` where its reads have a limit.
     pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
-        match self.start_get(space, keys)? {
+        match self.start_get(space, keys, usize::MAX)? {
             StartedRead::Done(cells) => Ok(cells),
             StartedRead::Waiting(rest) => rest.await,
         }
     }
 
-    fn start_get<'a>(&'a mut self, space: Space, keys: &'a [Key]) -> Result<StartedRead<'a, Vec<Option<Cell>>>> {
+    fn start_get<'a>(
+        &'a mut self,
+        space: Space,
+        keys: &'a [Key],
+        bytes_max: usize,
+    ) -> Result<StartedRead<'a, Vec<Option<Cell>>>> {
         self.record_get(space, keys)?;
         if keys.is_empty() {
             return Ok(StartedRead::Done(Vec::new()));
         }
         if keys.len() > KEYS_AT_ONCE || self.routed(space).is_some() {
-            return Ok(StartedRead::Waiting(Box::pin(self.current(space, keys, usize::MAX))));
+            return Ok(StartedRead::Waiting(Box::pin(self.current(space, keys, bytes_max))));
         }
-        let cells = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+        let cells = self.get_local_piece(space, keys)?;
+        if cells.len() < keys.len() {
+            return Ok(StartedRead::Waiting(Box::pin(self.current(space, keys, bytes_max))));
+        }
         let mut cells = self.open_cells(space, keys, cells)?;
         self.hide_dead_links(space, keys, &mut cells);
         self.apply_writes(space, keys, &mut cells);
@@ -312,11 +320,11 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub fn get_first<'f>(&'f mut self, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
-        Box::pin(async move {
-            self.record_get(Space::Document, keys)?;
-            self.current(Space::Document, keys, PIECE_BYTES).await
-        })
+    pub async fn get_first(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        match self.start_get(Space::Document, keys, PIECE_BYTES)? {
+            StartedRead::Done(cells) => Ok(cells),
+            StartedRead::Waiting(rest) => rest.await,
+        }
     }
 
     /// Calls `visit` with the index and the document of each key, in order, and holds few documents at a time.
@@ -330,12 +338,9 @@ impl Transaction {
     ) -> BoxFuture<'f, Result<()>> {
         Box::pin(async move {
             self.record_get(Space::Document, keys)?;
-            // Replicas end their answers at a number of bytes, but the local store looks up all keys of a piece together.
-            let at_once = if self.routed(Space::Document).is_some() { keys.len() } else { DOCUMENTS_AT_ONCE };
             let mut visited = 0;
             while visited < keys.len() {
-                let piece = &keys[visited..keys.len().min(visited + at_once)];
-                for cell in self.current(Space::Document, piece, PIECE_BYTES).await? {
+                for cell in self.current(Space::Document, &keys[visited..], PIECE_BYTES).await? {
                     visit(visited, cell.as_ref());
                     visited += 1;
                 }
@@ -406,13 +411,27 @@ impl Transaction {
         Ok(())
     }
 
-    /// The stored cells of the keys, up to the piece that takes them beyond `bytes_max`.
-    async fn stored(&mut self, space: Space, keys: &[Key], bytes_max: usize) -> Result<Vec<Option<Cell>>> {
+    /// The stored cells of the keys, up to the piece that takes them beyond `bytes_max`. A small limit on the
+    /// operation's memory lowers that number, unless it is `usize::MAX`.
+    async fn stored(&mut self, space: Space, keys: &[Key], mut bytes_max: usize) -> Result<Vec<Option<Cell>>> {
+        if bytes_max < usize::MAX {
+            bytes_max = bytes_max.min(self.budget.claim.batch_bytes_max());
+        }
+        let is_routed = self.routed(space).is_some();
+        let mut at_once = self.keys_at_once(space).min(keys.len());
         let mut cells = Vec::new();
         let mut bytes = 0;
-        for keys in keys.chunks(self.keys_at_once(space)) {
-            let found = self.open_cells(space, keys, self.get_piece(space, keys, bytes_max).await?)?;
+        while cells.len() < keys.len() {
+            let piece = &keys[cells.len()..keys.len().min(cells.len() + at_once)];
+            let found = if is_routed {
+                self.get_piece(space, piece, bytes_max).await?
+            } else {
+                self.get_local_piece(space, piece)?
+            };
+            let found = self.open_cells(space, piece, found)?;
             let count = found.len();
+            // The local store reads a piece twice if it turns out too long, so the next piece is shorter.
+            at_once = if count < piece.len() { count.div_ceil(2) } else { KEYS_AT_ONCE.min(2 * at_once) };
             bytes += found.iter().flatten().map(|cell| cell.value.len()).sum::<usize>();
             // Usually there is only one chunk.
             if cells.is_empty() {
@@ -421,7 +440,7 @@ impl Transaction {
                 cells.extend(found)
             }
             self.budget.charge(count).await?;
-            if bytes > bytes_max {
+            if bytes > bytes_max || is_routed {
                 break;
             }
         }
@@ -440,6 +459,12 @@ impl Transaction {
             Some(reader) => reader.get_within(space, keys, bytes_max).await.map_err(|error| self.routed_error(error)),
             None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error)),
         }
+    }
+
+    /// The cells of the first keys, in the local store. Long documents end them early.
+    fn get_local_piece(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        let bytes_max = if mutant("point-reads-ignore-bytes") { usize::MAX } else { POINT_BYTES_AT_ONCE };
+        self.snapshot.get_first(space, keys, self.version, bytes_max).map_err(|error| self.read_error(error))
     }
 
     fn hide_dead_links(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {

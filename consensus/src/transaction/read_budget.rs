@@ -12,8 +12,8 @@ use vivarium_storage::runtime::{self, BoxFuture, Instant, buggify};
 
 /// Point reads per piece. An uncached one takes about 0.1 ms.
 pub(crate) const KEYS_AT_ONCE: usize = 64;
-/// Point reads per piece of documents that need not be held all at once. Their size is unknown until they are read.
-pub(crate) const DOCUMENTS_AT_ONCE: usize = 8;
+/// Bytes per piece of point reads in the local store. A request claims its memory between two pieces.
+pub(crate) const POINT_BYTES_AT_ONCE: usize = 512 << 10;
 /// Scans per piece, and the rows initially read from each.
 pub(crate) const SCANS_AT_ONCE: usize = 64;
 /// Rows per piece of a scan. Starting a scan costs about as much as 20 rows.

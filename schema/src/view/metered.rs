@@ -1,16 +1,11 @@
 //! Work on records, under the meter of the view's transaction: it ends at the deadline, and lets other requests run.
 
-use super::{Record, View};
+use super::{Record, UNSORTED_MAX, View};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DocumentId, Key, Space, key};
-
-/// So many documents are read without a look at their size.
-const DOCUMENTS_AT_ONCE: usize = 64;
-/// A batch of candidates ends once its documents take this part of the operation's memory.
-const BATCH_SHARE: usize = 8;
+use vivarium_storage::{Cell, CollectionId, DocumentId, Key, key};
 
 impl View<'_> {
     /// Runs synchronous work as a section of the meter.
@@ -48,14 +43,28 @@ impl View<'_> {
         if self.transaction.meter().take_due() { self.pause_now().await } else { Ok(()) }
     }
 
+    /// Waits until the transaction's claim has so much memory for one purpose.
+    pub(crate) fn hold(&mut self, holding: Holding, bytes: usize) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move { Ok(self.transaction.claim().hold(holding, bytes).await?) })
+    }
+
+    /// Waits for the memory of a batch that has these bytes so far, and is not complete.
+    pub(super) fn hold_documents(&mut self, bytes: usize) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move {
+            if self.transaction.claim().exceeds_limit(bytes) && !mutant("long-documents-are-not-limited") {
+                let message = "The records that the operation reads at once need more memory than \
+                               limits.memory_bytes_max allows: ask for smaller pages, or use a narrower filter.";
+                return Err(ApiError::new(Code::QueryTooComplex, message).into());
+            }
+            self.hold(Holding::Documents, bytes).await
+        })
+    }
+
     /// The cells of documents, in the order of their keys.
     pub(super) async fn documents(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>, TransactionError> {
-        if keys.len() <= DOCUMENTS_AT_ONCE {
-            return Ok(self.transaction.get_many(Space::Document, keys).await?);
-        }
         let mut cells = self.transaction.get_first(keys).await?;
         while cells.len() < keys.len() {
-            hold_documents(cells.iter().flatten().map(|cell| cell.value.len()).sum()).await?;
+            self.hold_documents(bytes_of(&cells)).await?;
             let rest = &keys[cells.len()..];
             cells.extend(self.transaction.get_first(rest).await?);
         }
@@ -69,13 +78,21 @@ impl View<'_> {
         collection: CollectionId,
         mut ids: &[DocumentId],
     ) -> Result<(Vec<Record>, usize), TransactionError> {
-        if ids.len() > DOCUMENTS_AT_ONCE && !self.policy.is_some_and(|policy| policy.hides_past(collection)) {
+        if ids.is_empty() || self.policy.is_some_and(|policy| policy.hides_past(collection)) {
+            return Ok((Vec::new(), ids.len()));
+        }
+        if ids.len() > UNSORTED_MAX {
             if let Some(batch) = Box::pin(self.sorted_batch(collection, ids)).await? {
                 return Ok(batch);
             }
-            ids = &ids[..DOCUMENTS_AT_ONCE];
+            ids = &ids[..UNSORTED_MAX];
         }
-        Ok((self.fetch(collection, ids).await?, ids.len()))
+        let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let cells = self.transaction.get_first(&keys).await?;
+        let count = cells.len();
+        let mut stored = Vec::with_capacity(count);
+        stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
+        Ok((self.admit(self.collection(collection), stored).await?, count))
     }
 
     /// As [`View::first_visible`], reading in the order of the keys. `None` if the batch ends early and `ids` have
@@ -109,9 +126,9 @@ impl View<'_> {
     async fn first_documents(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>, TransactionError> {
         let mut cells = self.transaction.get_first(keys).await?;
         while cells.len() < keys.len() {
-            let bytes: usize = cells.iter().flatten().map(|cell| cell.value.len()).sum();
-            self.transaction.claim().hold(Holding::Documents, bytes).await?;
-            if self.transaction.claim().exceeds_limit(bytes.saturating_mul(BATCH_SHARE)) {
+            let bytes = bytes_of(&cells);
+            self.hold(Holding::Documents, bytes).await?;
+            if bytes > self.transaction.claim().batch_bytes_max() {
                 break;
             }
             let rest = &keys[cells.len()..];
@@ -125,24 +142,16 @@ impl View<'_> {
             if self.has_writes() && !mutant("buffered-writes-are-not-counted") {
                 let bytes = self.transaction.memory_bytes(Savepoint::default());
                 // Writes that fit into one commit are never refused for their memory.
-                if meter::exceeds_limit(bytes) {
+                if self.transaction.claim().exceeds_limit(bytes) {
                     self.transaction.check_size()?;
                 }
-                meter::hold(Holding::Writes, bytes).await?;
+                self.hold(Holding::Writes, bytes).await?;
             }
             Ok(self.transaction.pause().await?)
         })
     }
 }
 
-/// Waits for the memory of a batch that has these bytes so far, and is not complete.
-pub(super) fn hold_documents(bytes: usize) -> BoxFuture<'static, Result<(), TransactionError>> {
-    Box::pin(async move {
-        if meter::exceeds_limit(bytes) && !mutant("long-documents-are-not-limited") {
-            let message = "The records that the operation reads at once need more memory than limits.memory_bytes_max \
-                           allows: ask for smaller pages, or use a narrower filter.";
-            return Err(ApiError::new(Code::QueryTooComplex, message).into());
-        }
-        Ok(meter::hold(Holding::Documents, bytes).await?)
-    })
+fn bytes_of(cells: &[Option<Cell>]) -> usize {
+    cells.iter().flatten().map(|cell| cell.value.len()).sum()
 }

@@ -2,7 +2,6 @@
 
 use super::View;
 use super::index::{IndexEntry, IndexRef, entry_id};
-use super::metered::hold_documents;
 use super::record::Record;
 use super::vector_scan::NearScan;
 use crate::TransactionError;
@@ -108,7 +107,7 @@ impl RangeScan {
     pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let mut batch = self.next_rows(view, limit).await?;
         while !self.has_ended() && batch.len() < limit {
-            hold_documents(batch.rows.iter().map(|(_, cell)| cell.value.len()).sum()).await?;
+            view.hold_documents(batch.rows.iter().map(|(_, cell)| cell.value.len()).sum()).await?;
             let left = limit - batch.len();
             batch.rows.extend(Box::pin(self.next_rows(view, left)).await?.rows);
         }

@@ -3,7 +3,6 @@
 //! Invariant: each record in scope is handed out at most once, and all are whose bounds stay within the reach.
 
 use super::View;
-use super::metered::hold_documents;
 use super::vector_bounds::{FINE_STEPS, VectorBounds};
 use super::vector_generation::Segment;
 use crate::TransactionError;
@@ -51,7 +50,7 @@ impl<'b> VectorCandidates<'b> {
             VectorCandidates { bounds, distance_max, scanned, segments, is_drained: false, refined, unbounded };
         let Some(mut scope) = scope else {
             let records = generation.records();
-            hold_documents(records * size_of::<f32>()).await?;
+            view.hold_documents(records * size_of::<f32>()).await?;
             all.scanned.reserve_exact(records);
             view.repeat(generation.parts.len(), |part| all.add_part(part)).await?;
             return Ok(all);

@@ -467,7 +467,7 @@ async fn fetch(
             each.revision = Some(revision);
             bytes += added;
             if bytes > meter::UNCOUNTED_BYTES {
-                meter::hold(Holding::Revisions, bytes).await?;
+                working_set.view.hold(Holding::Revisions, bytes).await?;
             }
             working_set.view.charge(added).await?;
         }

@@ -97,12 +97,28 @@ impl Snapshot {
     /// # Errors
     /// [`Error::HistoryGone`] when `at` is below [`Snapshot::oldest_readable`]; [`Error::Corrupt`].
     pub fn get_many(&self, space: Space, keys: &[Key], at: Version) -> Result<Vec<Option<Cell>>> {
-        if keys.len() >= BATCH_KEYS_MIN {
-            return self.get_batch(space, keys, at);
+        self.get_first(space, keys, at, usize::MAX)
+    }
+    /// As [`Snapshot::get_many`], but the cells may end before the keys once they have more than `bytes_max` bytes. They
+    /// always cover the first key.
+    ///
+    /// # Errors
+    /// As [`Snapshot::get_many`].
+    pub fn get_first(&self, space: Space, keys: &[Key], at: Version, bytes_max: usize) -> Result<Vec<Option<Cell>>> {
+        if keys.len() >= BATCH_KEYS_MIN
+            && let Some(cells) = self.get_batch(space, keys, at, bytes_max)?
+        {
+            return Ok(cells);
         }
         let mut cells = Vec::with_capacity(keys.len());
+        let mut bytes = 0;
         for key in keys {
-            cells.push(self.get(space, key, at)?);
+            let cell = self.get(space, key, at)?;
+            bytes += cell.as_ref().map_or(0, |cell| cell.value.len());
+            cells.push(cell);
+            if bytes > bytes_max {
+                break;
+            }
         }
         Ok(cells)
     }

@@ -325,11 +325,13 @@ impl Drop for Claim {
     }
 }
 
-/// Waits until the current request may hold so much for one purpose. Does nothing outside a [`Claim::scope`].
+/// Waits until the current request may hold so much for one purpose. For a request that has no transaction yet: reads
+/// use [`super::TransactionClaim::hold`].
 ///
 /// # Errors
 /// [`Exceeded::Deadline`].
 pub async fn hold(holding: Holding, bytes: usize) -> Result<(), Exceeded> {
+    debug_assert!(is_in_scope(), "a request has a memory claim");
     if try_hold(holding, bytes) { Ok(()) } else { Box::pin(granted()).await }
 }
 
@@ -345,11 +347,6 @@ pub async fn wait_unless_blocking<F: Future + Unpin>(mut wait: F) -> Option<F::O
         }
     }
     Some(wait.await)
-}
-
-/// Whether so much is more than the current request may take.
-pub fn exceeds_limit(bytes: usize) -> bool {
-    bytes > UNCOUNTED_BYTES && CLAIM.try_with(|claim| bytes > claim.borrow().bytes_max).unwrap_or(false)
 }
 
 /// Whether the current task runs within a [`Claim::scope`].

@@ -10,7 +10,7 @@ mod claim;
 mod transaction_claim;
 
 pub use body_claim::{BodyClaim, BodyOwner, Sender};
-pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking};
+pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, hold, wait_unless_blocking};
 pub use claim::{abandon_commit, begin_commit, has_claimed, hold_allocations, is_in_scope};
 pub use transaction_claim::{ClaimSource, TransactionClaim};
 

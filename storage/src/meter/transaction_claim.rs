@@ -8,6 +8,9 @@ use super::claim::{self, Claim, Holding, RequestMemory, UNCOUNTED_BYTES};
 use crate::runtime::mutant;
 use std::sync::Arc;
 
+/// A batch takes this part of the limit, because rules and filters read further batches while it is held.
+const BATCH_PARTS: usize = 8;
+
 /// Where the transactions of a node get claims of their own.
 pub struct ClaimSource {
     /// The memory that those claims count in.
@@ -37,11 +40,12 @@ impl TransactionClaim {
 
     /// Whether so much is more than one operation may take.
     pub fn exceeds_limit(&self, bytes: usize) -> bool {
-        if bytes <= UNCOUNTED_BYTES {
-            return false;
-        }
-        let bytes_max = claim::bytes_max().or_else(|| self.source().map(|source| source.bytes_max));
-        bytes_max.is_some_and(|bytes_max| bytes > bytes_max)
+        bytes > UNCOUNTED_BYTES && bytes > self.bytes_max()
+    }
+
+    /// The size at which a batch of documents should end, if its reader needs only one batch at a time.
+    pub fn batch_bytes_max(&self) -> usize {
+        (self.bytes_max() / BATCH_PARTS).max(UNCOUNTED_BYTES)
     }
 
     /// Claims so much for one purpose. A request waits until the node has the memory. A transaction with a claim of its
@@ -60,6 +64,10 @@ impl TransactionClaim {
             own.take_at_once(holding, bytes);
         }
         Ok(())
+    }
+
+    fn bytes_max(&self) -> usize {
+        claim::bytes_max().or_else(|| self.source().map(|source| source.bytes_max)).unwrap_or(usize::MAX)
     }
 
     fn source(&self) -> Option<&ClaimSource> {

@@ -11,7 +11,8 @@ use vivarium_schema::database::{ApplyOptions, ModuleSource};
 use vivarium_schema::interactive::{Interactive, Mode, Query};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Code, Database, Response, Session, TransactionError};
-use vivarium_storage::runtime::{self, mutation_testing::law_seeds};
+use vivarium_storage::runtime;
+use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
 const LIMIT_BYTES: usize = 2 << 20;
 /// The limit holds for a batch, for the values of relations and for the results, and each is checked after it has grown.
@@ -196,4 +197,12 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
         assert!(violations.is_empty(), "{}", violations.join("\n\n"));
         assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
     });
+}
+
+#[test]
+#[ignore = "make planted"]
+fn planted_bugs_are_killed() {
+    for bug in ["long-documents-are-not-limited", "point-reads-ignore-bytes", "background-reads-have-no-claim"] {
+        assert_killed(bug, "laws::real_memory::an_operation_holds_at_most_a_few_times_its_limit");
+    }
 }

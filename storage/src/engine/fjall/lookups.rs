@@ -24,20 +24,54 @@ struct Lookup<'a> {
     row: Option<Option<Slice>>,
 }
 
+/// The size of the rows that a batch has read from files.
+struct Loaded {
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl Loaded {
+    fn add(&mut self, lookup: &Lookup<'_>) {
+        if let Some(Some(row)) = &lookup.row {
+            self.bytes += row.len();
+        }
+    }
+
+    fn is_too_much(&self) -> bool {
+        self.bytes > self.bytes_max
+    }
+}
+
 impl Tables {
-    /// The rows of `keys`, in the order of `keys`.
-    pub fn get_many(&self, view: &View, table: Table, keys: &[&[u8]]) -> Result<Vec<Option<Bytes>>> {
+    /// The rows of `keys`, in the order of `keys`. `None` as soon as it has read more than `bytes_max` bytes of rows.
+    pub fn get_many(
+        &self,
+        view: &View,
+        table: Table,
+        keys: &[&[u8]],
+        bytes_max: usize,
+    ) -> Result<Option<Vec<Option<Bytes>>>> {
         if (keys.len() >= BATCH_KEYS_MIN || buggify("buggify: few keys are looked up together"))
-            && let Some(rows) = self.read_sources(view, table, |sources| sources.look_up(keys))?
+            && let Some(rows) = self.read_sources(view, table, |sources| sources.look_up(keys, bytes_max))?
         {
             return Ok(rows);
         }
-        keys.iter().map(|key| self.get(view, table, key)).collect()
+        let mut rows = Vec::with_capacity(keys.len());
+        let mut bytes = 0;
+        for key in keys {
+            let row = self.get(view, table, key)?;
+            bytes += row.as_ref().map_or(0, |row| row.len());
+            if bytes > bytes_max {
+                return Ok(None);
+            }
+            rows.push(row);
+        }
+        Ok(Some(rows))
     }
 }
 
 impl Sources<'_> {
-    fn look_up(&self, keys: &[&[u8]]) -> lsm_tree::Result<Vec<Option<Bytes>>> {
+    fn look_up(&self, keys: &[&[u8]], bytes_max: usize) -> lsm_tree::Result<Option<Vec<Option<Bytes>>>> {
         let lookups = keys.iter().enumerate().map(|(position, &key)| Lookup { key, position, row: None });
         let mut open = Vec::from_iter(lookups);
         open.sort_unstable_by_key(|lookup| lookup.key);
@@ -52,11 +86,15 @@ impl Sources<'_> {
         };
         self.look_up_in_memtable(&mut open);
         close_found(&mut open);
+        let mut loaded = Loaded { bytes: 0, bytes_max };
         for run in &self.runs {
-            self.look_up_in_run(run, &mut open)?;
+            self.look_up_in_run(run, &mut open, &mut loaded)?;
+            if loaded.is_too_much() {
+                return Ok(None);
+            }
             close_found(&mut open);
         }
-        Ok(rows)
+        Ok(Some(rows))
     }
 
     fn look_up_in_memtable(&self, lookups: &mut [Lookup<'_>]) {
@@ -95,23 +133,36 @@ impl Sources<'_> {
         }
     }
 
-    fn look_up_in_run(&self, run: &[File], mut lookups: &mut [Lookup<'_>]) -> lsm_tree::Result<()> {
+    fn look_up_in_run(
+        &self,
+        run: &[File],
+        mut lookups: &mut [Lookup<'_>],
+        loaded: &mut Loaded,
+    ) -> lsm_tree::Result<()> {
         while let Some(file) = lookups.first().and_then(|lookup| files_from(run, lookup.key).first()) {
             let covered = &file.metadata.key_range;
             let count = count_through(lookups, covered.max());
             let (reached, rest) = lookups.split_at_mut(count);
             let before = reached.partition_point(|lookup| *lookup.key < covered.min()[..]);
-            self.look_up_in_file(file, &mut reached[before..])?;
+            self.look_up_in_file(file, &mut reached[before..], loaded)?;
             lookups = rest;
         }
         Ok(())
     }
 
     /// A key asks the file's filter first. Once it is found, its block is cached, and serves the keys that follow.
-    fn look_up_in_file(&self, file: &File, mut lookups: &mut [Lookup<'_>]) -> lsm_tree::Result<()> {
+    fn look_up_in_file(
+        &self,
+        file: &File,
+        mut lookups: &mut [Lookup<'_>],
+        loaded: &mut Loaded,
+    ) -> lsm_tree::Result<()> {
         let mut sparse_blocks = 0;
-        while let Some((first, rest)) = lookups.split_first_mut() {
+        while let Some((first, rest)) = lookups.split_first_mut()
+            && !loaded.is_too_much()
+        {
             first.row = file.get(first.key, self.sequence, Filter::get_hash(first.key))?.map(live_value);
+            loaded.add(first);
             let mut served = 0;
             if first.row.is_some()
                 && !rest.is_empty()
@@ -122,6 +173,7 @@ impl Sources<'_> {
                 sparse_blocks = if served == 0 { sparse_blocks + 1 } else { 0 };
                 if served > 0 {
                     self.look_up_in_block(&self.data_block(file, &handle)?, &mut rest[..served]);
+                    rest[..served].iter().for_each(|lookup| loaded.add(lookup));
                 }
             }
             lookups = &mut rest[served..];

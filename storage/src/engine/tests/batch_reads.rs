@@ -44,7 +44,7 @@ fn compare(tables: &Tables, view: &View, table: Table, runtime: &Runtime) {
     let keys = drawn_keys(runtime);
     let keys = Vec::from_iter(keys.iter().map(Vec::as_slice));
     let singly = Vec::from_iter(keys.iter().map(|key| tables.get(view, table, key).unwrap()));
-    assert!(tables.get_many(view, table, &keys).unwrap() == singly, "{keys:?}");
+    assert!(tables.get_many(view, table, &keys, usize::MAX).unwrap() == Some(singly), "{keys:?}");
 
     let (start, end) = (numbered(runtime.random() % KEYS / 2), numbered(runtime.random() % (KEYS + 30)));
     let limit = [1, 20, usize::MAX][runtime.random() as usize % 3];
