@@ -456,6 +456,8 @@ def studio_reads(client: Client) -> Iterator[Json]:
     for version in client.graphql(history, path=STUDIO)["workHistory"]:
         yield download("/db/studio", version["work"]["scan"])
     yield gql("{ jobs { id kind name key detail } copies { name } keys { name roles } }", path=STUDIO_ADMIN)
+    yield gql("{ grants { role collection field operation } }", path=STUDIO_ADMIN)
+    yield from (http("GET /db/closed/auth/session", caller) for caller in ("admin", "public"))
     yield gql("{ schemaHistory { version sdl } verify { problems } }", path="/db/fleet/admin/graphql")
     for statement in (
         "SELECT * FROM hosts ORDER BY profile <-> '[2,1]' LIMIT 2",

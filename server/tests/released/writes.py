@@ -305,6 +305,7 @@ def early_studio(client: Client) -> None:
     create_work(client, "Wi-Fi", original={"connect": {"title": "Red sofa"}}, look=[0, 1])
     client.graphql('mutation { queue(key: "early") }', path=STUDIO)
     client.command("database", "create", "branch", "--from", "studio")
+    client.command("database", "create", "closed", "--from", "studio", "--closed")
     client.graphql(
         'mutation ($scan: Upload!) { updateWork(by: {title: "Red sofa"}, data: {scan: $scan}) { __typename } }',
         path=STUDIO,
