@@ -12,7 +12,8 @@ use crate::auth::{
 };
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, GlobalId, Session, TransactionError};
+use crate::{ApiError, Code, GlobalId, Session, TransactionError, feature_level};
+use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// The user in whose session a flow begins, as an authenticator needs it.
@@ -129,7 +130,8 @@ impl<'f> Accounts<'f> {
     /// Finishes a flow that adds a passkey, and returns its user.
     ///
     /// # Errors
-    /// As [`Accounts::open_flow`]; `PRECONDITION_FAILED` if the user has too many.
+    /// As [`Accounts::open_flow`]; `PRECONDITION_FAILED` if the user has too many, or for a name during an upgrade;
+    /// `BAD_USER_INPUT` for an invalid name.
     pub fn add_passkey(
         self,
         session: &'f Session,
@@ -144,6 +146,12 @@ impl<'f> Accounts<'f> {
                         let owner = attempt.owner_of_flow(flow, session).await?;
                         let mut account = owner.ok_or_else(|| invalid_proof("the flow began without a session"))?;
                         account.add_passkey(passkey.clone())?;
+                        if passkey.name.is_some() {
+                            let node = self.database.node();
+                            let reason = "Older releases would drop the name of a passkey.";
+                            feature_level::require(node, &mut attempt.transaction, FeatureLevel::FINER_ACCESS, reason)
+                                .await?;
+                        }
                         account.save(&mut attempt.transaction);
                         Ok(account.user.id)
                     })

@@ -1,10 +1,10 @@
 //! Credentials and databases on three nodes.
 
 use super::fixture::*;
-use super::ways::ALL_METHODS;
+use super::ways::{ALL_METHODS, passkey};
 use crate::schema_change::cluster::Cluster;
 use vivarium_consensus::{Consistency, FeatureLevel};
-use vivarium_schema::auth::{MailKind, Scope};
+use vivarium_schema::auth::{FlowPurpose, MailKind, Passkey, Scope};
 use vivarium_schema::control::{Accounts, Keys};
 use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::{Code, Databases, Session};
@@ -62,5 +62,24 @@ fn a_forwarding_key_methods_and_a_new_address_wait_for_a_member_that_would_misre
         let mail = accounts.request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
         let session = bearer(&accounts.reset_password(token(&mail.token), &hash("own")).await.unwrap().token);
         assert_eq!(code(accounts.request_address(&session, "new@example.com").await), Code::PreconditionFailed);
+    });
+}
+
+#[test]
+fn only_the_name_of_a_passkey_waits_for_a_member_that_would_drop_it() {
+    run(async {
+        let mut cluster = Cluster::of(3).await;
+        let (node, _) = stop_member_below(&mut cluster, FeatureLevel::FINER_ACCESS).await;
+        let databases = Databases::new(node, Default::default());
+        let main = databases.main();
+        apply(main, ALL_METHODS).await;
+        mutate(main, &format!(r#"createUser(data: {{ email: "{ANN}" }})"#)).await;
+        let accounts = Accounts::of(main);
+        let mail = accounts.request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
+        let session = bearer(&accounts.reset_password(token(&mail.token), &hash("own")).await.unwrap().token);
+        let (flow, _) = accounts.start_flow(&session, FlowPurpose::CreatePasskey).await.unwrap();
+        let named = Passkey { name: Some("Phone".to_owned()), ..passkey("key", 0) };
+        assert_eq!(code(accounts.add_passkey(&session, &flow, &named).await), Code::PreconditionFailed);
+        accounts.add_passkey(&session, &flow, &passkey("key", 0)).await.unwrap();
     });
 }
