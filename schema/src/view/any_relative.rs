@@ -115,9 +115,13 @@ impl View<'_> {
             }
         };
         if let RelationKind::Many { field, .. } = relation.kind {
-            for record in view.visible(relation.target, &found.concat()).await? {
-                if let ValueRef::Uuid(parent) = record.document().field(field) {
-                    add(&parent, record.id);
+            let ids = found.concat();
+            let mut rest = ids.as_slice();
+            while !rest.is_empty() {
+                for record in view.take_visible(relation.target, &mut rest).await? {
+                    if let ValueRef::Uuid(parent) = record.document().field(field) {
+                        add(&parent, record.id);
+                    }
                 }
             }
         } else {

@@ -169,9 +169,7 @@ impl<'a> View<'a> {
             let mut found = Vec::new();
             let mut rest = ids;
             while !rest.is_empty() {
-                let batch = &rest[..rest.len().min(BATCH)];
-                let (records, count) = self.including_hidden().first_visible(rule.collection, batch).await?;
-                rest = &rest[count..];
+                let records = self.including_hidden().take_visible(rule.collection, &mut rest).await?;
                 let matches = self.evaluate(rule, &records).await?;
                 found.extend(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id));
             }

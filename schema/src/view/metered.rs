@@ -1,5 +1,6 @@
 //! Work on records, under the meter of the view's transaction: it ends at the deadline, and lets other requests run.
 
+use super::gate::BATCH;
 use super::{Record, UNSORTED_MAX, View};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Savepoint;
@@ -93,6 +94,18 @@ impl View<'_> {
         let mut stored = Vec::with_capacity(count);
         stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
         Ok((self.admit(self.collection(collection), stored).await?, count))
+    }
+
+    /// The visible records of the next batch of `rest`, which then lacks the ids of that batch.
+    pub(super) async fn take_visible(
+        &mut self,
+        collection: CollectionId,
+        rest: &mut &[DocumentId],
+    ) -> Result<Vec<Record>, TransactionError> {
+        let ids = *rest;
+        let (records, count) = self.first_visible(collection, &ids[..ids.len().min(BATCH)]).await?;
+        *rest = &ids[count..];
+        Ok(records)
     }
 
     /// As [`View::first_visible`], reading in the order of the keys. `None` if the batch ends early and `ids` have

@@ -58,8 +58,9 @@ impl View<'_> {
         Box::pin(async move {
             let mut view = if self.newest_may_hide(collection) { self.reborrow() } else { self.without_rules() };
             let mut passing = BTreeSet::new();
-            for ids in ids.chunks(BATCH) {
-                passing.extend(view.visible(collection, ids).await?.iter().map(|record| record.id));
+            let mut rest = ids;
+            while !rest.is_empty() {
+                passing.extend(view.take_visible(collection, &mut rest).await?.iter().map(|record| record.id));
             }
             Ok(passing)
         })
