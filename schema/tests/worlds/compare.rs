@@ -25,9 +25,6 @@ pub async fn compare(
     seen: &mut BTreeMap<String, String>,
 ) -> Option<Mismatch> {
     let mut answer = server.ask(&text).await;
-    if std::env::var("VIVARIUM_RECORD").is_ok() {
-        println!("RECORD {}", server.analyze(&text).await);
-    }
     if has_only_expected_overflows(&answer, expected) {
         substitute_placeholders(expected, &mut answer["data"], seen);
         // Compare as text, because field order matters.

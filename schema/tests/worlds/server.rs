@@ -106,15 +106,6 @@ impl Server {
         }
     }
 
-    /// The plan of a query, with the rows and batches of each step.
-    pub async fn analyze(&self, text: &RequestText) -> Json {
-        let mut session = self.session.clone();
-        session.diagnostics = true;
-        let request = Request { explain: Some(vivarium_schema::Explain::Analyze), ..Self::request(text) };
-        let response = self.database.execute(request.into(), &session).await;
-        serde_json::from_slice::<Json>(&response.body).unwrap()["extensions"]["plan"].take()
-    }
-
     /// The problems that verification finds.
     pub async fn problems(&self) -> Vec<String> {
         verify(self.database.node(), DATABASE).await.unwrap().problems

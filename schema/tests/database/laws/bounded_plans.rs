@@ -205,11 +205,6 @@ impl World {
         let client = self.client(shape.roles).with_diagnostics();
         let mut answer = client.ask(&query);
         let story = format!("{:?} {query}", shape.roles);
-        if std::env::var("VIVARIUM_RECORD").is_ok() {
-            let plain = crate::fixtures::server::request(&query, Value::Null);
-            let request = vivarium_schema::Request { explain: Some(vivarium_schema::Explain::Analyze), ..plain };
-            println!("RECORD {}", crate::fixtures::server::json(&client.send(request))["extensions"]["plan"]);
-        }
         assert!(
             answer["errors"].is_null(),
             "{story}\n{}\n{}",

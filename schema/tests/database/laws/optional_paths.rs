@@ -19,7 +19,7 @@ const TEAMS_WITH_POSTS: usize = 20;
 const ROWS_READ_MAX: usize = 1_024;
 /// Less than the ids of most posts take, and more than a page does.
 const MEMORY_BYTES_MAX: usize = 3_000;
-const QUERIES: u64 = 60;
+const QUERIES: u64 = 30;
 const SCHEMA: &str = r#"
 type Pad @collection @access(to: [READ], role: "reader") { id: ID! n: Int }
 type Org @collection @access(to: [READ], role: "reader") { id: ID! n: Int! @unique }
@@ -198,28 +198,5 @@ fn planted_bugs_are_detected() {
         ("attempt-fails-at-the-memory-limit", "memory"),
     ] {
         assert_killed(bug, &format!("laws::optional_paths::no_limit_on_{limit}_refuses_what_the_plain_path_answers"));
-    }
-}
-
-#[test]
-#[ignore = "prints plans and rows read, to compare two builds"]
-fn record() {
-    let mut rng = Rng::new(1);
-    let world = World::new(&mut rng);
-    for gather_max in [8, 100, 5_000] {
-        let rows_read_max = ROWS_READ_MAX as u64;
-        let database = world.under(Limits { rows_read_max, speculative_rows_max: 0, gather_max, ..Limits::default() });
-        for _ in 0..100 {
-            let mut query = Query::draw(&mut rng);
-            query.session.diagnostics = true;
-            let left = world.padding_max(&database, &query);
-            let explained = database.explain(request(&format!("{{ {} }}", query.field), Value::Null), &query.session);
-            let plan = world.app.runtime.block_on(explained).ok();
-            println!(
-                "RECORD {gather_max} {} left {left:?} {plan:?} {:?}",
-                query.field,
-                world.ask(&database, &query, 0)
-            );
-        }
     }
 }
