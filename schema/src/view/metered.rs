@@ -6,7 +6,7 @@ use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DocumentId, Key, key};
+use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, Key, key};
 
 impl View<'_> {
     /// Runs synchronous work as a section of the meter.
@@ -106,6 +106,31 @@ impl View<'_> {
         let (records, count) = self.first_visible(collection, &ids[..ids.len().min(BATCH)]).await?;
         *rest = &ids[count..];
         Ok(records)
+    }
+
+    /// The visible records among ascending `ids`, for a caller that reads only those fields for which `is_read` holds. If
+    /// the documents fill more than one batch, the other fields may be null.
+    pub(crate) async fn visible_fields(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+        is_read: impl Fn(FieldId) -> bool + Send + Sync,
+    ) -> Result<Vec<Record>, TransactionError> {
+        let (mut found, mut count) = self.first_visible(collection, ids).await?;
+        let fields = &self.collection(collection).fields;
+        let mut cleared = 0;
+        while count < ids.len() {
+            for record in &mut found[cleared..] {
+                record.clear_fields(fields.iter().map(|field| field.id).filter(|id| !is_read(*id)))?;
+            }
+            cleared = found.len();
+            let bytes = found.iter().map(|record| record.bytes().len()).sum();
+            self.hold_documents(bytes).await?;
+            let (records, more) = self.first_visible(collection, &ids[count..]).await?;
+            found.extend(records);
+            count += more;
+        }
+        Ok(found)
     }
 
     /// As [`View::first_visible`], reading in the order of the keys. `None` if the batch ends early and `ids` have

@@ -66,7 +66,8 @@ impl Reader<'_> {
         // The record that the path has reached so far, for each input record.
         let mut at: Vec<Option<Record>> = records.iter().cloned().map(Some).collect();
         let mut embedded: Vec<FieldId> = Vec::new();
-        for step in &key.steps {
+        for (place, step) in key.steps.iter().enumerate() {
+            let is_read = |field: FieldId| reads_after(key, place, field);
             match *step {
                 OrderStep::Embedded(field) => embedded.push(field),
                 OrderStep::Reference { field, target } => {
@@ -79,16 +80,16 @@ impl Reader<'_> {
                         }
                     };
                     let ids: Vec<Option<DocumentId>> = at.iter().map(reference).collect();
-                    at = self.fetch_each(target, &ids).await?;
+                    at = self.fetch_each(target, &ids, is_read).await?;
                 }
                 OrderStep::OneToOne { index, target } => {
                     let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
                     let ids = self.referring(IndexRef::new(index, target), &ids).await?;
-                    at = self.fetch_each(target, &ids).await?;
+                    at = self.fetch_each(target, &ids, is_read).await?;
                 }
                 OrderStep::Computed { collection, field, target } => {
                     let ids = self.leading_to(collection, field, &at).await?;
-                    at = self.fetch_each(target, &ids).await?;
+                    at = self.fetch_each(target, &ids, is_read).await?;
                 }
             }
         }
@@ -160,16 +161,18 @@ impl Reader<'_> {
         Ok(records.iter().map(of).collect())
     }
 
-    /// The record of each id; every one is read once.
+    /// The record of each id; every one is read once. Only the fields for which `is_read` holds are sure to be there.
     async fn fetch_each(
         &mut self,
         target: CollectionId,
         ids: &[Option<DocumentId>],
+        is_read: impl Fn(FieldId) -> bool + Send + Sync,
     ) -> Result<Vec<Option<Record>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let found = self.view.unless_mutant(mutant("sort-reads-hidden-relative")).records(target, &distinct).await?;
-        let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();
-        Ok(ids.iter().map(record).collect())
+        let mut view = self.view.unless_mutant(mutant("sort-reads-hidden-relative"));
+        let found = view.visible_fields(target, &distinct, is_read).await?;
+        let place = |id: &Option<DocumentId>| found.binary_search_by_key(&(*id)?, |record| record.id).ok();
+        Ok(ids.iter().map(|id| Some(found[place(id)?].clone())).collect())
     }
 
     async fn referring(
@@ -192,6 +195,16 @@ impl Reader<'_> {
         let counts = view.count_relatives(index, &distinct).await?;
         let count = |id: &Option<DocumentId>| i64::try_from(counts[distinct.binary_search(&(*id)?).ok()?]).ok();
         Ok(ids.iter().map(count).collect())
+    }
+}
+
+/// Whether a key reads a field of the record that its step at `place` leads to.
+fn reads_after(key: &OrderKey, place: usize, field: FieldId) -> bool {
+    match (key.steps.get(place + 1), &key.leaf) {
+        (Some(OrderStep::Embedded(next) | OrderStep::Reference { field: next, .. }), _) => *next == field,
+        (Some(OrderStep::OneToOne { .. } | OrderStep::Computed { .. }), _) => false,
+        (None, OrderLeaf::Field(leaf) | OrderLeaf::Distance(leaf, _)) => *leaf == field,
+        (None, leaf) => matches!(leaf, OrderLeaf::Derived(_)),
     }
 }
 

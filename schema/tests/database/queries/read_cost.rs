@@ -162,12 +162,16 @@ fn a_page_or_a_count_is_not_refused_for_the_size_of_records_that_it_passes() {
         let schema = r#"type Shelf @collection(plural: "shelves") { id: ID! n: Int! @unique
                 docs: [Doc!]! @relation(inverse: "shelf") }
             type Doc @collection { id: ID! n: Int! @unique team: Int! @index rank: Int! body: String!
-                shelf: Shelf! @relation(inverse: "docs") }"#;
+                shelf: Shelf! @relation(inverse: "docs") notes: [Note!]! @relation(inverse: "doc") }
+            type Note @collection { id: ID! n: Int! doc: Doc! @relation(inverse: "notes") }"#;
         // Without columns, every filter reads the records.
         let server = Server::with_cache(schema, Limits { memory_bytes_max: 3 << 20, ..Limits::default() }, 0).await;
         server.data("mutation { createShelf(data: { n: 0 }) { shelf { n } } }", json!({})).await;
         let body = "x".repeat(70_000);
-        let doc = |n| json!({ "n": n, "team": 1, "rank": n, "body": body, "shelf": { "connect": { "n": 0 } } });
+        let doc = |n| {
+            json!({ "n": n, "team": 1, "rank": n, "body": body, "shelf": { "connect": { "n": 0 } },
+                "notes": { "create": [{ "n": n }] } })
+        };
         let create = "mutation($docs: [DocCreate!]!) { createDocs(data: $docs) { affectedCount } }";
         for first in (0..100).step_by(5) {
             server.data(create, json!({ "docs": Vec::from_iter((first..first + 5).map(doc)) })).await;
@@ -180,6 +184,8 @@ fn a_page_or_a_count_is_not_refused_for_the_size_of_records_that_it_passes() {
             ("docs(where: { team: { eq: 1 }, rank: { gte: 98 } }) { aggregate { rank { sum } } }", "197"),
             ("shelf(by: { n: 0 }) { docs(first: 2, orderBy: { rank: DESC }) { nodes { n } } }", "99 98"),
             ("shelf(by: { n: 0 }) { docs { aggregate { rank { sum } } } }", "4950"),
+            ("notes(first: 2, orderBy: { doc: { rank: DESC } }) { nodes { n } }", "99 98"),
+            ("shelves(where: { docs: { every: { rank: { gte: 0 } } } }) { totalCount }", "1"),
             ("shelves(where: { docs: { some: { team: { eq: 1 }, rank: { gte: 1 } } } }) { totalCount }", "1"),
         ] {
             assert_eq!(leaves(&server.data(&format!("{{ {query} }}"), json!({})).await).join(" "), expected, "{query}");
