@@ -139,9 +139,9 @@ impl Batches {
         plan.window.count = size;
         let attempt = reader.view.attempt_if(self.is_walk);
         let records = match reader.root_page(plan, Outputs { records: true, ..Outputs::default() }).await {
-            Err(TransactionError::Failed(failure)) if failure.code == Code::QueryTooComplex && size > FIRST_BATCH => {
-                self.size = FIRST_BATCH;
-                self.size_max = FIRST_BATCH;
+            Err(TransactionError::Failed(failure)) if failure.code == Code::QueryTooComplex && size > 1 => {
+                self.size = FIRST_BATCH.min(size.div_ceil(GROWTH));
+                self.size_max = self.size;
                 return Ok(Vec::new());
             }
             pages => pages?.records,

@@ -43,7 +43,7 @@ impl Reader<'_> {
         distinct.sort_unstable();
         distinct.dedup();
         let mut reached = self.view.follow_with_depths(route, &distinct).await?;
-        let mut pages = if list.order.needs_no_record() {
+        let mut pages = if list.order.needs_no_record() || is_only_total(outputs) {
             self.record_step(&list.access_path, reached.iter().map(Vec::len).sum(), None);
             self.pages_of_ids(list, outputs, &mut reached).await?
         } else {
@@ -83,7 +83,7 @@ impl Reader<'_> {
         let mut records = Vec::new();
         let mut pages: Vec<Page> = Vec::with_capacity(reached.len());
         for found in reached.iter() {
-            if outputs == (Outputs { total: true, ..Outputs::default() }) {
+            if is_only_total(outputs) {
                 pages.push(Page { total: found.len() as u64, ..Page::default() });
                 continue;
             }
@@ -99,6 +99,10 @@ impl Reader<'_> {
         }
         Ok(Pages { records: self.with_documents(list.access_path.collection, records).await?, keys: Vec::new(), pages })
     }
+}
+
+fn is_only_total(outputs: Outputs) -> bool {
+    outputs == Outputs { total: true, ..Outputs::default() }
 }
 
 /// The depth of one of the records that a walk has found.

@@ -164,6 +164,7 @@ impl Reader<'_> {
         let part_window = input_window(window);
         let wanted = PageRequest { order, window: &part_window, outputs: input_outputs(outputs), cutoff };
         let mut pages = Vec::with_capacity(parts.len());
+        let mut bytes = 0;
         for part in parts {
             let found = if part.streams() {
                 self.streamed_page(wanted, part).await?
@@ -175,6 +176,8 @@ impl Reader<'_> {
             let Tried::Done((records, page)) = found else { return Ok(Tried::GaveUp) };
             let records = if wanted.outputs.records { records } else { Vec::new() };
             let keys = self.sort_keys(order, &records).await?;
+            bytes += bytes_of(&records) + keys.iter().map(Vec::len).sum::<usize>();
+            self.memory.check(bytes)?;
             pages.push(Pages { records, keys, pages: vec![page] });
         }
         let merged = merge(pages, true, window);
@@ -302,8 +305,13 @@ impl Reader<'_> {
         let size_max = if filter.aggregates() { AGGREGATING_BATCH } else { BATCH };
         let mut fetch = self.fetch_range(access_path, stream).await.sized(size, size_max);
         let mut found = SliceRecords { records: Vec::new(), skipped: 0, more: false };
+        let mut bytes = 0;
         while let Some(mut matched) = self.fetch_matching(&mut fetch).await? {
             found.skipped += matched.drain(..matched.len().min(offset - found.skipped)).len();
+            bytes += bytes_of(&matched[..matched.len().min(count - found.records.len())]);
+            if !mutant("filtered-page-is-not-counted") {
+                self.memory.check(bytes)?;
+            }
             found.records.append(&mut matched);
             found.more = found.records.len() > count;
             found.records.truncate(count);

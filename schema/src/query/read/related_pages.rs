@@ -223,32 +223,43 @@ impl Reader<'_> {
         let mut counts = vec![0; parents];
         pairs.iter().for_each(|(_, parent)| counts[*parent] += 1);
         let mut top_k = Vec::from_iter(counts.into_iter().map(|count| TopK::for_offers(&list.window, count)));
-        let mut fetched_bytes = 0;
+        // Parents may share documents, and not every offer is kept, so this is only an upper bound.
+        let mut bytes = 0;
         for pairs in pairs.chunks(BATCH) {
             let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
             ids.dedup();
             let mut fetch = Fetch::of_ids(access_path.collection, &ids, access_path.residual.as_ref());
             while let Some(matched) = self.fetch_matching(&mut fetch).await? {
                 let keys = self.sort_keys(&list.order, &matched).await?;
-                fetched_bytes += bytes_of(&matched);
                 let mut by_record = pairs.chunk_by(|(one, _), (next, _)| one == next);
                 for (record, key) in matched.into_iter().zip(keys) {
                     let pairs =
                         by_record.find(|pairs| pairs[0].0 == record.id).expect("records are in the order of their ids");
+                    let key_bytes = key.len() * pairs.len();
+                    self.memory.check(key_bytes)?;
+                    bytes += key_bytes + record.bytes().len();
                     pairs[1..].iter().for_each(|(_, parent)| top_k[*parent].offer(key.clone(), || record.clone()));
                     top_k[pairs[0].1].offer(key, || record);
-                }
-                // Parents may share documents, so each of the two sizes is only an upper bound.
-                if self.memory.check(fetched_bytes).is_err()
-                    && self.memory.check(top_k.iter().map(TopK::bytes).sum()).is_err()
-                {
-                    top_k.iter_mut().for_each(TopK::discard_documents);
+                    if self.memory.check(bytes).is_err() {
+                        bytes = self.fit_in_memory(&mut top_k)?;
+                    }
                 }
             }
         }
         let mut records = Vec::with_capacity(top_k.iter().map(|top_k| top_k.within.min(list.window.count)).sum());
         let pages = top_k.into_iter().map(|top_k| top_k.page(&mut records)).collect();
         Ok(Pages { records: self.with_documents(access_path.collection, records).await?, keys: Vec::new(), pages })
+    }
+
+    /// Discards the documents of top-k sorts that take too much memory together. Returns the size of the sorts.
+    fn fit_in_memory(&self, top_k: &mut [TopK<'_>]) -> Result<usize, TransactionError> {
+        let total = |top_k: &[TopK<'_>]| top_k.iter().map(TopK::bytes).sum::<usize>();
+        if self.memory.check(total(top_k)).is_err() {
+            top_k.iter_mut().for_each(TopK::discard_documents);
+        }
+        let bytes = total(top_k);
+        self.memory.check(bytes)?;
+        Ok(bytes)
     }
 
     /// Sorted, distinct pairs of a related record's id and its parent's position.

@@ -176,10 +176,9 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
                 admin.data("{ __typename }", json!({})).await;
                 for way in WAYS.repeat(ROUNDS_PER_SCHEMA) {
                     let listed = rng.pick(&forum.lists);
-                    let began = runtime::now();
                     let Outcome { operation, response, peak_bytes } = visitor.try_way(way, listed, &mut rng).await;
                     let context = format!("seed {seed}, {way:?}: {operation}\n{:.300}", response.to_string());
-                    println!("{peak_bytes} bytes, {:?}, {context}", began.elapsed());
+                    println!("{peak_bytes} bytes, {context}");
                     match response["errors"][0]["message"].as_str() {
                         None => answered += 1,
                         Some(message) if message.contains("_bytes_max") => refused += 1,
@@ -202,7 +201,12 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
 #[test]
 #[ignore = "make planted"]
 fn planted_bugs_are_killed() {
-    for bug in ["long-documents-are-not-limited", "point-reads-ignore-bytes", "background-reads-have-no-claim"] {
+    for bug in [
+        "long-documents-are-not-limited",
+        "filtered-page-is-not-counted",
+        "point-reads-ignore-bytes",
+        "background-reads-have-no-claim",
+    ] {
         assert_killed(bug, "laws::real_memory::an_operation_holds_at_most_a_few_times_its_limit");
     }
 }
