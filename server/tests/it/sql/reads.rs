@@ -253,3 +253,17 @@ fn a_sum_from_columns_conflicts_with_a_write_to_its_table() {
     server.session("UPDATE things SET rank = 50 WHERE id = 7");
     session.fails("COMMIT", "40001");
 }
+
+#[test]
+fn a_scan_is_not_refused_for_the_size_of_its_batches() {
+    let server = SqlServer::with("", "[limits]\nmemory_bytes_max = 3145728");
+    let mut session =
+        server.session("CREATE TABLE docs (n int PRIMARY KEY, team int, body text); CREATE INDEX ON docs (team)");
+    for first in (0..330).step_by(30) {
+        let numbers = format!("generate_series({first}, {first} + 29) n");
+        session.run(&format!("INSERT INTO docs SELECT n, 1, repeat('x', 20000) FROM {numbers}"));
+    }
+    let all = Vec::from_iter((0..330).map(|n| n.to_string())).join(" ");
+    assert_eq!(session.rows("SELECT n FROM docs ORDER BY n"), all);
+    assert_eq!(session.rows("SELECT n FROM docs WHERE team = 1 AND n % 200 = 129 ORDER BY n + 0"), "129 329");
+}
