@@ -60,6 +60,11 @@ fn tight_data_limit() -> Option<u64> {
     getrlimit(Resource::Data).current.filter(|bytes| cfg!(target_os = "linux") && *bytes < TIGHT_DATA_BYTES_MAX)
 }
 
+/// Whether the process has a limit on its data segment that leaves no room for unused memory.
+pub fn has_tight_data_limit() -> bool {
+    tight_data_limit().is_some()
+}
+
 /// The further threads for which a limit on the data segment has room, if there is one.
 pub fn threads_max() -> Option<usize> {
     usize::try_from(tight_data_limit()?.div_ceil(DATA_BYTES_PER_THREAD)).ok()

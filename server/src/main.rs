@@ -21,6 +21,7 @@ mod schema_file;
 mod serve;
 mod shutdown;
 mod sql_port;
+mod stack;
 mod startup_keys;
 mod temporary_folder;
 mod terminal;

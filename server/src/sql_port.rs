@@ -2,13 +2,14 @@
 //!
 //! Invariant: a statement never runs on a thread of the runtime, so it delays neither HTTP nor Raft beyond its share of the cores.
 
+use crate::{allocator, stack};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 use vivarium_http::config::Settings;
 use vivarium_http::{HttpService, SqlGuard, Tls};
@@ -54,7 +55,11 @@ impl SqlListener {
                 accepted = self.socket.accept() => accepted,
                 () = acceptor.service.stopping() => break,
             };
-            if let Err(error) = accepted.and_then(|(stream, client)| acceptor.start(&self, stream, client)) {
+            let started = match accepted {
+                Ok((stream, client)) => acceptor.start(&self, stream, client).await,
+                Err(error) => Err(error),
+            };
+            if let Err(error) = started {
                 tracing::warn!(%error, "cannot accept a SQL connection");
                 sleep(ACCEPT_RETRY).await;
             }
@@ -70,7 +75,7 @@ impl SqlListener {
 }
 
 impl Acceptor {
-    fn start(&self, listener: &SqlListener, stream: TcpStream, client: SocketAddr) -> io::Result<()> {
+    async fn start(&self, listener: &SqlListener, stream: TcpStream, client: SocketAddr) -> io::Result<()> {
         let stream = stream.into_std()?;
         let Ok(permit) = Arc::clone(&self.threads).try_acquire_owned() else {
             self.port.refuse(stream);
@@ -81,10 +86,21 @@ impl Acceptor {
         let _ = stream.set_nodelay(true);
         let guard = Arc::new(SqlGuard::new(&self.service, &listener.settings.sql, listener.tls.clone(), client.ip()));
         let port = Arc::clone(&self.port);
+        let is_data_limited = allocator::has_tight_data_limit();
+        let (exempt, exempted) = oneshot::channel::<()>();
         let serve = move || {
+            if is_data_limited {
+                stack::exempt_from_data_limit();
+            }
+            drop(exempt);
             port.serve(stream, guard);
             drop(permit);
         };
-        std::thread::Builder::new().name("sql".to_owned()).stack_size(STACK_BYTES).spawn(serve).map(drop)
+        std::thread::Builder::new().name("sql".to_owned()).stack_size(STACK_BYTES).spawn(serve)?;
+        if is_data_limited {
+            // Until the sender is dropped the whole stack counts, so a burst of connections must start one by one.
+            let _ = exempted.await;
+        }
+        Ok(())
     }
 }

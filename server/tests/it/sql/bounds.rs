@@ -127,3 +127,23 @@ fn connections_that_never_sign_in_are_bounded_too() {
     assert_eq!(session.rows("SELECT 1"), "1");
     assert_eq!(server.metric("vivarium_sql_connections"), 16.0);
 }
+
+/// Such a limit would count the whole stack of each session's thread.
+#[test]
+#[cfg(target_os = "linux")]
+fn idle_sessions_do_not_use_up_a_limit_on_the_data_segment() {
+    use crate::harness::{Server, TestDir, vivarium, without_settings};
+    let dir = TestDir::new();
+    let mut program = without_settings(std::process::Command::new("sh"));
+    program.args(["-c", "ulimit -d 524288; exec \"$0\" \"$@\""]).arg(vivarium().get_program());
+    program.args(["serve", "--data", &dir.text("data"), "--sql-listen", "127.0.0.1:0", "--log", "json"]);
+    let server = Server::launch(program, None).unwrap();
+    let server = SqlServer { address: super::fixture::sql_address(&server), server, dir };
+
+    let mut sessions = Vec::from_iter((0..60).map(|_| server.session("SELECT 1")));
+    // Parsing this goes deep into the part of the stack that was mapped again.
+    let nested = format!("SELECT {}1{}", "(".repeat(40), ")".repeat(40));
+    for session in &mut sessions {
+        assert_eq!(session.rows(&nested), "1");
+    }
+}
