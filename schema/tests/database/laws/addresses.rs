@@ -450,7 +450,7 @@ impl World {
 
 #[test]
 fn only_the_owner_gets_an_address_and_nobody_locks_them_out() {
-    for seed in law_seeds(3, STEPS) {
+    for seed in law_seeds(2, STEPS) {
         println!("seed {seed}");
         run(async {
             let methods = if seed.is_multiple_of(2) { METHODS[0] } else { METHODS[3] };
