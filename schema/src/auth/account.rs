@@ -106,6 +106,9 @@ pub(crate) struct AccountState {
     pub passkeys: Vec<Passkey>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unproved: Option<Unproved>,
+    /// A second sign-up has named its unverified address, so the address's owner may not know the stored password.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub contested: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -238,8 +241,17 @@ impl Account {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let AccountState { password, blocked, sessions, mails, identities, passkeys, unproved, created: _ } =
-            &self.state;
+        let AccountState {
+            password,
+            blocked,
+            sessions,
+            mails,
+            identities,
+            passkeys,
+            unproved,
+            created: _,
+            contested: _,
+        } = &self.state;
         let has_links = !identities.is_empty() || !passkeys.is_empty();
         password.is_none() && !blocked && sessions.is_empty() && mails.is_empty() && !has_links && unproved.is_none()
     }
@@ -267,6 +279,7 @@ impl Account {
     /// Removes every way in but `kept`. Whoever set them up had not proved the address, and its owner now has.
     pub(crate) fn evict(&mut self, transaction: &mut Transaction, kept: Kept) -> Result<(), Error> {
         self.state.unproved = None;
+        self.state.contested = false;
         if kept != Kept::Password && !mutant("first-proof-keeps-password") {
             self.state.password = None;
         }

@@ -287,6 +287,7 @@ impl Attempt<'_> {
         if account.user.verified(&self.catalog).is_none() {
             return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
         }
+        account.state.contested = account.user.verified(&self.catalog) == Some(false);
         // Saved even without a mail, so that the response waits for a commit, as it does for a new login.
         account.save(&mut self.transaction);
         // The owner must not confirm the earlier sign-up's password by following the wrong mail.
@@ -297,6 +298,10 @@ impl Attempt<'_> {
     /// Issues a token and saves the account, if the user may have one of this kind.
     fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
         let is_needed = kind != MailKind::Verify || account.user.verified(&self.catalog) == Some(false);
+        // A token alone would confirm the password of the first sign-up, which may be a stranger's.
+        let is_token_enough = self.catalog.account.is_some_and(|account| account.methods.is_default());
+        let is_unsafe = kind == MailKind::Verify && is_token_enough && account.state.contested;
+        let kind = if is_unsafe { MailKind::Reset } else { kind };
         let to = account.user.recipient(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
         let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
         account.save(&mut self.transaction);

@@ -46,6 +46,21 @@ fn a_verification_token_works_once_and_for_nothing_else() {
 }
 
 #[test]
+fn an_owner_who_has_signed_up_second_cannot_confirm_the_first_password() {
+    run(async {
+        let host = Host::open(VERIFIED).await;
+        sign_up(&host, "stranger").await;
+        sign_up(&host, "owner").await;
+        host.travel_to(DAY);
+        let mail = Accounts::of(&host.main).request_mail(ANN, MailKind::Verify).await.unwrap().unwrap();
+        assert_eq!(mail.kind, MailKind::Reset);
+        assert_eq!(code(Accounts::of(&host.main).verify_login(token(&mail.token)).await), Code::Unauthenticated);
+        Accounts::of(&host.main).reset_password(token(&mail.token), &hash("chosen")).await.unwrap();
+        assert_eq!(host.password(ANN).await.unwrap(), "chosen");
+    });
+}
+
+#[test]
 fn the_owner_of_an_address_takes_over_an_earlier_sign_up() {
     run(async {
         let host = Host::open(VERIFIED).await;

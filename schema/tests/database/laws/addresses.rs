@@ -250,7 +250,11 @@ impl World {
     /// The owner follows a `VERIFY` mail, unless the sign-up is a stranger's.
     async fn confirm(&mut self, address: &str) -> Option<()> {
         let owner = owner_of(address);
-        let mailed = token(&self.host.mail(address, MailKind::Verify).await?.token);
+        let mail = self.host.mail(address, MailKind::Verify).await?;
+        if mail.kind != MailKind::Verify {
+            return None;
+        }
+        let mailed = token(&mail.token);
         let user = match self.host.accounts().password_of_mail(mailed).await.unwrap() {
             Some(stored) if stored.hash.expose() == owner => {
                 self.host.accounts().verify_login_with_password(mailed, &stored).await.unwrap()
