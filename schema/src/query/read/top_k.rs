@@ -8,6 +8,8 @@ use vivarium_storage::runtime::mutant;
 
 /// Extra records that are buffered before the buffer is pruned.
 const SLACK: usize = 64;
+/// Long documents or sort keys prune the buffer sooner: when it has doubled in size, and has at least so many bytes.
+const PRUNED_BYTES_MIN: usize = 256 << 10;
 /// Above this k the documents are discarded: the offset skips most of them, and those of the page are fetched again.
 const WHOLE_MAX: usize = 10_000;
 
@@ -17,6 +19,8 @@ pub(super) struct TopK<'a> {
     kept: Vec<(Vec<u8>, Record)>,
     /// The size of `kept`.
     bytes: usize,
+    /// The size of `kept` when it was last pruned.
+    pruned_bytes: usize,
     /// False once the documents are discarded.
     keeps_documents: bool,
     /// The k-th sort key so far. Records beyond it are only counted.
@@ -31,7 +35,17 @@ pub(super) struct TopK<'a> {
 impl<'a> TopK<'a> {
     pub(super) fn new(window: &'a Window) -> TopK<'a> {
         let keeps_documents = window.offset + window.count <= WHOLE_MAX;
-        TopK { window, kept: Vec::new(), bytes: 0, keeps_documents, threshold: None, within: 0, earlier: 0, later: 0 }
+        TopK {
+            window,
+            kept: Vec::new(),
+            bytes: 0,
+            pruned_bytes: 0,
+            keeps_documents,
+            threshold: None,
+            within: 0,
+            earlier: 0,
+            later: 0,
+        }
     }
 
     /// With room for the records that are kept of `count` offers.
@@ -82,7 +96,7 @@ impl<'a> TopK<'a> {
         self.bytes += bytes_of(&key, &record);
         self.kept.push((key, record));
         // Pruning takes linear time, so wait until it drops half of the buffer.
-        if self.kept.len() > self.most() {
+        if self.kept.len() > self.most() || self.bytes > PRUNED_BYTES_MIN.max(2 * self.pruned_bytes) {
             self.select(wanted);
         }
     }
@@ -93,6 +107,7 @@ impl<'a> TopK<'a> {
         self.select(self.wanted());
         self.kept.iter_mut().for_each(|(_, record)| record.discard_document());
         self.bytes = self.kept.iter().map(|(key, record)| bytes_of(key, record)).sum();
+        self.pruned_bytes = self.bytes;
     }
 
     /// Whether all records whose sort key begins with `prefix` lie between the cursors, and cannot be on the page.
@@ -118,6 +133,7 @@ impl<'a> TopK<'a> {
         self.kept.select_nth_unstable_by(wanted - 1, compare);
         self.kept.truncate(wanted);
         self.bytes = self.kept.iter().map(|(key, record)| bytes_of(key, record)).sum();
+        self.pruned_bytes = self.bytes;
         self.threshold = self.kept.last().map(|(key, _)| key.clone());
     }
 

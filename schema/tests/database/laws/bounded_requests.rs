@@ -329,6 +329,16 @@ fn large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit() {
 }
 
 #[test]
+fn a_short_page_in_the_order_of_a_long_text_keeps_few_sort_keys() {
+    run(async {
+        let server = Server::with(SCHEMA, Limits { memory_bytes_max: 3 * MIB, ..Limits::default() }).await;
+        create_long_posts(&server).await;
+        let page = "{ posts(first: 1, orderBy: [{ title: DESC }, { number: DESC }]) { nodes { number } } }";
+        assert_eq!(server.data(page, json!({})).await["posts"]["nodes"], json!([{ "number": 149 }]));
+    });
+}
+
+#[test]
 fn a_page_of_long_records_is_whole() {
     run(async {
         let server = Server::open(SCHEMA).await;
