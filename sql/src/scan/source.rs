@@ -61,10 +61,18 @@ impl TableSource {
             open.check_postponed().map_err(of_refusal)?;
         }
         let counted = lock(&self.memory).resize(open.memory_bytes());
-        if counted.is_err() {
+        answer.and_then(|answer| counted.map(|()| answer))
+    }
+
+    /// Frees the writes since the last savepoint, if the memory budget had no room for them. Only for a block that has
+    /// failed: a statement may survive such an error, and must then still have its writes.
+    pub fn discard_uncounted(&self) {
+        let mut open = lock(&self.transaction);
+        if let Some(open) = open.as_mut()
+            && open.memory_bytes() > lock(&self.memory).bytes()
+        {
             open.discard_unsaved();
         }
-        answer.and_then(|answer| counted.map(|()| answer))
     }
 
     /// Calls the transaction, and waits for the answer as [`Context::wait`] does.

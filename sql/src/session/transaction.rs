@@ -297,6 +297,8 @@ impl Session<'_> {
         self.transaction.unlock_rows(self.transaction.savepoints.last().map(|it| it.row_locks).unwrap_or_default());
         if self.transaction.savepoints.is_empty() {
             self.transaction.release();
+        } else if let Some(source) = &self.transaction.snapshot {
+            source.discard_uncounted();
         }
     }
 
