@@ -1,6 +1,7 @@
 //! Accumulators: count, distinct count, sum, minimum and maximum of one field's values.
 
 use super::deviation::Moments;
+use super::memory::MemoryBudget;
 use crate::catalog::{Aggregation, Scalar};
 use crate::exact_sum::FloatSum;
 use crate::query::aggregate::FieldAggregate;
@@ -28,13 +29,15 @@ pub(super) struct AggregateBudget {
     distinct: usize,
     groups: usize,
     group_bytes: usize,
+    /// A copy of the operation's budget, in which the keys of the groups count too.
+    memory: MemoryBudget,
 }
 
 impl AggregateBudget {
     /// The budget for as many groups as the caller has reserved memory for. Default: those of a GraphQL operation.
-    pub(super) fn new(groups_max: Option<usize>) -> AggregateBudget {
+    pub(super) fn new(groups_max: Option<usize>, memory: MemoryBudget) -> AggregateBudget {
         let groups = groups_max.unwrap_or(GROUPS_MAX);
-        AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes: GROUP_BYTES_MAX * groups / GROUPS_MAX }
+        AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes: GROUP_BYTES_MAX * groups / GROUPS_MAX, memory }
     }
 
     fn take_distinct(&mut self) -> Result<(), TransactionError> {
@@ -53,7 +56,7 @@ impl AggregateBudget {
                 format!("More than {GROUPS_MAX} groups would be kept: filter, or group by something coarser.");
             ApiError::new(Code::QueryTooComplex, message).with("limit", GROUPS_MAX)
         })?;
-        Ok(())
+        Ok(self.memory.keep_bytes(bytes)?)
     }
 }
 

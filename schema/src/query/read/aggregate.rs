@@ -55,7 +55,7 @@ impl Reader<'_> {
         let mut aggregators: Vec<Vec<Aggregator<'_>>> =
             plans.iter().map(|plan| (0..width).map(|_| Aggregator::new(plan)).collect()).collect();
         let unpaged = plans.iter().filter_map(|plan| plan.groups.as_ref()).find(|groups| !groups.is_paged);
-        let mut budget = AggregateBudget::new(unpaged.map(|groups| groups.first));
+        let mut budget = AggregateBudget::new(unpaged.map(|groups| groups.first), self.memory.clone());
         for (plan, aggregators) in plans.iter().zip(&mut aggregators) {
             if plan.columns.is_some() {
                 let began = self.start_step();

@@ -339,6 +339,17 @@ fn a_short_page_in_the_order_of_a_long_text_keeps_few_sort_keys() {
 }
 
 #[test]
+fn long_keys_of_groups_count_against_the_memory_limit() {
+    run(async {
+        let server = Server::with(SCHEMA, Limits { memory_bytes_max: 3 * MIB, ..Limits::default() }).await;
+        create_long_posts(&server).await;
+        let groups = "{ posts { groups(by: [{ title: true }, { number: true }], first: 1) { aggregate { count } } } }";
+        let refusal = server.error(groups, json!({})).await;
+        assert!(refusal["message"].as_str().unwrap().contains("limits.memory_bytes_max"), "{refusal}");
+    });
+}
+
+#[test]
 fn a_page_of_long_records_is_whole() {
     run(async {
         let server = Server::open(SCHEMA).await;
