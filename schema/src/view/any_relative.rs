@@ -46,7 +46,8 @@ impl View<'_> {
         let (index, named) = (IndexRef::new(index, relation.target), self.named(question));
         let first = if named.is_some() { FIRST_NAMED } else { FIRST };
         let mut portion = if buggify_setting("buggify: relatives are read one at first") { 1 } else { first };
-        let (mut answers, mut open) = (vec![Verdict::No; parents.len()], Vec::from_iter(0..parents.len()));
+        let mut answers = vec![Verdict::No; parents.len()];
+        let mut open = Vec::from_iter(0..parents.len());
         let scan = |parent: &DocumentId| Scan { range: self.relation_range(index, *parent), reverse: false, limit: 0 };
         let mut scans = Vec::from_iter(parents.iter().map(scan));
         while !open.is_empty() {

@@ -1,12 +1,12 @@
 //! Work on records, under the meter of the view's transaction: it ends at the deadline, and lets other requests run.
 
 use super::gate::BATCH;
-use super::{Record, UNSORTED_MAX, View};
+use super::{Record, UNSORTED_MAX, View, document_keys, existing};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, Key, key};
+use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, Key};
 
 impl View<'_> {
     /// Runs synchronous work as a section of the meter.
@@ -88,12 +88,10 @@ impl View<'_> {
             }
             ids = &ids[..UNSORTED_MAX];
         }
-        let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let keys = document_keys(self.database, collection, ids);
         let cells = self.transaction.get_first(&keys).await?;
         let count = cells.len();
-        let mut stored = Vec::with_capacity(count);
-        stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
-        Ok((self.admit(self.collection(collection), stored).await?, count))
+        Ok((self.admit(self.collection(collection), existing(ids, cells)).await?, count))
     }
 
     /// The visible records of the next batch of `rest`, which then lacks the ids of that batch.
@@ -144,15 +142,13 @@ impl View<'_> {
         sorted.sort_unstable();
         sorted.dedup();
         let is_ascending = sorted == ids;
-        let keys: Vec<Key> = sorted.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let keys = document_keys(self.database, collection, &sorted);
         let cells = self.first_documents(&keys).await?;
         if cells.len() < keys.len() && !is_ascending {
             return Ok(None);
         }
         let count = cells.len();
-        let mut stored = Vec::with_capacity(count);
-        stored.extend(sorted.into_iter().zip(cells).filter_map(|(id, cell)| Some((id, cell?))));
-        let found = self.admit(self.collection(collection), stored).await?;
+        let found = self.admit(self.collection(collection), existing(&sorted, cells)).await?;
         if is_ascending {
             return Ok(Some((found, count)));
         }

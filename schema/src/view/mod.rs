@@ -56,7 +56,7 @@ use crate::record_key::RecordKey;
 use crate::{Input, PathItem, TransactionError};
 
 use vivarium_consensus::{Node, Transaction};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Version, key};
 
 pub use attempt::PathAttempt;
 pub(crate) use attempt::Tried;
@@ -209,11 +209,8 @@ impl<'a> View<'a> {
         collection: CollectionId,
         ids: &[DocumentId],
     ) -> Result<Vec<(DocumentId, Cell)>, TransactionError> {
-        let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
-        let cells = self.documents(&keys).await?;
-        let mut stored = Vec::with_capacity(cells.len());
-        stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
-        Ok(stored)
+        let keys = document_keys(self.database, collection, ids);
+        Ok(existing(ids, self.documents(&keys).await?))
     }
 
     /// The id that a key resolves to. Its record may be hidden, or, if the key is an id, absent.
@@ -289,6 +286,13 @@ impl<'a> View<'a> {
     pub(crate) fn estimated_count(&self, collection: CollectionId) -> u64 {
         self.transaction.known_count(self.database, collection).unwrap_or_else(|| self.transaction.documents())
     }
+}
+
+/// The documents that exist, each with its id. `cells` are those of the first `ids`.
+fn existing(ids: &[DocumentId], cells: Vec<Option<Cell>>) -> Vec<(DocumentId, Cell)> {
+    let mut stored = Vec::with_capacity(cells.len());
+    stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
+    stored
 }
 
 fn is_ascending(ids: &[DocumentId]) -> bool {
