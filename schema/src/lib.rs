@@ -58,7 +58,7 @@ pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Inp
 pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, javascript, scalar, sdl, search, spelling};
 pub use vivarium_catalog::{counted, untrusted_json};
 
-use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, suggest};
+use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, strict, suggest};
 
 #[doc(hidden)]
 pub use ApiError as Failure;

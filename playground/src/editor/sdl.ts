@@ -226,6 +226,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'The comment on a constraint in SQL.',
     args: ['constraint', 'text'],
   },
+  { name: 'strict', on: ['schema'], info: 'Refuses likely mistakes, such as a list without a size.', args: [] },
   {
     name: 'sqlSchema',
     on: ['schema'],

@@ -51,6 +51,12 @@ impl JsonWriter<'_> {
         if let Outcome::Entry(entry) = outcome {
             return self.kv_entry(&plan.fields, entry.as_ref());
         }
+        if let Outcome::Page(page) = outcome
+            && page.has_more
+            && let Some(pitfall) = self.bound.pitfalls.of_page(plan.slot, page.entries.len())
+        {
+            self.answer.warn(pitfall.to_string());
+        }
         self.object(&plan.fields, |out, _, field| match (&field.kind, outcome) {
             (KvField::Typename(name), _) => out.raw(name),
             (KvField::Entries(fields), Outcome::Page(page)) => {

@@ -4,6 +4,7 @@
 use super::aggregate::AggregateSlot;
 use super::bound::{Bound, BoundAbstractType, BoundSlot};
 use super::groups::GroupBinder;
+use super::pitfalls::Pitfalls;
 use super::template::Template;
 use super::tree::{Action, BulkWriteSlot, ListSlot, Plan, Root, Selected, Slot};
 use super::variables::Variables;
@@ -60,6 +61,7 @@ impl Binder<'_> {
             cost: 0,
             counter: None,
             warnings: self.variables.warnings.clone(),
+            pitfalls: Pitfalls::default(),
             analysis: None,
             signature: None,
             keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),

@@ -4,6 +4,7 @@ use super::call::BoundCall;
 use super::change::{BoundChanges, BoundHistory};
 use super::cost_counter::CostCounter;
 use super::kv::BoundKv;
+use super::pitfalls::Pitfalls;
 use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
@@ -22,6 +23,7 @@ pub(crate) struct Bound {
     pub(crate) counter: Option<Box<CostCounter>>,
     /// Filters and orders that no index serves.
     pub(crate) warnings: Vec<String>,
+    pub(crate) pitfalls: Pitfalls,
     /// Measurements for `EXPLAIN ANALYZE`.
     pub(crate) analysis: Option<Analysis>,
     /// Cursors carry their page's version, at which the next page is read. Otherwise they hold only a position, so

@@ -45,7 +45,7 @@ pub(crate) enum ChangeField {
 pub(crate) struct ChangesSlot {
     pub(super) location: (u32, u32),
     collection: CollectionId,
-    filter: Option<Template>,
+    pub(super) filter: Option<Template>,
     kinds: Option<Template>,
     after: Option<Template>,
 }
@@ -55,8 +55,9 @@ pub(crate) struct ChangesSlot {
 pub(crate) struct HistorySlot {
     pub(super) location: (u32, u32),
     collection: CollectionId,
+    pub(super) name: Box<str>,
     by: Template,
-    first: Option<Template>,
+    pub(super) first: Option<Template>,
     before: Option<Template>,
 }
 
@@ -99,7 +100,8 @@ impl<'d> Builder<'d> {
     ) -> Result<ChangePlan, ApiError> {
         let [by, first, before] = ["by", "first", "before"].map(|name| self.argument(field.field(), name));
         let by = by.expect("by is required");
-        let slot = HistorySlot { location: location(self.lines, field), collection: collection.id, by, first, before };
+        let location = location(self.lines, field);
+        let slot = HistorySlot { location, collection: collection.id, name: field.key.into(), by, first, before };
         self.reads_past = true;
         let plan = self.change_plan(field, collection, Slot::History(Box::new(slot)))?;
         self.past_slots.push(plan.slot + 1..self.slots.len());

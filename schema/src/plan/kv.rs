@@ -42,7 +42,16 @@ pub(crate) struct KvSlot {
     pub(super) location: (u32, u32),
     action: KvAction,
     /// An object with a member for each argument.
-    arguments: Template,
+    pub(super) arguments: Template,
+    pub(super) unpaged: Option<UnpagedList>,
+}
+
+/// A `kvs` that does not select `hasMore`.
+#[derive(Debug)]
+pub(super) struct UnpagedList {
+    pub(super) name: Box<str>,
+    /// As it is written, without its default.
+    pub(super) first: Option<Template>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -81,8 +90,14 @@ impl<'d> Builder<'d> {
         };
         let names = field.field().definition.arguments.iter().map(|argument| argument.name.as_str());
         let arguments = names.filter_map(|name| Some((name.to_owned(), self.argument(field.field(), name)?))).collect();
-        let slot = KvSlot { location: location(self.lines, field), action, arguments: Template::Object(arguments) };
-        Ok(KvPlan { slot: self.slot(Slot::Kv(Box::new(slot))), fields: self.kv_fields(field)? })
+        let arguments = Template::Object(arguments);
+        let fields = self.kv_fields(field)?;
+        let is_unpaged = fields.iter().any(|it| matches!(it.kind, KvField::Entries(_)))
+            && !fields.iter().any(|it| matches!(it.kind, KvField::HasMore));
+        let unpaged =
+            is_unpaged.then(|| UnpagedList { name: field.key.into(), first: self.given(field.field(), "first") });
+        let slot = KvSlot { location: location(self.lines, field), action, arguments, unpaged };
+        Ok(KvPlan { slot: self.slot(Slot::Kv(Box::new(slot))), fields })
     }
 
     fn kv_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<KvField>>, ApiError> {

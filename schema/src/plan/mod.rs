@@ -28,6 +28,7 @@ pub(crate) mod lines;
 mod mutation;
 mod order_by;
 mod paging;
+pub(crate) mod pitfalls;
 mod plan_node;
 mod rules;
 mod search;

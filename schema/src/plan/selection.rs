@@ -205,6 +205,7 @@ impl<'d> Builder<'d> {
         self.within.pop();
         if let Slot::List(list) = &mut self.slots[slot] {
             list.outputs = outputs;
+            list.has_page_info = has_page_info(&fields);
         }
         Ok(ConnectionPlan { slot, collection: collection.id, outputs, fields, views, aggregates })
     }
@@ -233,6 +234,7 @@ impl<'d> Builder<'d> {
             before: argument("before"),
             offset: argument("offset"),
             outputs: Outputs::default(),
+            has_page_info: false,
             aggregates: Vec::new(),
             cached: Default::default(),
         }
@@ -418,6 +420,10 @@ pub(super) fn json_string(text: &str) -> Box<[u8]> {
 /// The location of a field in the document's text.
 pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) {
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
+}
+
+pub(super) fn has_page_info(fields: &[Selected<ConnectionField>]) -> bool {
+    fields.iter().any(|field| matches!(field.kind, ConnectionField::PageInfo(_)))
 }
 
 pub(super) fn push<T>(list: &mut Vec<T>, item: T) -> usize {

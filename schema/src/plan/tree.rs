@@ -155,6 +155,8 @@ pub(crate) struct ListSlot {
     /// The slots of its `aggregate` and `groups` fields, in the order of [`ConnectionPlan::aggregates`].
     pub(crate) aggregates: Vec<usize>,
     pub(crate) outputs: Outputs,
+    /// Whether `pageInfo` is selected.
+    pub(crate) has_page_info: bool,
     pub(crate) cached: CachedSelect,
 }
 

@@ -96,7 +96,8 @@ export interface Put {
 }
 
 export async function putEntry({ text, version, ...others }: Put): Promise<Entry> {
-  const query = `mutation ($bucket: String!, $key: String!, $value: JSON!, $ttl: Duration, $ifAbsent: Boolean, $ifVersion: CommitVersion) {
+  const query = `mutation ($bucket: String!, $key: String!, $value: JSON!, $ttl: Duration,
+      $ifAbsent: Boolean @optional, $ifVersion: CommitVersion @optional) {
     putKv(bucket: $bucket, key: $key, value: $value, ttl: $ttl, ifAbsent: $ifAbsent, ifVersion: $ifVersion) { entry ${FIELDS} } }`;
   const variables = JSON.stringify({ ...others, ...(version ? { ifVersion: version } : { ifAbsent: true }) });
   return (await send(query, `{"value":${text},${variables.slice(1)}`)).putKv.entry;

@@ -27,7 +27,9 @@ pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definit
     let moment = vec![Member::new("time", "DateTime"), Member::new("version", "CommitVersion")];
     let as_of = Definition::new(Form::Directive("QUERY"), "asOf", moment)
         .described("Reads the database as it was at a time or at a version: give one of them.");
-    let mut directives = vec![consistency, as_of];
+    let optional = Definition::new(Form::Directive("VARIABLE_DEFINITION"), "optional", Vec::new())
+        .described("The variable may have no value, and its condition or guard is then left out.");
+    let mut directives = vec![consistency, as_of, optional];
     if roots.iter().any(|root| root.name == "Mutation") {
         directives.push(
             Definition::new(Form::Directive("MUTATION"), "idempotent", vec![Member::new("key", "String!")])

@@ -102,6 +102,9 @@ pub struct Catalog {
     /// `extend schema @sequence`: the names of the SQL sequences that wait for a column.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unowned_sequences: Vec<String>,
+    /// `extend schema @strict`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_strict: bool,
     /// If a field is a `File`: the name of the scalar that writes one. It is `Upload` unless a declared type is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload_type: Option<String>,
@@ -128,7 +131,7 @@ pub struct Catalog {
 vivarium_storage::thread_safe! {
     Catalog: version, sdl, collections, embedded, enums, abstract_types, account, buckets, logic, sql_schemas,
     unowned_sequences, upload_type, key_generation, next_collection, next_type, next_index, conversions, pending,
-    is_restricted,
+    is_strict, is_restricted,
 }
 
 /// A type with `@collection`: its records are stored on their own.

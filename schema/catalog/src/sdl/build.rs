@@ -82,6 +82,7 @@ pub(super) fn catalog(
         next_type: numbers.next_type,
         next_index: builder.next_index,
         conversions: builder.conversions(),
+        is_strict: shapes.is_strict,
         upload_type: shapes.file_names.as_ref().map(|names| names.upload.clone()),
         key_generation: previous.and_then(|previous| previous.key_generation),
         ..Catalog::default()

@@ -262,6 +262,7 @@ const RULES: &[Rule] = &[
             ("timeZone", ArgumentType::Text, false),
         ],
     ),
+    now("strict", &[Location::Schema], &[]),
     now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),
     now("ttl", &[Location::Object], &[("field", ArgumentType::Text, true), ("after", ArgumentType::Text, false)]),
     repeatable(

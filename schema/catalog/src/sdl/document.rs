@@ -38,6 +38,7 @@ pub(super) struct Document<'a> {
     pub(super) sequences: Vec<DirectiveUse<'a>>,
     pub(super) hooks: Vec<DirectiveUse<'a>>,
     pub(super) schedules: Vec<DirectiveUse<'a>>,
+    pub(super) is_strict: bool,
     pub(super) roots: Vec<RootType<'a>>,
     pub(super) inputs: Vec<&'a Node<InputObjectTypeDefinition>>,
 }
@@ -195,6 +196,7 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
                 sorted.sequences.extend(uses.all("sequence"));
                 sorted.hooks.extend(uses.all("hook"));
                 sorted.schedules.extend(uses.all("schedule"));
+                sorted.is_strict |= uses.one("strict").is_some();
             }
             other => refuse(other, report),
         }

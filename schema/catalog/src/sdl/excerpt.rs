@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
 
 /// The directives that read only their own type and the keys that its references lead to. DDL writes no others.
-const LOCAL_DIRECTIVES: [&str; 24] = [
+const LOCAL_DIRECTIVES: [&str; 25] = [
     "autoIncrement",
     "check",
     "collection",
@@ -34,6 +34,7 @@ const LOCAL_DIRECTIVES: [&str; 24] = [
     "sql",
     "sqlComment",
     "sqlSchema",
+    "strict",
     "table",
     "unique",
     "updatedAt",

@@ -30,6 +30,7 @@ pub(super) struct Shapes<'a> {
     pub(super) sequences: &'a [DirectiveUse<'a>],
     pub(super) hooks: &'a [DirectiveUse<'a>],
     pub(super) schedules: &'a [DirectiveUse<'a>],
+    pub(super) is_strict: bool,
     pub(super) roots: &'a [RootType<'a>],
     pub(super) inputs: &'a [&'a Node<InputObjectTypeDefinition>],
     /// Set if a field is a `File`.
@@ -131,6 +132,7 @@ pub(super) fn resolve<'a>(
         sequences: &document.sequences,
         hooks: &document.hooks,
         schedules: &document.schedules,
+        is_strict: document.is_strict,
         roots: &document.roots,
         inputs: &document.inputs,
         file_names,

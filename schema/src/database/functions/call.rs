@@ -111,7 +111,7 @@ impl Execution<'_> {
         for number in 0.. {
             let Step::Ask(ask) = &step else { break };
             call.engine.with_tx(|tx| tx.require_verified())?;
-            let answer = match self.operate(transaction, ask, &purpose).await {
+            let answer = match self.operate(transaction, ask, export, &purpose).await {
                 Ok(data) => data,
                 Err(Refusal::Failed(failed)) => {
                     sometimes("an operation of a function fails");

@@ -63,12 +63,12 @@ impl Log {
         self.keep(line);
     }
 
-    /// Writes a line unless it is among the newest, because every call repeats it. The server's log does not get the
-    /// text, since the locale may be an encrypted value.
-    pub(super) fn write_fallback(&self, database: &str, line: LogLine) {
+    /// Writes a line unless it is among the newest, because every call repeats it. The server's log gets `summary` in
+    /// place of the text, which may quote an encrypted value.
+    pub(super) fn write_once(&self, database: &str, summary: &str, line: LogLine) {
         let is_known = lock(&self.0).iter().any(|known| known.text == line.text);
         if !is_known {
-            self.write_as(database, "A locale is not supported, so another is used: see vivarium jobs log.", line);
+            self.write_as(database, summary, line);
         }
     }
 

@@ -3,6 +3,7 @@
 //! Invariant: an operation that fails leaves none of its writes, and all of its reads.
 
 use super::JSON_BYTES_MAX;
+use super::log::{LogLevel, LogLine};
 use super::meter::exceeded;
 use super::tx::Purpose;
 use crate::access::USER_ID;
@@ -76,6 +77,7 @@ impl Execution<'_> {
         &mut self,
         transaction: &mut Transaction,
         ask: &str,
+        export: &str,
         purpose: &Purpose,
     ) -> Result<String, Refusal> {
         let fatal = |failure: ApiError| Refusal::Fatal(failure.into());
@@ -103,7 +105,10 @@ impl Execution<'_> {
         } else {
             self.read(transaction, &ready).await
         };
-        let ResponseData { mut data, patches, .. } = answer.map_err(refusal)?;
+        let ResponseData { mut data, patches, warnings, .. } = answer.map_err(refusal)?;
+        for warning in warnings.iter().chain(&ready.bound.pitfalls.warnings) {
+            self.log_warning(export, warning);
+        }
         if !patches.is_empty() {
             let message = "the version and the time of the commit are not known yet: select neither commit, nor _meta of \
                            what this transaction has written. tx.now is the transaction's time";
@@ -114,6 +119,13 @@ impl Execution<'_> {
         }
         data.push(b'}');
         Ok(String::from_utf8(data).expect("JSON is text"))
+    }
+
+    /// The code gets only the data of an operation, so the log of functions gets its warnings.
+    fn log_warning(&self, export: &str, warning: &str) {
+        let inner = &self.database.inner;
+        let line = LogLine { level: LogLevel::Warn, text: warning.to_owned(), ..self.log_line(export) };
+        inner.lasting.log.write_once(&inner.name, "An operation has a warning: see vivarium jobs log.", line);
     }
 
     /// A function's variables may hold a client's text. Only a module that writes `"$user.id"` itself means the caller.

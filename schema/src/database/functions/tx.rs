@@ -22,6 +22,7 @@ use vivarium_storage::runtime::{Runtime, mutant};
 
 /// For the reason of `tx.fail`. A longer message is cut, since it may quote the client.
 const FAILURE_BYTES_MAX: usize = 4 << 10;
+const LOCALE_FALLBACK: &str = "A locale is not supported, so another is used: see vivarium jobs log.";
 
 /// Why an export is called, which decides what it may do.
 #[derive(Clone)]
@@ -170,9 +171,8 @@ impl Tx {
             }
             (Question::Fallback(text), _) => {
                 if let Some(text) = meter.count_line(text) {
-                    self.log
-                        .0
-                        .write_fallback(&self.log.1, LogLine { level: LogLevel::Warn, text, ..self.line.clone() });
+                    let line = LogLine { level: LogLevel::Warn, text, ..self.line.clone() };
+                    self.log.0.write_once(&self.log.1, LOCALE_FALLBACK, line);
                 }
                 Ok("true".to_owned())
             }

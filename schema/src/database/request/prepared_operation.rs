@@ -13,6 +13,7 @@ use crate::plan::bound::Bound;
 use crate::plan::cost_counter::{CostCounter, CostLimit};
 use crate::plan::document::PreparedDocument;
 use crate::plan::explain::Explainer;
+use crate::plan::pitfalls::PitfallFinder;
 use crate::plan::tree::{Selected, ServiceField};
 use crate::plan::variables::Variables;
 use crate::plan::{Limits, Plan};
@@ -77,7 +78,10 @@ impl PreparedOperation {
                 Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)?;
             let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
             preview::check(&plan, request, &caller).map_err(|failure| vec![failure])?;
-            let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+            let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+            let catalog = &caller.schema.catalog;
+            let finder = PitfallFinder { catalog, limits, definitions: &operation.variables, variables: &variables };
+            bound.pitfalls = finder.find(&plan).map_err(|failure| vec![failure])?;
             Ok((variables, plan, bound))
         })?;
         let cost_limit = cost_limit(limits, request, &plan);
@@ -113,11 +117,13 @@ impl PreparedOperation {
     /// The response extensions that are known so far.
     pub(in crate::database) fn extensions(&self, request: &Request) -> Extensions {
         let cost = Some(self.bound.reported_cost());
+        let mut warnings = self.bound.pitfalls.warnings.clone();
         if !self.has_diagnostics() {
-            return Extensions { cost, ..Extensions::default() };
+            return Extensions { cost, warnings, ..Extensions::default() };
         }
+        warnings.extend_from_slice(&self.bound.warnings);
         let plan = request.explain.map(|_| self.explained().tree().json());
-        Extensions { cost, warnings: self.bound.warnings.clone(), plan, ..Extensions::default() }
+        Extensions { cost, warnings, plan, ..Extensions::default() }
     }
 
     pub(super) fn explained(&self) -> Explainer<'_> {

@@ -5,4 +5,5 @@ mod cost;
 mod errors;
 mod kv;
 mod specification;
+mod strict;
 mod variables;

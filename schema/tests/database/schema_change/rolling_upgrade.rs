@@ -67,6 +67,7 @@ async fn changes_that_an_outdated_member_would_corrupt_are_refused_until_it_is_g
         ("@collection", r#"@collection @history(retain: "P1D")"#, "@history"),
         ("}", r#"} type Lease @collection @ttl(field: "until") { id: ID! until: DateTime }"#, "@ttl"),
         ("}", r#"} extend schema @bucket(name: "flags", to: [READ], role: "public")"#, "upgrade"),
+        ("}", "} extend schema @strict", "@strict"),
         ("@index", "@index @check(expr: { length: { lte: 9 } })", "length of a text"),
         ("}", r#"luck: Float @default(sql: "random()") }"#, "declarations of SQL"),
         ("}", "secret: String @encrypted }", "@encrypted"),

@@ -165,7 +165,7 @@ class AsyncCollection(Generic[T]):
         `where` is GraphQL's input. The first batch comes immediately, and an idle stream yields one every 10 seconds.
         """
         query = (await self._transport.api(self._prefix)).changes(self.name, self._codec.fields)
-        call = graphql_call(f"{self._prefix}/graphql", query, {"where": where})
+        call = graphql_call(f"{self._prefix}/graphql", query, {"where": where or {}})
         call.effect = "read"
         async with aclosing(self._transport.subscribe(call, after)) as messages:
             async for message in messages:

@@ -119,7 +119,7 @@ structs! {
     Catalog @ 0 {
         version, sdl, collections, embedded, enums, abstract_types, account @ 2, buckets @ 3, logic @ 7,
         sql_schemas @ 5, unowned_sequences @ 5, upload_type @ 9, key_generation, next_collection, next_type,
-        next_index, conversions, pending, is_restricted
+        next_index, conversions, pending, is_strict @ 10, is_restricted
     }
     Collection @ 0 {
         id, name, singular, plural, description, operations, read_only_id, fields, derived @ 9, indexes,

@@ -216,6 +216,11 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::FINER_ACCESS,
         reason: "Older releases refuse some: {} and none: {} in the where of a computed relation.",
     },
+    Feature {
+        is_used: |catalog| catalog.is_strict,
+        level: FeatureLevel::FINER_ACCESS,
+        reason: "Older releases would answer what @strict refuses.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,

@@ -23,6 +23,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`@history`", "@history { }"),
     ("`@ttl`", r#"@ttl(field: "a") { a: DateTime }"#),
     ("a bucket rule", r#"{ } extend schema @bucket(name: "a", to: READ, role: "a")"#),
+    ("`@strict`", "{ } extend schema @strict"),
     ("`@deprecated`", "{ a: Int @deprecated }"),
     ("`@deprecated`", "{ a: E } enum E { A B @deprecated }"),
     (

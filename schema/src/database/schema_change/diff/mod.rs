@@ -12,6 +12,7 @@ mod relations;
 mod renames;
 mod retention;
 mod rounding;
+mod strict;
 mod tables;
 mod unpaired;
 
@@ -39,6 +40,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.logic();
     differ.access();
     differ.sql_schemas();
+    differ.strictness();
     if differ.differences.is_empty() {
         let same = previous.collections == next.collections
             && previous.embedded == next.embedded
@@ -65,6 +67,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
         differ.add("schema", Safety::Safe, warning);
     }
+    differ.pitfalls();
     differ.differences
 }
 
