@@ -60,7 +60,7 @@ pub enum Error {
         /// The limit in rows.
         limit: u64,
     },
-    /// The transaction's request really holds more than twice its memory limit, and the node is short of memory.
+    /// The node is short of memory, and the backstop of the meter has ended the request of the transaction.
     #[error("the operation holds too much memory")]
     HoldsTooMuch,
     /// The version cannot be read: its history is gone, or it is in the future.

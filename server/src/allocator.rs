@@ -1,5 +1,6 @@
 //! The allocator, and how much memory it may keep that is not in use.
 
+use crate::resources::listed_bytes;
 use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
 use std::time::Duration;
@@ -70,6 +71,20 @@ pub fn threads_max() -> Option<usize> {
     usize::try_from(tight_data_limit()?.div_ceil(DATA_BYTES_PER_THREAD)).ok()
 }
 
+/// The percentage of the limit on the data segment that the process has used, or 0 if that is unknown.
+pub fn data_fill_percent() -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    tight_data_limit().and_then(|limit| fill_percent(&status, limit)).unwrap_or(0)
+}
+
+/// Small free pages stay in the data segment for good, and can be used again. So that they cannot make an idle process
+/// look full, the segment counts with at most twice its resident part.
+fn fill_percent(status: &str, limit_bytes: u64) -> Option<u64> {
+    let data_bytes = listed_bytes(status, "VmData:")?;
+    let resident_bytes = listed_bytes(status, "RssAnon:")?;
+    (data_bytes.min(2 * resident_bytes) * 100).checked_div(limit_bytes)
+}
+
 /// With little memory, returns free pages to the system at once, and uses no huge pages. That costs some speed.
 pub fn fit(memory_bytes: u64) {
     if memory_bytes >= ROOMY_BYTES_MIN {
@@ -94,6 +109,13 @@ pub async fn purge_periodically() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn free_pages_fill_a_process_only_while_it_is_busy() {
+        let status = |resident_mib: u64| format!("RssAnon:\t{} kB\nVmData:\t  460800 kB\n", resident_mib << 10);
+        assert_eq!(fill_percent(&status(300), 500 << 20), Some(90));
+        assert_eq!(fill_percent(&status(100), 500 << 20), Some(40));
+    }
 
     #[test]
     fn only_a_small_machine_returns_free_pages_at_once() {

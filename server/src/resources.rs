@@ -51,6 +51,7 @@ impl Resources {
         crate::allocator::fit(memory_bytes.min(budgets.total()));
         if let Some(threads) = crate::allocator::threads_max() {
             vivarium_storage::meter::limit_threads(threads);
+            vivarium_storage::meter::watch_process(crate::allocator::data_fill_percent);
         }
         let (answers_bytes, long_queries) = (budgets.answers, settings.http.long_queries_max);
         tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
@@ -137,7 +138,12 @@ fn memory_bytes() -> Option<u64> {
 
 /// `MemTotal` of `/proc/meminfo`, in bytes.
 fn total(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    listed_bytes(meminfo, "MemTotal:")
+}
+
+/// The size after `label` in a file of `/proc` that lists sizes in kB.
+pub fn listed_bytes(file: &str, label: &str) -> Option<u64> {
+    let line = file.lines().find_map(|line| line.strip_prefix(label))?;
     line.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
 }
 

@@ -4,10 +4,12 @@ use crate::peak::run_alone;
 use crate::server::Server;
 use serde_json::json;
 use std::hint::black_box;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use vivarium_schema::interactive::{Interactive, Mode, Query};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Code, Database, Input, Session, TransactionError};
+use vivarium_storage::meter;
 use vivarium_storage::runtime::{self, Instant, mutation_testing::assert_killed};
 
 const MIB: usize = 1 << 20;
@@ -89,6 +91,29 @@ fn a_node_that_is_short_of_memory_ends_only_an_operation_beyond_twice_the_limit(
 }
 
 #[test]
+fn a_full_process_ends_operations_that_grow_and_those_of_visitors_first() {
+    static FILL_PERCENT: AtomicU64 = AtomicU64::new(0);
+    run_alone(async {
+        meter::watch_process(|| FILL_PERCENT.load(Relaxed));
+        let server = open(1024 * MIB).await;
+        let mut answered = Vec::new();
+        for percent in [50, 85, 97] {
+            FILL_PERCENT.store(percent, Relaxed);
+            for (visitor_percent, bytes) in [(Some(25), 2 * MIB), (None, 2 * MIB), (Some(25), 0)] {
+                let operation = async {
+                    let _uncharged = black_box(vec![0_u8; bytes]);
+                    count_notes(&server.database).await
+                };
+                let claim = server.database.untimed_claim().of_visitor(visitor_percent);
+                answered.push(claim.scope(Box::pin(operation)).await.is_ok());
+            }
+        }
+        FILL_PERCENT.store(0, Relaxed);
+        assert_eq!(answered, [[true, true, true], [false, true, true], [false, false, true]].concat());
+    });
+}
+
+#[test]
 fn an_operation_is_not_ended_after_its_commit() {
     run_alone(async {
         let server = open(LIMIT_BYTES).await;
@@ -139,6 +164,7 @@ fn planted_bugs_are_killed() {
             "backstop-never-ends-an-operation",
             "a_node_that_is_short_of_memory_ends_only_an_operation_beyond_twice_the_limit",
         ),
+        ("process-is-never-full", "a_full_process_ends_operations_that_grow_and_those_of_visitors_first"),
         ("backstop-ends-a-committed-operation", "an_operation_is_not_ended_after_its_commit"),
         ("cached-memory-counts-as-own", "what_a_read_leaves_in_the_caches_is_not_its_own"),
     ] {

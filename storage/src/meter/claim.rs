@@ -4,8 +4,8 @@
 //! cannot wait for each other. If it has had to wait, it keeps that right until it ends, so that later ones cannot starve it.
 //! Invariant: visitors, and all others, each exceed their share by at most one request.
 
-use super::Exceeded;
 use super::allocations::{Allocations, allocated_peak_bytes, counted};
+use super::{Exceeded, process};
 use crate::fair_queue::{FairQueue, Share};
 use crate::memory::{MemoryBudget, Reservation};
 use crate::runtime::{self, Instant, mutant};
@@ -23,6 +23,8 @@ const BUDGET_PARTS: usize = 2;
 const GUARANTEED_PARTS: usize = 4;
 /// The backstop acts on an operation that really holds so many times its limit.
 const OVERRUN_FACTOR: usize = 2;
+/// An operation asks whether the process is full each time that it has grown by so much.
+const PROCESS_CHECK_BYTES: usize = 1 << 20;
 /// How often a waiting request looks whether its client has left.
 const RECHECK: Duration = Duration::from_millis(100);
 
@@ -93,6 +95,8 @@ pub struct Claim {
     granted: usize,
     ticket: Option<u64>,
     allocations: Allocations,
+    /// What it held when it last found room in the process.
+    checked_bytes: usize,
     has_overrun: bool,
     /// Its commit has begun, so the backstop must neither delay nor end it.
     is_committing: bool,
@@ -131,6 +135,7 @@ impl RequestMemory {
             granted: 0,
             ticket: None,
             allocations: Allocations::default(),
+            checked_bytes: 0,
             has_overrun: false,
             is_committing: false,
         }
@@ -241,11 +246,20 @@ impl Claim {
         bytes > self.bytes_max.saturating_mul(OVERRUN_FACTOR)
     }
 
-    /// The backstop: fails if the request is far beyond its limit, and the node has no room for what it holds.
+    /// The backstop: fails if the request grows in a full process, or if it is far beyond its limit, and the node has no
+    /// room for what it holds.
     fn check_allocations(&mut self) -> Result<(), Exceeded> {
         self.count_allocations();
-        if self.is_committing || !self.is_overrun(self.allocations.bytes) || mutant("backstop-never-ends-an-operation")
-        {
+        if self.is_committing {
+            return Ok(());
+        }
+        if self.allocations.bytes >= self.checked_bytes + PROCESS_CHECK_BYTES {
+            if process::is_full(self.visitor_percent.is_some()) {
+                return Err(Exceeded::Allocations);
+            }
+            self.checked_bytes = self.allocations.bytes;
+        }
+        if !self.is_overrun(self.allocations.bytes) || mutant("backstop-never-ends-an-operation") {
             return Ok(());
         }
         let unclaimed_bytes = self.allocations.bytes.saturating_sub(self.granted);
@@ -398,6 +412,7 @@ pub fn abandon_commit() {
     let _ = CLAIM.try_with(|claim| {
         let mut claim = claim.borrow_mut();
         claim.allocations.restart();
+        claim.checked_bytes = 0;
         claim.is_committing = false;
     });
 }

@@ -7,6 +7,7 @@
 mod allocations;
 mod body_claim;
 mod claim;
+mod process;
 mod transaction_claim;
 
 pub use body_claim::{BodyClaim, BodyOwner, Sender};
@@ -14,6 +15,7 @@ pub use body_claim::{BodyClaim, BodyOwner, Sender};
 pub use claim::exceeds_limit;
 pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, hold, wait_unless_blocking};
 pub use claim::{abandon_commit, begin_commit, has_claimed, hold_allocations, is_in_scope};
+pub use process::watch_process;
 pub use transaction_claim::{ClaimSource, TransactionClaim};
 
 use crate::runtime::{self, Instant, mutant, turns};
@@ -47,7 +49,7 @@ pub enum Exceeded {
     Memory,
     /// It is that of a visitor, and must wait, but too many sections do that already.
     Threads,
-    /// It really holds more than twice its limit, and the node is short of memory.
+    /// The node is short of memory, and it really holds more than twice its limit, or it grows in a full process.
     Allocations,
 }
 

@@ -324,8 +324,8 @@ pub fn failure(abort: TransactionError) -> ApiError {
         .with("limit", limit),
         Error::HoldsTooMuch => ApiError::new(
             Code::QueryTooComplex,
-            "The operation holds more than twice the memory that limits.memory_bytes_max allows, and the node is short \
-             of memory: ask for less at once.",
+            "The node is short of memory: the operation holds more than twice what limits.memory_bytes_max allows, or \
+             the process is close to its `ulimit -d`. Ask for less at once, or try again later.",
         ),
         Error::VersionGone { version, oldest } => ApiError::new(
             Code::InvalidCursor,
