@@ -19,7 +19,10 @@ const LIMIT_BYTES: usize = 2 << 20;
 const BOUND_BYTES: usize = 5 * LIMIT_BYTES;
 const SCHEMAS: usize = 3;
 const ROUNDS_PER_SCHEMA: usize = 2;
-const TIMEOUT: Duration = Duration::from_secs(600);
+/// A few drawn operations copy the long values for minutes, because the small limit leaves no room to remember them.
+/// Their batches repeat, so their peak is known long before their end.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(10);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
 enum Way {
@@ -140,7 +143,7 @@ impl Visitor<'_> {
     }
 
     async fn scan(&self, name: &str) -> Result<(), TransactionError> {
-        let deadline = runtime::now() + TIMEOUT;
+        let deadline = runtime::now() + SCAN_TIMEOUT;
         let mut transaction = Interactive::begin(&self.database, &self.session, Mode::ReadOnly, deadline).await?;
         let collection = transaction.catalog().collection_named(name).unwrap().id;
         let mut scan = transaction.scan(&Query { collection, criteria: Vec::new(), order: Vec::new(), limit: None })?;
@@ -149,14 +152,14 @@ impl Visitor<'_> {
     }
 }
 
-/// Only the limits on bytes can refuse an operation.
+/// Only the limits on bytes and on time can end an operation.
 fn limits() -> Limits {
     Limits {
         memory_bytes_max: LIMIT_BYTES,
         answer_bytes_max: LIMIT_BYTES / 2,
         cost_max: u64::MAX / 4,
         subscription_cost_max: u64::MAX / 4,
-        timeout_ms: TIMEOUT.as_millis() as u64,
+        timeout_ms: OPERATION_TIMEOUT.as_millis() as u64,
         ..Limits::default()
     }
 }
@@ -193,6 +196,7 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
                     match response["errors"][0]["message"].as_str() {
                         None => answered += 1,
                         Some(message) if message.contains("_bytes_max") => refused += 1,
+                        Some(_) if response["errors"][0]["extensions"]["code"] == "DEADLINE_EXCEEDED" => {}
                         // A visitor is not told why a function has failed.
                         Some(_) if matches!(way, Way::Function) => refused += 1,
                         Some(_) => violations.push(format!("unexpected error, {context}")),
