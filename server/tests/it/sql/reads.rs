@@ -69,6 +69,9 @@ fn pushed_filters_orders_and_limits_change_no_result() {
         ("(rank, id) > (2, 100)", "rank, id"),
         ("(rank, id) >= (2, 101) AND id < 300", "rank DESC, id"),
         ("(rank, name, id) < (3, 'n2', 200)", "rank DESC, name DESC, id DESC"),
+        // The store sorts, but leaves the filter to the engine, so it must not apply the limit.
+        ("price > 1.00000000000000000000000000000001", "id DESC"),
+        ("made > 'infinity' OR rank = 3", "id"),
     ] {
         for limit in ["", "LIMIT 5", "LIMIT 90"] {
             let query = format!("SELECT id FROM things WHERE {filter} ORDER BY {order} {limit}");
@@ -188,7 +191,8 @@ fn pages_queues_and_logins_read_few_rows() {
         }
     }
     let all = sorted(&|_| true);
-    let (from, to) = (all[500], all[540]);
+    let from = all[500];
+    let to = all[540];
     for (query, answer) in [
         ("SELECT min(id), max(id) FROM events".to_owned(), format!("{}|{}", all[0], all[1199])),
         (format!("SELECT id FROM events WHERE id >= '{from}' ORDER BY id LIMIT 1"), from.to_owned()),
