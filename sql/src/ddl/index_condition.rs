@@ -4,7 +4,7 @@
 //! Invariant: a query that repeats the condition gives the planner a value, or a list of values, for each of them.
 
 use super::check::unnested;
-use super::default::{Constant, constant};
+use super::default::constant;
 use super::schema::Schema;
 use crate::tables::IndexKind;
 use sqlparser::ast::{BinaryOperator, DataType, Expr, UnaryOperator};
@@ -29,17 +29,20 @@ impl Schema {
     }
 
     fn fixed_column(&self, table: &str, test: &Expr) -> Option<String> {
-        let (operand, values) = match test {
-            Expr::Identifier(_) => (test, None),
-            Expr::UnaryOp { op: UnaryOperator::Not, expr } => (&**expr, None),
-            Expr::IsTrue(operand) | Expr::IsFalse(operand) | Expr::IsNull(operand) => (&**operand, None),
+        let operand = match test {
+            Expr::Identifier(_) => test,
+            Expr::UnaryOp { op: UnaryOperator::Not, expr } => expr,
+            Expr::IsTrue(operand) | Expr::IsFalse(operand) | Expr::IsNull(operand) => operand,
             Expr::BinaryOp { left, op: BinaryOperator::Eq, right }
-            | Expr::AnyOp { left, compare_op: BinaryOperator::Eq, right, .. } => (&**left, Some(constant(right)?)),
-            Expr::InList { expr, list, negated: false } => {
-                (&**expr, Some(Constant::List(list.iter().map(constant).collect::<Option<_>>()?)))
+            | Expr::AnyOp { left, compare_op: BinaryOperator::Eq, right, .. }
+                if is_constant(right) =>
+            {
+                left
             }
+            Expr::InList { expr, list, negated: false } if list.iter().all(is_constant) => expr,
             _ => return None,
         };
+        let names_values = matches!(test, Expr::BinaryOp { .. } | Expr::AnyOp { .. } | Expr::InList { .. });
         let column = column_name(operand)?;
         let field = self.own_field(table, &column).ok()?;
         let member = self.table_definition(table).members.iter().find(|member| member.name == field)?;
@@ -47,11 +50,11 @@ impl Schema {
             return None;
         }
         let is_cast = !matches!(unnested(operand), Expr::Identifier(_));
-        let (ty, modifier) = self.column(table, &column).map(|column| (column.sql.ty, column.sql.modifier)).ok()?;
-        let suits = match ty {
+        let declared = &self.column(table, &column).ok()?.sql;
+        let suits = match declared.ty {
             // A key has a limit on its length, so a long text would be refused, also in a row outside the condition.
             Type::Text | Type::Varchar => {
-                (values.is_some() && SHORT_TEXT_MODIFIERS.contains(&modifier))
+                (names_values && SHORT_TEXT_MODIFIERS.contains(&declared.modifier))
                     || self.enum_of_key(table, &column).is_some()
                     || self.tables[table].foreign_key(&column).is_some()
             }
@@ -60,6 +63,10 @@ impl Schema {
         };
         (suits && self.index_paths(table, std::slice::from_ref(&column), IndexKind::Plain).is_ok()).then_some(column)
     }
+}
+
+fn is_constant(expr: &Expr) -> bool {
+    constant(expr).is_some()
 }
 
 /// The column that an operand is, also under the cast to `text` that `pg_dump` adds.

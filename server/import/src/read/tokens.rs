@@ -42,7 +42,9 @@ pub fn member(lines: &mut Lines) -> io::Result<Member> {
 
 /// Reads one value, of which it keeps at most `bytes_max` in `text`. Returns whether the value is complete.
 pub fn value(lines: &mut Lines, text: &mut Vec<u8>, bytes_max: usize) -> io::Result<bool> {
-    let (mut depth, mut in_text, mut escaped) = (0_u64, false, false);
+    let mut depth = 0_u64;
+    let mut in_text = false;
+    let mut escaped = false;
     token(lines)?;
     while let Some(byte) = lines.byte()? {
         if text.len() < bytes_max {

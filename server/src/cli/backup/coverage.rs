@@ -117,7 +117,7 @@ impl Coverage {
     }
 
     /// Fails if there is an unusable generation, a gap or a fork.
-    pub fn check_gaps(&self) -> Result<(), CliError> {
+    pub fn check_whole(&self) -> Result<(), CliError> {
         if let Some(first) = self.unusable.first() {
             let problems: String = self.unusable.iter().map(|each| format!("{}\n", each.problem)).collect();
             let advice = "The other generations are whole. To clear this error, put the files back, or move the rest \

@@ -307,7 +307,7 @@ impl Verify {
                 output::data(&coverage.table())?;
                 describe_needed(&coverage.master_keys);
             }
-            return coverage.check_gaps();
+            return coverage.check_whole();
         }
         let contents = Contents::of_file(&input, &identities)?;
         if self.quiet {

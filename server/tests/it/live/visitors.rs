@@ -39,7 +39,8 @@ fn an_unread_response_of_a_visitor_leaves_room_for_other_callers() {
         json!({ "query": format!("{{ notes {{ nodes {{ {fields} }} }} }}") })
     };
     // The response exceeds the limit, and what the two sockets hold.
-    let (mut slow, body) = (app.connect(), copies(20).to_string());
+    let mut slow = app.connect();
+    let body = copies(20).to_string();
     slow.write_all(&request("POST", "/graphql", &[("content-type", "application/json")], body.as_bytes())).unwrap();
     let mut status = [0; 12];
     slow.peek(&mut status).unwrap();
