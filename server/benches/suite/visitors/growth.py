@@ -13,13 +13,15 @@ from . import data
 # The smaller of the two sizes.
 DEPTH, GROUP = 100, 500
 FACTOR, CPU_FACTOR_MAX = 10, 12
+# One user repeats each query as fast as the node answers it.
+CONFIG = "rate_limits.user_requests_per_second = 0"
 SUBTREE = "{ folder(by: { number: 0 }) { subtree { totalCount } } }"
 ABOVE_MEAN = "{ results(where: { isAbove: { eq: true } }) { totalCount } }"
 
 
 def measure(run: Run) -> None:
     factors = {"small": 1, "large": FACTOR}
-    nodes = {size: run.node(data.SCHEMA, WITH_KEY) for size in factors}
+    nodes = {size: run.node(data.SCHEMA, WITH_KEY, config=CONFIG) for size in factors}
     tokens = {size: data.sign_up(node) for size, node in nodes.items()}
     for size, node in nodes.items():
         data.add_gate(node)
