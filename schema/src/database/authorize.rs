@@ -4,7 +4,7 @@ use super::Database;
 use super::compiled_api::CompiledApi;
 use super::compiled_schema::CompiledSchema;
 use super::request::fingerprint::{Fingerprint, hash};
-use crate::access::{Arguments, Principal, Roles, all_roles};
+use crate::access::{Arguments, Principal, Roles, USER, all_roles};
 use crate::auth::Identity;
 use crate::commit::OpenTransaction;
 use crate::migrate::Upgrades;
@@ -63,7 +63,7 @@ pub(super) struct Restriction {
     user_version: Option<Version>,
     /// Weak, so that cached callers do not keep evicted APIs in memory.
     api: Weak<CompiledApi>,
-    policy: Policy,
+    policy: Arc<Policy>,
     /// Covers the caller's identity, roles and values.
     fingerprint: Fingerprint,
     /// Covers only its roles and values.
@@ -179,8 +179,8 @@ impl Database {
             return Ok(Authorization::new(api, schema, principal, cached, fresh_until));
         }
         let user = Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
-        let (api, mut restriction) = self.restrict(&schema, principal.clone(), user.as_ref());
-        restriction.policy.diagnostics = session.diagnostics;
+        let adjust = |policy: &mut Policy| policy.diagnostics = session.diagnostics;
+        let (api, restriction) = self.restrict(&schema, principal.clone(), user.as_ref(), adjust);
         let restriction = Arc::new(restriction);
         schema.callers.insert(principal.name.clone(), restriction.clone());
         Ok(Authorization::new(api, schema, principal, Some(restriction), fresh_until))
@@ -188,8 +188,8 @@ impl Database {
 
     /// Authorizes a user whose record is about to be created.
     pub(super) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
-        let (api, mut restriction) = self.restrict(&schema, principal.clone(), None);
-        restriction.policy.signs_up = principal.user;
+        let adjust = |policy: &mut Policy| policy.signs_up = principal.user;
+        let (api, restriction) = self.restrict(&schema, principal.clone(), None, adjust);
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
@@ -200,8 +200,7 @@ impl Database {
         principal: Arc<Principal>,
         user: Option<&Record>,
     ) -> Authorization {
-        let (api, mut restriction) = self.restrict(&schema, principal.clone(), user);
-        restriction.policy.changes_login = true;
+        let (api, restriction) = self.restrict(&schema, principal.clone(), user, |policy| policy.changes_login = true);
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
@@ -212,7 +211,7 @@ impl Database {
         principal: Arc<Principal>,
         user: Option<&Record>,
     ) -> Authorization {
-        let (api, restriction) = self.restrict(&schema, principal.clone(), user);
+        let (api, restriction) = self.restrict(&schema, principal.clone(), user, |_| {});
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
@@ -221,6 +220,7 @@ impl Database {
         schema: &CompiledSchema,
         principal: Arc<Principal>,
         user: Option<&Record>,
+        adjust: impl FnOnce(&mut Policy),
     ) -> (Arc<CompiledApi>, Restriction) {
         let (catalog, document) = (&schema.catalog, user.map(Record::document));
         let held = all_roles(catalog, &principal, document);
@@ -232,13 +232,17 @@ impl Database {
             hash([rights.as_slice()].into_iter())
         };
         let api = schema.role_api(&roles, &self.inner.limits);
+        let fingerprint = fingerprint_with(&principal.name);
+        let policy_fingerprint = fingerprint_with("");
+        let mut policy = Policy::new(catalog.clone(), roles.clone(), arguments);
+        adjust(&mut policy);
         let restriction = Restriction {
-            fingerprint: fingerprint_with(&principal.name),
-            policy_fingerprint: fingerprint_with(""),
+            fingerprint,
+            policy_fingerprint,
             principal,
             user_version: user.map(Record::version),
             api: Arc::downgrade(&api),
-            policy: Policy::new(catalog.clone(), roles.clone(), arguments),
+            policy: Arc::new(policy),
             roles,
             identity,
         };
@@ -279,7 +283,7 @@ impl Authorization {
     }
 
     pub(crate) fn policy(&self) -> Option<&Policy> {
-        self.restriction.as_ref().map(|restriction| &restriction.policy)
+        self.restriction.as_ref().map(|restriction| &*restriction.policy)
     }
 
     /// The policy under which the operation's records are read.
@@ -293,6 +297,31 @@ impl Authorization {
         let policy = self.restriction.as_ref().map(|each| each.policy_fingerprint);
         let identity = self.identity().map(|identity| hash([identity.as_bytes()].into_iter()));
         Rights { schema: self.schema.version, policy, user: self.principal.user, identity }
+    }
+
+    /// An authorization for a live query that callers with these roles may share; `None` for an admin. It has neither
+    /// the caller's identity nor its values, so that no result can depend on them unnoticed.
+    pub(super) fn shared(&self) -> Option<Authorization> {
+        let own = self.restriction.as_ref()?;
+        let roles = BTreeSet::from_iter((!self.principal.is_public()).then(|| USER.to_owned()));
+        let principal = Arc::new(Principal { roles, ..Principal::default() });
+        let restriction = Restriction {
+            principal: principal.clone(),
+            user_version: None,
+            api: own.api.clone(),
+            policy: Arc::new(own.policy.shared()),
+            fingerprint: own.roles_fingerprint(),
+            policy_fingerprint: own.roles_fingerprint(),
+            roles: own.roles.clone(),
+            identity: None,
+        };
+        Some(Authorization::new(self.api.clone(), self.schema.clone(), principal, Some(Arc::new(restriction)), None))
+    }
+
+    /// The rights of [`Authorization::shared`].
+    pub(super) fn shared_rights(&self) -> Rights {
+        let policy = self.restriction.as_deref().map(Restriction::roles_fingerprint);
+        Rights { schema: self.schema.version, policy, user: None, identity: None }
     }
 
     /// Whose turns it takes in a queue. All callers of a database without a credential are one party.
@@ -374,6 +403,14 @@ impl Authorization {
         let key = auth::cursor_key(transaction, database.id()).await?.unwrap_or_default();
         let mac = Hmac::<Sha256>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(Some(CursorSigner(mac.chain_update(restriction.fingerprint))))
+    }
+}
+
+impl Restriction {
+    /// Covers only the caller's roles.
+    fn roles_fingerprint(&self) -> Fingerprint {
+        let roles = postcard::to_stdvec(&self.roles).expect("plain inputs can be serialized");
+        hash([b"roles".as_slice(), roles.as_slice()].into_iter())
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! Invariant: a rule that cannot be compiled with these values is skipped, and so allows nothing.
 
+use super::StandIn;
+use super::outline::{Outline, Outlines};
 use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
@@ -29,6 +31,8 @@ pub struct Policy {
     /// Reading needs `HISTORY` as well as `READ`.
     is_past: bool,
     past: OnceLock<Box<Policy>>,
+    /// Set if it serves many callers. It then has no `arguments`, and only the rules for reading the present.
+    stand_in: Option<Box<StandIn>>,
 }
 
 /// The compiled rules of one collection.
@@ -37,6 +41,8 @@ pub(crate) struct CollectionPolicy {
     pub(crate) rules: Vec<BoundRule>,
     /// The fields that have rules.
     pub(crate) fields: Vec<(FieldId, Vec<BoundRule>)>,
+    /// No rule lets the caller read the collection.
+    is_closed: bool,
     /// The visible records; `None` for all.
     pub(super) read: Option<Filter>,
     update: Option<Filter>,
@@ -80,11 +86,24 @@ impl Policy {
             collections,
             is_past: false,
             past: OnceLock::new(),
+            stand_in: None,
         }
+    }
+
+    /// A policy that reads like this one, and notes what its results depend on.
+    pub(crate) fn shared(self: &Arc<Policy>) -> Policy {
+        let policy = Policy::new(self.catalog.clone(), self.roles.clone(), Arguments::default());
+        Policy { diagnostics: self.diagnostics, stand_in: Some(Box::new(StandIn::new(self.clone()))), ..policy }
+    }
+
+    /// The notes of a policy that came from [`Policy::shared`].
+    pub(crate) fn stand_in(&self) -> Option<&StandIn> {
+        self.stand_in.as_deref()
     }
 
     /// The same caller's policy for older versions.
     pub(crate) fn past(&self) -> &Policy {
+        self.needs_caller();
         if self.is_past {
             return self;
         }
@@ -100,6 +119,7 @@ impl Policy {
     }
 
     pub(crate) fn arguments(&self) -> &Arguments {
+        self.needs_caller();
         &self.arguments
     }
 
@@ -111,12 +131,18 @@ impl Policy {
             return compiled;
         }
         // Compiling charges the meter, which may wait, so the caller's other requests must not wait for it.
-        let compiled = Box::new(self.compile(&declared[at]));
+        let compiled = Box::new(match &self.stand_in {
+            Some(stand_in) => self.compile_outlines(&declared[at], stand_in.outlines(collection)),
+            None => self.compile(&declared[at]),
+        });
         self.collections[at].get_or_init(|| compiled)
     }
 
     /// The records that may be read, updated, deleted or streamed; `None` for all.
     pub(crate) fn filter(&self, collection: CollectionId, operation: AccessOperation) -> Option<&Filter> {
+        if operation != AccessOperation::Read {
+            self.needs_caller();
+        }
         let compiled = self.of(collection);
         match operation {
             AccessOperation::Read => compiled.read.as_ref(),
@@ -140,7 +166,7 @@ impl Policy {
 
     /// Whether no rule at all lets the caller read the collection.
     pub(crate) fn hides_all(&self, collection: CollectionId) -> bool {
-        !self.allows(collection, AccessOperation::Read)
+        self.of(collection).is_closed
     }
 
     /// Whether this is the policy for older versions, and no rule opens those of the collection.
@@ -150,6 +176,7 @@ impl Policy {
 
     /// Whether a rule allows the operation, on at least some records.
     pub(crate) fn allows(&self, collection: CollectionId, operation: AccessOperation) -> bool {
+        self.needs_caller();
         self.of(collection).rules.iter().any(|rule| rule.operations.contains(&operation))
     }
 
@@ -176,6 +203,32 @@ impl Policy {
         allows(AccessOperation::Read) && (reads || writes(AccessOperation::Update)) || writes(AccessOperation::Create)
     }
 
+    /// Precedes every answer that a stand-in cannot give.
+    fn needs_caller(&self) {
+        if let Some(stand_in) = &self.stand_in {
+            stand_in.give_up();
+        }
+    }
+
+    fn compile_outlines(&self, collection: &Collection, outlines: Outlines) -> CollectionPolicy {
+        let compile = |outline: &Outline| {
+            outline.compile(&self.catalog, collection).unwrap_or_else(|| {
+                self.needs_caller();
+                Filter::nothing(collection)
+            })
+        };
+        CollectionPolicy {
+            rules: Vec::new(),
+            fields: Vec::new(),
+            is_closed: outlines.is_closed,
+            read: outlines.read.as_ref().map(compile),
+            update: None,
+            delete: None,
+            subscribe: None,
+            masks: outlines.masks.iter().map(|(field, outline)| (*field, compile(outline))).collect(),
+        }
+    }
+
     fn compile(&self, collection: &Collection) -> CollectionPolicy {
         let rules = self.bind(collection, None);
         let (mut fields, mut masks) = (Vec::new(), Vec::new());
@@ -193,7 +246,8 @@ impl Policy {
         if self.is_past {
             read = read.into_iter().chain(union(collection, &rules, AccessOperation::History)).reduce(Filter::and);
         }
-        CollectionPolicy { rules, fields, read, update, delete, subscribe, masks }
+        let is_closed = !rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Read));
+        CollectionPolicy { rules, fields, is_closed, read, update, delete, subscribe, masks }
     }
 
     /// The rules of a field, or else those of the type.

@@ -66,6 +66,11 @@ impl Arguments {
     pub fn get(&self, parameter: &str) -> Option<&Input> {
         self.0.get(parameter)
     }
+
+    /// Whether the caller has no value at all.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
 }
 
 /// A condition with its parameters replaced and `$$` unescaped. The replacements are not scanned again.

@@ -1,11 +1,13 @@
 //! One subscriber's side of a live query: receives the results of a shared evaluation for as long as it has the same
 //! rights.
 //!
-//! Invariant: a result is delivered only after the subscriber was authorized in a snapshot that includes it.
+//! Invariant: a result is delivered only after the subscriber was authorized in a snapshot that includes it, and
+//! has found the result's basis to be its own.
 
 use super::change_batch::changed_kind;
 use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
+use super::own_basis::OwnBasis;
 use super::race::race;
 use super::shared_live_query::{LiveQueryState, LiveResult, SharedLiveQuery, pause_after};
 use super::subscriber::{Subscriber, retrying};
@@ -13,6 +15,7 @@ use crate::commit::OpenTransaction;
 use crate::database::authorize::Rights;
 use crate::database::request::fingerprint::Fingerprint;
 use crate::database::request::prepared_operation::PreparedOperation;
+use crate::view::BasisDigest;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +34,8 @@ pub(super) struct LiveQuery {
     /// As in the last [`LiveResult`] that it has taken.
     began: Instant,
     step: Option<ClockStep>,
+    basis: Option<BasisDigest>,
+    own_basis: OwnBasis,
 }
 
 /// The event that wakes a subscriber.
@@ -51,8 +56,11 @@ impl LiveQuery {
         let rights = ready.caller.rights();
         let (source, answer) =
             SharedLiveQuery::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
-        let LiveResult { message, digest, took, began, step } = answer;
-        Ok((LiveQuery { source: Some(source), rights, digest, version: message.version, took, began, step }, message))
+        let basis = answer.basis_digest();
+        let own_basis = OwnBasis::new(basis);
+        let LiveResult { message, digest, took, began, step, .. } = answer;
+        let version = message.version;
+        Ok((LiveQuery { source: Some(source), rights, digest, version, took, began, step, basis, own_basis }, message))
     }
 
     /// Waits for a result that differs from the last one.
@@ -91,6 +99,11 @@ impl LiveQuery {
             if (checked.rights != self.rights || may_have_differed) && !mutant("subscriber-keeps-initial-rights") {
                 return Ok(Event::Detached(checked.version));
             }
+            if let LiveQueryState::Running { answer, .. } = &state
+                && !self.shares(answer, subscriber).await?
+            {
+                return Ok(Event::Detached(checked.version));
+            }
             match state {
                 LiveQueryState::Outdated => return Ok(Event::Detached(checked.version)),
                 LiveQueryState::Failed(interruption) => return Err(interruption),
@@ -101,6 +114,7 @@ impl LiveQuery {
                 LiveQueryState::Running { answer, .. } if is_newer => {
                     (self.version, self.took) = (offered, answer.took);
                     (self.began, self.step) = (answer.began, answer.step);
+                    self.basis = answer.basis_digest();
                     if std::mem::replace(&mut self.digest, answer.digest) != answer.digest {
                         return Ok(Event::Changed(answer.message));
                     }
@@ -110,6 +124,16 @@ impl LiveQuery {
             let published = async { states.changed().await.expect("the source holds the sender") };
             race(pin!(published), pin!(rights_changed)).await;
         }
+    }
+
+    /// Whether the source's latest result is the subscriber's too.
+    async fn shares(&mut self, answer: &LiveResult, subscriber: &Subscriber) -> Result<bool, Interruption> {
+        let Some(basis) = &answer.basis else { return Ok(true) };
+        // Only under the same basis is the source sure to catch up with a result that the subscriber got by itself.
+        if answer.digest != self.digest && !self.precedes(answer) && self.basis != Some(basis.digest) {
+            return Ok(false);
+        }
+        self.own_basis.is(basis, subscriber, &self.rights).await
     }
 
     fn precedes(&self, answer: &LiveResult) -> bool {

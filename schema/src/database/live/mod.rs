@@ -11,6 +11,7 @@ mod footprint;
 mod live_query;
 mod message;
 mod monitor;
+mod own_basis;
 mod race;
 mod related_changes;
 mod shared_live_query;

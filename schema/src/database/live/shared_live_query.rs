@@ -1,7 +1,7 @@
-//! Evaluates one live query for all subscribers with equal rights, whenever a commit writes into its read set or its
-//! clock takes a step.
+//! Evaluates one live query for all subscribers who get the same result, whenever a commit writes into its read set or
+//! its clock takes a step.
 //!
-//! It holds no credential: each subscriber checks its own before it takes a result.
+//! It holds no credential: each subscriber checks its own, and the result's basis, before it takes a result.
 
 use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
@@ -14,6 +14,7 @@ use crate::database::request::fingerprint::{self, Fingerprint, hash};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::{operation, response};
 use crate::shared_pool::Portion;
+use crate::view::{Basis, BasisDigest, StandIn};
 use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -21,6 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 use vivarium_consensus::ReadSet;
+use vivarium_storage::fair_queue::Party;
 use vivarium_storage::runtime::{self, Instant, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
@@ -45,11 +47,14 @@ struct LiveQueryKey {
     diagnostics: bool,
     cost_max: Option<u64>,
     cost_setting: Option<&'static str>,
+    /// Set if a stand-in evaluates it, and `rights` cover only roles. It is last, so that all bases of a query adjoin.
+    basis: Option<BasisDigest>,
 }
 
 pub(super) struct SharedLiveQuery {
     pub(super) state: Arc<watch::Sender<LiveQueryState>>,
-    key: LiveQueryKey,
+    /// It changes with the basis, under the lock of [`SharedLiveQueries`].
+    key: Mutex<LiveQueryKey>,
     subscriptions: Arc<SubscriptionRegistry>,
     _task: Task,
     _reserved: [Portion; 2],
@@ -65,7 +70,7 @@ pub(super) enum LiveQueryState {
         /// The same for the steps of a clock: when the latest such evaluation began.
         joined_when: Instant,
     },
-    /// The schema has changed: subscribers move to another source.
+    /// The schema has changed, or it can no longer be shared: subscribers move to another source.
     Outdated,
     Failed(Interruption),
 }
@@ -81,12 +86,16 @@ pub(super) struct LiveResult {
     pub(super) began: Instant,
     /// The times for which it holds; `None` for all.
     pub(super) step: Option<ClockStep>,
+    /// The callers for whom it holds; `None` for all with the rights of its source.
+    pub(super) basis: Option<Arc<Basis>>,
 }
 
 /// A live query with the rights under which it is evaluated.
 struct Query {
     database: Database,
     caller: Authorization,
+    /// A shared query takes the turns of the subscriber that started it.
+    party: Party,
     request: Request,
 }
 
@@ -99,13 +108,16 @@ impl SharedLiveQuery {
         at_least: Version,
         transaction: OpenTransaction,
     ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
-        let (key, sources) =
-            (LiveQueryKey::new(database, request, &ready), &database.inner.shared.subscriptions.sources);
-        let known = sources.lock().get(&key).and_then(Weak::upgrade);
+        let sources = &database.inner.shared.subscriptions.sources;
+        let private = LiveQueryKey::new(database, request, &ready);
+        let shared = may_share(&ready).then(|| LiveQueryKey { rights: ready.caller.shared_rights(), ..private });
+        let likely = shared.and_then(|shared| sources.likely_key(shared, &ready.caller)).unwrap_or(private);
+        let known = sources.lock().get(&likely).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
         let current = known.and_then(|source| Some((source.answer()?, source)));
         if let Some((answer, source)) = current
+            && answer.basis_digest() == likely.basis
             && usable.contains(&answer.message.version)
             && answer.step.is_none_or(|step| step.is_present(database))
         {
@@ -113,14 +125,31 @@ impl SharedLiveQuery {
             return Ok((source, answer));
         }
         // Field errors name a request, which must not be another subscriber's.
-        let request_id = format!("live-{}", crate::hex(&key.request[..8]));
+        let request_id = format!("live-{}", crate::hex(&private.request[..8]));
         let request = Request { request_id, ..request.clone() };
-        let query = Query { database: database.clone(), caller: ready.caller.clone(), request };
-        let (answer, reads) = query.evaluate(ready, transaction).await?;
-        Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer))
+        let party = ready.caller.party(database.id());
+        let mut query = Query { database: database.clone(), caller: ready.caller.clone(), party, request };
+        if let Some(shared) = shared
+            && let Some(caller) = ready.caller.shared()
+        {
+            query.caller = caller;
+            if let Some((answer, reads)) = Box::pin(query.evaluate_first(transaction.duplicate())).await? {
+                let key = LiveQueryKey { basis: answer.basis_digest(), ..shared };
+                return Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer));
+            }
+            query.caller = ready.caller.clone();
+        }
+        let evaluated = query.evaluate(ready, transaction).await?;
+        let (answer, reads) = evaluated.expect("only a stand-in gives up");
+        Ok((sources.get_or_start(private, query, answer.clone(), reads)?, answer))
     }
 
-    fn start(key: LiveQueryKey, query: Query, answer: LiveResult, reads: ReadSet) -> Result<SharedLiveQuery, ApiError> {
+    fn start(
+        key: LiveQueryKey,
+        query: Query,
+        answer: LiveResult,
+        reads: ReadSet,
+    ) -> Result<Arc<SharedLiveQuery>, ApiError> {
         let (subscriptions, limits) = (query.database.inner.shared.subscriptions.clone(), &query.database.inner.limits);
         let reserved = [
             subscriptions.admit_source(limits, &query.request)?,
@@ -131,11 +160,18 @@ impl SharedLiveQuery {
             LiveQueryState::Running { answer: answer.clone(), joined_at: Version(0), joined_when: answer.began };
         let state = Arc::new(watch::channel(running).0);
         let (query, published) = (Arc::new(query), state.clone());
-        let task = runtime::spawn("live query", async move {
-            let end = query.follow(&published, (answer, reads), memory).await;
-            published.send_replace(end.map_or_else(LiveQueryState::Failed, |()| LiveQueryState::Outdated));
-        });
-        Ok(SharedLiveQuery { state, key, subscriptions, _task: task, _reserved: reserved })
+        Ok(Arc::new_cyclic(|source| {
+            let source = source.clone();
+            let task = runtime::spawn("live query", async move {
+                let end = query.follow(&source, &published, (answer, reads), memory).await;
+                published.send_replace(end.map_or_else(LiveQueryState::Failed, |()| LiveQueryState::Outdated));
+            });
+            SharedLiveQuery { state, key: Mutex::new(key), subscriptions, _task: task, _reserved: reserved }
+        }))
+    }
+
+    fn key(&self) -> MutexGuard<'_, LiveQueryKey> {
+        self.key.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn answer(&self) -> Option<LiveResult> {
@@ -146,14 +182,22 @@ impl SharedLiveQuery {
 impl Drop for SharedLiveQuery {
     fn drop(&mut self) {
         let mut sources = self.subscriptions.sources.lock();
+        let key = *self.key();
         // A source that had failed may have been replaced.
-        if sources.get(&self.key).is_some_and(|source| source.strong_count() == 0) {
-            sources.remove(&self.key);
+        if sources.get(&key).is_some_and(|source| source.strong_count() == 0) {
+            sources.remove(&key);
         }
     }
 }
 
+impl LiveResult {
+    pub(super) fn basis_digest(&self) -> Option<BasisDigest> {
+        self.basis.as_ref().map(|basis| basis.digest)
+    }
+}
+
 impl LiveQueryKey {
+    /// The key of an evaluation under the caller's own policy.
     fn new(database: &Database, request: &Request, ready: &PreparedOperation) -> LiveQueryKey {
         let (caller, mut rights) = (&ready.caller, ready.caller.rights());
         rights.user.take_if(|_| !ready.names_user() || mutant("live-result-shared-across-users"));
@@ -169,11 +213,45 @@ impl LiveQueryKey {
             diagnostics: caller.has_diagnostics() || mutant("live-result-shared-across-rights"),
             cost_max: request.cost_max,
             cost_setting: request.cost_setting,
+            basis: None,
         }
     }
 }
 
 impl SharedLiveQueries {
+    /// The key that a caller has if its evaluation reaches the same rules as that of some other source of the query.
+    fn likely_key(&self, shared: LiveQueryKey, caller: &Authorization) -> Option<LiveQueryKey> {
+        let is_of_query = |key: &LiveQueryKey| LiveQueryKey { basis: None, ..*key } == shared;
+        let other = self.lock().range(shared..).next().filter(|(key, _)| is_of_query(key))?.1.upgrade()?;
+        let digest = other.answer()?.basis?.digest_for(caller.policy()?);
+        Some(LiveQueryKey { basis: Some(digest), ..shared })
+    }
+
+    /// Lists a source under its latest basis. False if it should end, because a larger one has the same results.
+    fn relist(&self, moving: &Weak<SharedLiveQuery>, basis: BasisDigest) -> bool {
+        // Both are declared first, so that they are dropped after the lock: dropping a source takes that lock.
+        let source;
+        let other;
+        let mut sources = self.lock();
+        source = moving.upgrade();
+        let Some(source) = &source else { return false };
+        let old = *source.key();
+        let new = LiveQueryKey { basis: Some(basis), ..old };
+        other = sources.get(&new).filter(|listed| !listed.ptr_eq(moving)).and_then(Weak::upgrade);
+        if other
+            .as_ref()
+            .is_some_and(|other| other.answer().is_some() && Arc::strong_count(other) >= moving.strong_count())
+        {
+            return false;
+        }
+        if sources.get(&old).is_some_and(|listed| listed.ptr_eq(moving)) {
+            sources.remove(&old);
+        }
+        *source.key() = new;
+        sources.insert(new, moving.clone());
+        true
+    }
+
     fn get_or_start(
         &self,
         key: LiveQueryKey,
@@ -196,7 +274,7 @@ impl SharedLiveQueries {
             });
             return Ok(source.clone());
         }
-        let source = Arc::new(SharedLiveQuery::start(key, query, own, reads)?);
+        let source = SharedLiveQuery::start(key, query, own, reads)?;
         sources.insert(key, Arc::downgrade(&source));
         Ok(source)
     }
@@ -208,16 +286,15 @@ impl SharedLiveQueries {
 }
 
 impl Query {
-    /// Publishes results until the schema changes.
+    /// Publishes results until its subscribers have to move to other sources.
     async fn follow(
         self: &Arc<Query>,
+        source: &Weak<SharedLiveQuery>,
         state: &watch::Sender<LiveQueryState>,
         (mut latest, mut reads): (LiveResult, ReadSet),
         mut memory: Portion,
     ) -> Result<(), Interruption> {
         let (node, subscriptions) = (self.database.node(), &self.database.inner.shared.subscriptions);
-        // A shared query takes the turns of the subscriber that started it.
-        let party = self.caller.party(self.database.id());
         loop {
             let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
             if mutant("paused-live-query-misses-commit") {
@@ -231,11 +308,14 @@ impl Query {
             }
             let evaluate = || {
                 let claim = self.database.claim_for(&self.request);
-                subscriptions.evaluate(&party, claim, latest.took, self.clone().refresh(since))
+                subscriptions.evaluate(&self.party, claim, latest.took, self.clone().refresh(since))
             };
             let evaluated = retrying(evaluate).await?;
             let Some(evaluated) = evaluated else { return Ok(()) };
             (latest, reads) = evaluated;
+            if latest.basis_digest().is_some_and(|basis| !subscriptions.sources.relist(source, basis)) {
+                return Ok(());
+            }
             drop(memory);
             memory = self.reserve_memory(&latest, &reads)?;
             state.send_if_modified(|state| {
@@ -244,26 +324,52 @@ impl Query {
                 };
                 let previous = std::mem::replace(answer, latest.clone());
                 let has_joined_in_step = previous.step != latest.step && *joined_when > previous.began;
-                previous.digest != latest.digest || *joined_at > previous.message.version || has_joined_in_step
+                // Under another basis, an equal result may no longer be that of every subscriber.
+                let differs = previous.digest != latest.digest || previous.basis_digest() != latest.basis_digest();
+                differs || *joined_at > previous.message.version || has_joined_in_step
             });
         }
     }
 
-    /// Plans the query again, since the best index changes with the data, and evaluates it. `None` under a new schema.
+    /// Plans the query again, since the best index changes with the data, and evaluates it. `None` under a new schema,
+    /// and if each subscriber has to evaluate it by itself.
     async fn refresh(self: Arc<Query>, at_least: Version) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
         let (transaction, schema) = begin_recent(&self.database, at_least).await?;
         if schema.version != self.caller.schema.version {
             return Ok(None);
         }
-        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request)?;
-        self.evaluate(ready, transaction).await.map(Some)
+        match self.prepare_and_evaluate(transaction).await {
+            // A failure has no basis, so it may be that of only some subscribers.
+            Err(failure) if self.stand_in().is_some() && !failure.is_transient() => Ok(None),
+            evaluated => evaluated,
+        }
     }
 
+    /// The first result of a stand-in, which is that of its own caller; `None` if it gives up.
+    async fn evaluate_first(
+        &self,
+        transaction: OpenTransaction,
+    ) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
+        match self.prepare_and_evaluate(transaction).await {
+            Err(_) if self.stand_in().is_some_and(StandIn::has_given_up) => Ok(None),
+            evaluated => evaluated,
+        }
+    }
+
+    async fn prepare_and_evaluate(
+        &self,
+        transaction: OpenTransaction,
+    ) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
+        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request)?;
+        self.evaluate(ready, transaction).await
+    }
+
+    /// `None` if its stand-in gives up.
     async fn evaluate(
         &self,
         ready: Box<PreparedOperation>,
         mut transaction: OpenTransaction,
-    ) -> Result<(LiveResult, ReadSet), Interruption> {
+    ) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
         // Taken before the functions read the clock. If it takes a step in between, the query runs again at once.
         let step = ClockStep::of(database, &ready);
@@ -277,14 +383,29 @@ impl Query {
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
         let message = Message { body: body.into(), version, event_id: version.into() };
-        Ok((LiveResult { message, digest, took, began, step }, transaction.into_reads()))
+        let basis = match self.stand_in().map(StandIn::conclude) {
+            Some(None) => return Ok(None),
+            concluded => concluded.flatten().map(Arc::new),
+        };
+        Ok(Some((LiveResult { message, digest, took, began, step, basis }, transaction.into_reads())))
+    }
+
+    fn stand_in(&self) -> Option<&StandIn> {
+        self.caller.policy()?.stand_in()
     }
 
     fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Portion, ApiError> {
         let inner = &self.database.inner;
-        let bytes = answer.message.body.len() + reads.bytes();
+        let bytes = answer.message.body.len() + reads.bytes() + answer.basis.as_deref().map_or(0, Basis::bytes);
         inner.shared.subscriptions.reserve_memory(&inner.limits, &self.request, bytes)
     }
+}
+
+/// Whether a stand-in can evaluate the operation, and could serve more callers than those with equal rights.
+fn may_share(ready: &PreparedOperation) -> bool {
+    let uses_caller = ready.names_user() || ready.plan.calls_function() || ready.plan.reads_past;
+    let has_values = ready.caller.policy().is_some_and(|policy| !policy.arguments().is_empty());
+    has_values && !uses_caller && !mutant("live-result-shared-across-rights")
 }
 
 /// The least time between an evaluation that took this long and the next.

@@ -19,6 +19,7 @@ mod previews;
 mod refused_changes;
 mod reused_engines;
 mod search_pages;
+mod shared_results;
 mod sign_ins;
 mod stored_kinds;
 mod stream_copies;

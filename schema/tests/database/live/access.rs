@@ -28,6 +28,22 @@ async fn only_callers_with_equal_rights_share_a_result() {
 }
 
 #[tokio::test]
+async fn rules_that_a_query_does_not_reach_do_not_part_its_subscribers() {
+    let notes = r#"type Note @collection @access(to: [READ], role: "user")
+      @access(to: [CREATE], where: { team: { eq: "$user.team" } }) { id: ID! name: String! team: String }"#;
+    let Host { main: db, .. } = &Host::open(&format!("{FILES} {notes}")).await;
+    let mut all = Vec::new();
+    for session in [user(db, "ann", "red").await, user(db, "eve", "blue").await] {
+        all.push(subscribe_as(db, &session, "notes { nodes { name } }", "").await);
+    }
+    create(db, "Note", "open", "").await;
+    for each in &mut all {
+        assert_eq!(each.next().await, "open");
+    }
+    assert_eq!([db.live_metrics().sources, db.live_metrics().evaluations], [1, 2]);
+}
+
+#[tokio::test]
 async fn a_subscriber_loses_what_its_rights_no_longer_cover() {
     let Host { main: db, .. } = &Host::open(FILES).await;
     let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
