@@ -33,7 +33,7 @@ mod transport;
 mod watch;
 
 pub use clocks::{ClockAgreement, ClockStatus};
-pub use conflict_check::{LOCKED_ROWS_MAX, LockMode, LockPolicy, ReadSet, RowLockCounts};
+pub use conflict_check::{CONFLICT_WINDOW_BYTES_MAX, LOCKED_ROWS_MAX, LockMode, LockPolicy, ReadSet, RowLockCounts};
 pub use disk_health::{DiskSpace, DiskState, STALL_TIME};
 pub use error::{Error, LockFailure, Result};
 pub use events::RaftEvent;
@@ -67,3 +67,4 @@ pub use transaction::{
 };
 pub use transport::{LinkDelay, PeerTls};
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};
+pub use watch::WatchProbe;

@@ -19,5 +19,6 @@ pub(crate) use lock_table::{HolderId, LockClaim, Tenure};
 pub use lock_table::{LOCKED_ROWS_MAX, LockMode, RowLockCounts};
 pub use read_set::ReadSet;
 pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
-pub(crate) use window::{Conflict, ConflictWindow, SharedWindow};
+pub use window::CONFLICT_WINDOW_BYTES_MAX;
+pub(crate) use window::{Conflict, ConflictWindow, SharedWindow, WindowLimit};
 pub(crate) use write_set::{UNCOMMITTED, WriteSet, deletion_mark, uncommitted_cell};

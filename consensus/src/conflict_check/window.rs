@@ -8,13 +8,15 @@ use super::read_set::ReadSet;
 use super::retry_queue::ContendedRange;
 use super::write_log::{Geometry, WriteLog};
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_storage::{Key, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
 const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
-/// Memory for remembered writes: about six seconds of an import of 10,000 documents per second with five keys each.
-const WINDOW_BYTES_MAX: usize = 32 << 20;
+/// The default memory for remembered writes: about six seconds of an import of 10,000 documents per second with five
+/// keys each.
+pub const CONFLICT_WINDOW_BYTES_MAX: usize = 32 << 20;
 /// Memory per key beyond its bytes: its entry in the write log, whose capacity may be twice its length, and padding.
 const KEY_OVERHEAD_BYTES: usize = 96;
 /// Memory per commit, likewise.
@@ -45,6 +47,9 @@ pub(crate) struct ConflictWindow {
 #[derive(Clone)]
 pub(crate) struct SharedWindow(Arc<Mutex<ConflictWindow>>);
 
+/// The memory that the windows of a node may take, in every term in which it leads.
+pub(crate) struct WindowLimit(AtomicUsize);
+
 struct Commit {
     version: Version,
     /// [`WriteLog::end`] before this commit.
@@ -62,6 +67,18 @@ impl SharedWindow {
     }
 }
 
+impl Default for WindowLimit {
+    fn default() -> WindowLimit {
+        WindowLimit(AtomicUsize::new(CONFLICT_WINDOW_BYTES_MAX))
+    }
+}
+
+impl WindowLimit {
+    pub fn set(&self, bytes_max: usize) {
+        self.0.store(bytes_max, Relaxed);
+    }
+}
+
 impl ConflictWindow {
     /// An empty window of a leader whose log ends with `floor`.
     pub fn new(floor: Version) -> ConflictWindow {
@@ -73,7 +90,7 @@ impl ConflictWindow {
             writes,
             commits: VecDeque::new(),
             bytes: 0,
-            bytes_max: WINDOW_BYTES_MAX,
+            bytes_max: CONFLICT_WINDOW_BYTES_MAX,
         }
     }
 
@@ -116,6 +133,11 @@ impl ConflictWindow {
             self.commits.shrink_to_fit();
             self.writes.shrink_to_fit();
         }
+    }
+
+    /// Takes over the node's limit, which applies from the next commit on.
+    pub fn follow(&mut self, limit: &WindowLimit) {
+        self.bytes_max = limit.0.load(Relaxed);
     }
 
     /// The memory of the writes that it holds exactly.

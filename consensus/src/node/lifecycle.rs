@@ -3,6 +3,7 @@
 //! A node is open, reopening or stopped. Closing and reopening exclude each other.
 
 use crate::clocks::Clocks;
+use crate::conflict_check::WindowLimit;
 use crate::disk_health::DiskHealth;
 use crate::keyring::NodeKeys;
 use crate::membership::Token;
@@ -74,6 +75,11 @@ impl NodeLifecycle {
     /// What the node knows of clocks.
     pub fn clocks(&self) -> &Clocks {
         &self.access.clocks
+    }
+
+    /// The limit of its conflict windows.
+    pub fn window_limit(&self) -> &WindowLimit {
+        &self.access.window_limit
     }
 
     /// Its master keys.

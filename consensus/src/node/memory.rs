@@ -32,6 +32,12 @@ impl Node {
         self.handle.claim_source.store(Some(Arc::new(source)));
     }
 
+    /// Sets the memory of the conflict window. The leader summarises the writes that do not fit, so with less memory a
+    /// transaction that runs beside many writes is retried more often.
+    pub fn limit_conflict_window(&self, bytes_max: usize) {
+        self.handle.lifecycle.window_limit().set(bytes_max);
+    }
+
     /// The row locks of the whole cluster if this node leads, and otherwise none.
     pub fn row_locks(&self) -> RowLockCounts {
         self.running().map(|running| running.leader.locks.granted.counts()).unwrap_or_default()

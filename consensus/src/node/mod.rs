@@ -38,6 +38,7 @@ use crate::running_node::{ClusterAccess, NodeStatus, RunningNode};
 use crate::state_machine::{CommitOutcome, FeatureLevel, IdempotencyKey, idempotency};
 use crate::transaction::{Consistency, Transaction};
 use crate::transport::{Transport, TransportOptions};
+use crate::watch::WatchProbe;
 use crate::{Error, Result, recovery};
 use arc_swap::ArcSwapOption;
 use lifecycle::NodeLifecycle;
@@ -141,6 +142,7 @@ impl Node {
                 cluster.voters_max,
             )),
             client: Some(snapshot_client(transport.clone())),
+            window_limit: Arc::default(),
             disks: Arc::default(),
             clocks: Arc::new(Clocks::unchecked()),
             keys: Arc::default(),
@@ -304,6 +306,25 @@ impl Node {
                 watch.fired().await;
             }
         }))
+    }
+
+    /// As [`Node::watch`], with a probe that tells how far the watch has seen no write.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped`.
+    pub fn probed_watch(&self, reads: ReadSet, since: Version) -> Result<(WatchProbe, BoxFuture<'static, ()>)> {
+        let Some(watch) = self.running()?.watches.clone().watch(reads, since) else {
+            return Ok((WatchProbe::default(), Box::pin(async {})));
+        };
+        Ok((watch.probe(), Box::pin(watch.fired())))
+    }
+
+    /// The version at which a transaction with [`Consistency::Within`] would begin now; `None` if it would have to wait
+    /// or would fail.
+    pub fn version_within(&self, age: Duration) -> Option<Version> {
+        let running = self.running().ok()?;
+        let is_fresh = running.progress.is_fresh(age) && running.progress.check().is_ok();
+        is_fresh.then(|| running.store.snapshot().version())
     }
 
     /// `None` if this node leads. Otherwise a future that resolves when it may have begun to, and when it reopens or

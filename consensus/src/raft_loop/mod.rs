@@ -33,7 +33,7 @@ pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
-use crate::conflict_check::LeaderLocks;
+use crate::conflict_check::{LeaderLocks, WindowLimit};
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
@@ -76,6 +76,7 @@ pub(crate) struct DriverConfig {
     pub log_holds: Arc<LogHolds>,
     pub disks: Arc<DiskHealth>,
     pub clocks: Arc<Clocks>,
+    pub window_limit: Arc<WindowLimit>,
     /// Fetches snapshots; `None` on a standalone node.
     pub fetcher: Option<SnapshotFetcher>,
 }
@@ -110,6 +111,7 @@ impl Driver {
             log_holds,
             disks,
             clocks,
+            window_limit,
             fetcher,
         } = config;
         let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
@@ -129,6 +131,7 @@ impl Driver {
             log_holds,
             disks,
             clocks,
+            window_limit,
         };
         let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
         Driver { replicas, progress, receiver, raft_status, locks, next_tick: now() + TICK, close_by: None }

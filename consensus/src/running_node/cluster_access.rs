@@ -2,6 +2,7 @@
 
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
+use crate::conflict_check::WindowLimit;
 use crate::disk_health::DiskHealth;
 use crate::keyring::NodeKeys;
 use crate::options::NodeOptions;
@@ -23,6 +24,7 @@ pub(crate) struct ClusterAccess {
     pub disks: Arc<DiskHealth>,
     pub clocks: Arc<Clocks>,
     pub keys: Arc<NodeKeys>,
+    pub window_limit: Arc<WindowLimit>,
 }
 
 impl ClusterAccess {
@@ -35,6 +37,7 @@ impl ClusterAccess {
             disks: Arc::default(),
             clocks: Arc::default(),
             keys: Arc::default(),
+            window_limit: Arc::default(),
         }
     }
 

@@ -184,6 +184,7 @@ impl RunningNode {
             log_holds: log_holds.clone(),
             disks: access.disks.clone(),
             clocks: access.clocks.clone(),
+            window_limit: access.window_limit.clone(),
             fetcher,
         });
         let raft_status = driver.raft_status();

@@ -78,6 +78,10 @@ impl WatchIndex {
         removed
     }
 
+    pub fn contains(&self, id: WatchId) -> bool {
+        self.registrations.contains_key(&id)
+    }
+
     pub fn count(&self) -> usize {
         self.registrations.len()
     }

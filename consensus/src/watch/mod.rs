@@ -49,6 +49,10 @@ pub(crate) struct Watch {
     fired: oneshot::Receiver<()>,
 }
 
+/// Looks at a watch without waiting for it. The default is that of a watch that has fired.
+#[derive(Default)]
+pub struct WatchProbe(Option<(Arc<WatchTable>, WatchId)>);
+
 impl WatchTable {
     /// The table of a store that is at `version`.
     pub fn new(version: Version) -> WatchTable {
@@ -157,7 +161,22 @@ impl State {
     }
 }
 
+impl WatchProbe {
+    /// The version up to which no commit has written into the watched reads. `None` once the watch has fired or is
+    /// dropped, even if its task has not been woken yet.
+    pub fn quiet_through(&self) -> Option<Version> {
+        let (table, id) = self.0.as_ref()?;
+        let state = table.state();
+        state.index.contains(*id).then_some(state.reached)
+    }
+}
+
 impl Watch {
+    /// A probe of this watch.
+    pub fn probe(&self) -> WatchProbe {
+        WatchProbe(Some((self.table.clone(), self.id)))
+    }
+
     /// Waits until the watch fires.
     pub async fn fired(mut self) {
         // Nothing is ever sent.

@@ -86,6 +86,7 @@ impl Cluster {
             disks: Arc::default(),
             clocks: Arc::default(),
             keys: Arc::default(),
+            window_limit: Arc::default(),
         };
         let options = self.options(id);
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());

@@ -21,7 +21,7 @@ use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
-use crate::conflict_check::LeaderLocks;
+use crate::conflict_check::{LeaderLocks, WindowLimit};
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::Progress;
@@ -56,6 +56,7 @@ pub(super) struct ReplicaContext {
     pub log_holds: Arc<LogHolds>,
     pub disks: Arc<DiskHealth>,
     pub clocks: Arc<Clocks>,
+    pub window_limit: Arc<WindowLimit>,
     pub locks: Arc<LeaderLocks>,
 }
 

@@ -66,7 +66,9 @@ impl Replica {
                 if let Some((claim, locks)) = claim.zip(locks.as_mut()) {
                     responder.successors = locks.finish(claim.holder, &mut written);
                 }
-                self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
+                let leader_state = self.leader_state.as_mut().expect("only a leader proposes");
+                leader_state.window().follow(&self.context.window_limit);
+                leader_state.record_commit(version, written);
                 let pending = PendingCommit { term: entry.term, version, reply_at, responder };
                 let replaced = self.pending.insert(entry.index, pending);
                 replaced.into_iter().for_each(PendingCommit::fail_overwritten);
