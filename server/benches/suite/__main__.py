@@ -19,6 +19,7 @@ from harness.process import CORES, idle_seconds, output
 from . import (
     access,
     backups,
+    chat,
     clusters,
     copies,
     databases,
@@ -85,6 +86,7 @@ DEFAULT_PARTS = {
     "scale_reads": clusters.scale_reads,
     "scale": scale.measure,
     "search": search.measure,
+    "chat": chat.measure,
     "features": _in_sequence(*FEATURES.values()),
 }
 PARTS = {

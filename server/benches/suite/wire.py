@@ -22,6 +22,7 @@ UPGRADE = (
     b"GET /graphql HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n"
     b"sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\nsec-websocket-protocol: graphql-transport-ws\r\n\r\n"
 )
+PONG = b"\x8a\x80\0\0\0\0"
 CONNECTIONS, TIMEOUT_S = 16, 30
 
 
@@ -51,9 +52,7 @@ class Connection:
         return self
 
     def send(self, message: dict[str, Any]) -> None:
-        """Pads the text so that one length encoding suffices, and masks it with zeros."""
-        text = json.dumps(message).ljust(126).encode()
-        self.socket.sendall(struct.pack("!BBHI", 0x81, 0xFE, len(text), 0) + text)
+        self.socket.sendall(frame(message))
 
     def subscribe(self, name: int, query: str, **variables: Any) -> bytes:
         self.send({"type": "subscribe", "id": str(name), "payload": {"query": query, "variables": variables}})
@@ -68,7 +67,7 @@ class Connection:
             payload = self.reader.read(int.from_bytes(self.reader.read(2), "big") if length == 126 else length)
             assert kind != 0x88, payload
             if kind == 0x89:
-                self.socket.sendall(b"\x8a\x80\0\0\0\0")
+                self.socket.sendall(PONG)
                 continue
             fragments.append(payload)
             if kind & 0x80:
@@ -126,6 +125,12 @@ class Batch:
             client = Client(cleanup, self.node)
             spent = once(self.node, lambda: self.answers.extend(map(bytes.decode, client.send_all(requests))))
         return Slice(self.size, spent.seconds, spent.cpu_seconds)
+
+
+def frame(message: dict[str, Any]) -> bytes:
+    """Pads the text so that one length encoding suffices, and masks it with zeros."""
+    text = json.dumps(message).ljust(126).encode()
+    return struct.pack("!BBHI", 0x81, 0xFE, len(text), 0) + text
 
 
 def http(method: str, path: str, content: str = "", token: str = "") -> bytes:
