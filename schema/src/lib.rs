@@ -43,8 +43,8 @@ pub mod write;
 
 pub use auth::Session;
 pub use database::{
-    Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
-    SubscriptionEnd, Timing,
+    ConnectedSession, Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response,
+    Subscription, SubscriptionEnd, Timing,
 };
 pub use databases::{
     BackupDatabase, CopyOptions, CopyProgress, DatabasePage, DatabaseSelection, DatabaseStatus, Databases, UploadPage,

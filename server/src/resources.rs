@@ -91,6 +91,7 @@ fn log_budgets(budgets: MemoryBudgets, memory_bytes: u64) {
         long_queries = budgets.long_queries >> 20,
         subscriptions = budgets.subscriptions >> 20,
         hashes = budgets.hashes >> 20,
+        conflict_window = budgets.conflict_window >> 20,
         total = total_mib,
         "memory budgets in MiB"
     );

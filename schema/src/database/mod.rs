@@ -80,7 +80,7 @@ pub use jobs::{
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
 pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};
-pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
+pub use live::{ConnectedSession, EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use memory_use::{CacheEntries, SharedMemory};
 pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
@@ -301,7 +301,7 @@ impl Database {
     pub(crate) fn first(node: Node, id: DatabaseId, limits: Limits) -> Database {
         let memory = MemoryBudget::new(limits.node_memory_bytes_max);
         let shared = Shared {
-            subscriptions: Arc::new(live::SubscriptionRegistry::new(&limits)),
+            subscriptions: Arc::new(live::SubscriptionRegistry::new(&limits, &memory)),
             engines: functions::Engines::new(&limits, &memory),
             requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),

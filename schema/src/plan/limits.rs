@@ -67,6 +67,9 @@ pub struct Limits {
     pub live_answer_bytes_max: usize,
     /// Bytes that all subscriptions on one node hold.
     pub subscription_memory_bytes_max: usize,
+    /// The part of them that is set aside. Users and keys borrow the rest from the node's budget. Not a setting.
+    #[serde(skip)]
+    pub subscription_own_bytes: usize,
     /// The size of the node's [memory budget](crate::memory).
     pub node_memory_bytes_max: usize,
     /// The most of it that cached vectors take; 0 turns their cache off.
@@ -157,10 +160,11 @@ impl Default for Limits {
             gather_max: 5_000,
             refuse_scans: false,
             subscriptions_max: 100_000,
-            live_queries_max: 20_000,
+            live_queries_max: 100_000,
             subscription_cost_max: 10_000,
             live_answer_bytes_max: 1 << 20,
             subscription_memory_bytes_max: 512 << 20,
+            subscription_own_bytes: usize::MAX,
             function_interrupts_max: 1_000,
             function_time_ms: 1_000,
             function_operations_max: 1_000,

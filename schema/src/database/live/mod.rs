@@ -5,6 +5,7 @@
 mod change_batch;
 mod change_stream;
 mod clock_step;
+mod connected_session;
 mod continuity;
 mod dependency;
 mod footprint;
@@ -19,6 +20,7 @@ mod subscriber;
 mod subscription_registry;
 mod way_back;
 
+pub use connected_session::ConnectedSession;
 pub use message::{EndReason, Message, SubscriptionEnd};
 pub use subscription_registry::LiveMetrics;
 pub(super) use subscription_registry::SubscriptionRegistry;
@@ -38,11 +40,11 @@ use race::race;
 use std::pin::pin;
 use std::sync::Arc;
 use subscriber::Subscriber;
+use subscription_registry::class_of;
 use tracing::Instrument;
-use vivarium_storage::Version;
-use vivarium_storage::fair_queue::Party;
+use vivarium_storage::fair_queue::{Class, Party};
 use vivarium_storage::meter::Claim;
-use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// A running subscription. Dropping it unsubscribes.
 pub struct Subscription {
@@ -77,24 +79,12 @@ impl Database {
         request: Request,
         session: &'f Session,
     ) -> BoxFuture<'f, Result<Subscription, Response>> {
-        Box::pin(async move {
-            let preparing = operation::preparing(&request);
-            let subscriber = Arc::new(Subscriber::new(self, request, session));
-            runtime::offload(preparing, start_or_refuse(subscriber, session.clone())).await
-        })
+        ConnectedSession::local(self, session, class_of(&request)).subscribe(request)
     }
 
     /// Resolves when the session's credential is revoked or expires, the database is dropped, or the node stops.
     pub fn session_ended<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, SubscriptionEnd> {
-        Box::pin(async move {
-            let subscriber = Subscriber::new(self, Request::default(), session);
-            loop {
-                match subscriber.watch_rights(Version(0)).await {
-                    Ok((_, changed)) => changed.await,
-                    Err(interruption) => return interruption.into_end(&subscriber.request),
-                }
-            }
-        })
+        Box::pin(async move { ConnectedSession::local(self, session, Class::Client).ended().await })
     }
 
     /// An empty memory claim for a later run of a subscription.
@@ -177,10 +167,8 @@ async fn start(
     let Subscriber { database, request, .. } = &**subscriber;
     operation::hold_input(request).await?;
     let (subscriptions, limits) = (&database.inner.shared.subscriptions, &database.inner.limits);
-    let mut reserved = vec![
-        subscriptions.admit_subscription(limits, request)?,
-        subscriptions.reserve_memory(limits, request, request.text_bytes())?,
-    ];
+    let mut reserved =
+        vec![subscriptions.admit_subscription(limits, request)?, subscriptions.reserve_subscription(limits, request)?];
     let (caller, mut transaction) = database.authorize_newest(session, deadline).await?;
     let ready = PreparedOperation::new(database, caller, request)?;
     if !ready.prepared.operation.is_subscription() {

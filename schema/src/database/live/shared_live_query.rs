@@ -153,7 +153,11 @@ impl SharedLiveQuery {
         let (subscriptions, limits) = (query.database.inner.shared.subscriptions.clone(), &query.database.inner.limits);
         let reserved = [
             subscriptions.admit_source(limits, &query.request)?,
-            subscriptions.reserve_memory(limits, &query.request, query.request.text_bytes())?,
+            subscriptions.reserve_memory(
+                limits,
+                &query.request,
+                super::subscription_registry::SOURCE_BYTES + query.request.text_bytes(),
+            )?,
         ];
         let memory = query.reserve_memory(&answer, &reads)?;
         let running =

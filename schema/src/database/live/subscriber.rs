@@ -1,12 +1,13 @@
-//! The caller of a subscription, who is authorized again for every message and whenever its rights may have changed.
+//! The caller of a subscription, whose rights are checked for every message and whenever they may have changed.
 
+use super::connected_session::ConnectedSession;
 use super::message::Interruption;
 use super::monitor::CUT_OFF_AFTER;
 use crate::commit::OpenTransaction;
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::request::begin::REVOCATION_LAG_MAX;
-use crate::{Database, Request, Session};
+use crate::{Database, Request};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error};
@@ -14,14 +15,11 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, mutant};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Bounds of the wait for a credential's expiry. Timers do not follow a step of the wall clock.
-const RECHECK_MIN: Duration = Duration::from_millis(100);
-const RECHECK_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Subscriber {
     pub(super) database: Database,
     pub(super) request: Request,
-    session: Session,
+    session: Arc<ConnectedSession>,
     /// The last erasure that the node had applied when it subscribed.
     pub(super) last_erasure: Version,
 }
@@ -36,16 +34,15 @@ pub(super) struct Checked {
 }
 
 impl Subscriber {
-    pub(super) fn new(database: &Database, request: Request, session: &Session) -> Subscriber {
+    pub(super) fn new(database: &Database, request: Request, session: Arc<ConnectedSession>) -> Subscriber {
         let request = Request { want_version: true, explain: None, idempotency_key: None, ..request };
         let last_erasure = database.node().store().map_or(Version(u64::MAX), |store| store.snapshot().last_erasure());
-        Subscriber { database: database.clone(), request, session: session.clone().established(), last_erasure }
+        Subscriber { database: database.clone(), request, session, last_erasure }
     }
 
     /// Authorizes the subscriber in a recent snapshot that includes `at_least`.
     pub(super) async fn authorize(&self, at_least: Version) -> Result<(Authorization, OpenTransaction), Interruption> {
-        let (mut transaction, schema) = begin_recent(&self.database, at_least).await?;
-        Ok((self.database.authorize_under(schema, &self.session, &mut transaction).await?, transaction))
+        self.session.authorize(at_least).await
     }
 
     /// The subscriber's rights, and a future that resolves when they may have changed.
@@ -53,23 +50,12 @@ impl Subscriber {
         &self,
         at_least: Version,
     ) -> Result<(Checked, impl Future<Output = ()>), Interruption> {
-        let (caller, transaction) = retrying(|| Box::pin(self.authorize(at_least))).await?;
-        let checked =
-            Checked { rights: caller.rights(), version: transaction.version(), user_version: caller.user_version() };
-        let (reads, recheck) = (transaction.into_reads(), self.recheck_after(&caller));
-        Ok((checked, async move {
-            let changed = Box::pin(self.database.node().changed(reads, checked.version));
-            match recheck {
-                Some(wait) => runtime::timeout(wait, changed).await.unwrap_or(()),
-                None => changed.await,
-            }
-        }))
+        self.session.watch_rights(at_least).await
     }
 
     /// When to verify the credential again even if nothing is written.
     pub(super) fn recheck_after(&self, caller: &Authorization) -> Option<Duration> {
-        let left = caller.fresh_until?.saturating_sub(self.database.node().runtime().now_micros());
-        Some(Duration::from_micros(left).clamp(RECHECK_MIN, RECHECK_MAX))
+        self.session.recheck_after(caller)
     }
 }
 

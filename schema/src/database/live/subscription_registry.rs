@@ -16,6 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::{Error, Node};
 use vivarium_storage::fair_queue::{Class, FairQueue, Party, Share};
+use vivarium_storage::memory::MemoryBudget;
 use vivarium_storage::meter::Claim;
 use vivarium_storage::runtime;
 
@@ -29,6 +30,15 @@ const WAITING_AFTER: Duration = Duration::from_millis(250);
 const WAITING_EVALUATIONS_MAX: usize = 512;
 /// The retry hint of a node that is at a limit.
 const RETRY_AFTER_MS: u64 = 1_000;
+/// What a session, a subscription and a distinct live query hold besides requests, results and their read sets. The
+/// test `live::capacity` of the server compares them with the resident size.
+pub(super) const SESSION_BYTES: usize = 2 << 10;
+const SUBSCRIPTION_BYTES: usize = 3 << 10;
+pub(super) const SOURCE_BYTES: usize = 6 << 10;
+/// The percentages of the memory up to which a node admits connections and subscriptions. The rest is for callers who
+/// are there already: for their further subscriptions, and for results that grow.
+const CONNECTIONS_PERCENT: usize = 90;
+const SUBSCRIPTIONS_PERCENT: usize = 95;
 
 /// The subscription metrics of a node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,7 +49,7 @@ pub struct LiveMetrics {
     pub change_streams: u64,
     /// Current distinct live queries.
     pub sources: u64,
-    /// The memory used by subscriptions' requests and latest results.
+    /// The memory of subscriptions: their connections, requests and latest results.
     pub memory_bytes: u64,
     /// Evaluations of live queries so far.
     pub evaluations: u64,
@@ -71,7 +81,7 @@ pub(in crate::database) struct SubscriptionRegistry {
 pub(super) struct Counter(Arc<AtomicU64>);
 
 impl SubscriptionRegistry {
-    pub(in crate::database) fn new(limits: &Limits) -> SubscriptionRegistry {
+    pub(in crate::database) fn new(limits: &Limits, node: &MemoryBudget) -> SubscriptionRegistry {
         let queue = |slots| FairQueue::new(slots, |class| Share::of(class, slots, limits.public_share_percent));
         SubscriptionRegistry {
             sources: SharedLiveQueries::default(),
@@ -80,7 +90,7 @@ impl SubscriptionRegistry {
             subscriptions: SharedPool::default(),
             change_streams: SharedPool::default(),
             source_count: SharedPool::default(),
-            memory_bytes: SharedPool::default(),
+            memory_bytes: SharedPool::borrowing(limits.subscription_own_bytes, node),
             refused: Counter::default(),
             cut_offs: Counter::default(),
             monitor: Mutex::default(),
@@ -114,9 +124,21 @@ impl SubscriptionRegistry {
     }
 
     pub(super) fn reserve_memory(&self, limits: &Limits, request: &Request, bytes: usize) -> Result<Portion, ApiError> {
-        let what = "bytes for subscriptions (limits.subscription_memory_bytes_max)";
-        let portion = self.memory_bytes.take(class_of(request), bytes);
-        self.within(limits, portion, limits.subscription_memory_bytes_max, what)
+        self.within_memory(limits, self.count_memory(class_of(request), bytes), 100)
+    }
+
+    pub(super) fn admit_connection(&self, limits: &Limits, class: Class, bytes: usize) -> Result<Portion, ApiError> {
+        self.within_memory(limits, self.count_memory(class, bytes), CONNECTIONS_PERCENT)
+    }
+
+    pub(super) fn reserve_subscription(&self, limits: &Limits, request: &Request) -> Result<Portion, ApiError> {
+        let portion = self.count_memory(class_of(request), SUBSCRIPTION_BYTES + request.text_bytes());
+        self.within_memory(limits, portion, SUBSCRIPTIONS_PERCENT)
+    }
+
+    /// Counts memory even beyond the limit.
+    pub(super) fn count_memory(&self, class: Class, bytes: usize) -> Portion {
+        self.memory_bytes.take(class, bytes)
     }
 
     pub(super) fn count_change_stream(&self, request: &Request) -> Portion {
@@ -175,10 +197,27 @@ impl SubscriptionRegistry {
         if portion.fits(limit, limits.public_share_percent) {
             return Ok(portion);
         }
+        Err(self.refuse(limit, what))
+    }
+
+    /// Checks a portion against a percentage of the memory. Visitors borrow nothing from the node's budget.
+    fn within_memory(&self, limits: &Limits, portion: Portion, percent: usize) -> Result<Portion, ApiError> {
+        let what = "bytes for subscriptions (limits.subscription_memory_bytes_max)";
+        let part_of = |bytes: usize| bytes - bytes / 100 * (100 - percent);
+        if !portion.fits(part_of(limits.subscription_memory_bytes_max), limits.public_share_percent) {
+            return Err(self.refuse(limits.subscription_memory_bytes_max, what));
+        }
+        if !portion.keeps_visitors_within(part_of(limits.subscription_own_bytes)) {
+            return Err(self.refuse(limits.subscription_own_bytes, what));
+        }
+        Ok(portion)
+    }
+
+    fn refuse(&self, limit: usize, what: &str) -> ApiError {
         self.refused.increment();
         let message =
             format!("This node has reached its limit of {limit} {what}: try again later, or at another node.");
-        Err(ApiError::new(Code::RateLimited, message).with("limit", limit).with("retryAfterMs", RETRY_AFTER_MS))
+        ApiError::new(Code::RateLimited, message).with("limit", limit).with("retryAfterMs", RETRY_AFTER_MS)
     }
 }
 
@@ -193,6 +232,6 @@ impl Counter {
 }
 
 /// The request decides, as for its memory claim, because a subscription is counted before its caller is authorized.
-fn class_of(request: &Request) -> Class {
+pub(super) fn class_of(request: &Request) -> Class {
     if request.visitor_percent.is_some() { Class::Public } else { Class::Client }
 }

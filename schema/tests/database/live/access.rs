@@ -6,6 +6,7 @@ use serde_json::json;
 use std::time::Duration;
 use vivarium_schema::auth::{Expiry, NewKey, Origin, Scope};
 use vivarium_schema::control::{Accounts, Keys};
+use vivarium_storage::fair_queue::Class;
 
 const NAMES: &str = "files(orderBy: [{ name: ASC }]) { nodes { name } }";
 const CHANGES: &str = "fileChanges { kind previous { name } file { name } }";
@@ -99,6 +100,38 @@ async fn an_expiry_ends_idle_subscriptions_without_any_commit() {
     host.travel_to(DAY - Duration::from_secs(1));
     let (query, socket) = tokio::join!(query.end(), db.session_ended(&brief));
     assert_eq!([query, reason(&socket)], [UNAUTHENTICATED; 2]);
+}
+
+#[tokio::test]
+async fn the_watch_of_a_connection_lets_no_result_pass_after_its_credential_has_ended() {
+    let host = Host::open(FILES).await;
+    let (db, root) = (&host.main, host.close().await);
+    for name in ["revoked", "expired"] {
+        let new = NewKey { expiry: Expiry::After(DAY), ..new_key(name, "auditor") };
+        let session = bearer(&Keys::of(db).create(&root, Scope::Database, new).await.unwrap().token);
+        let connection = db.connect_session(&session, Class::Client, 0).unwrap();
+        create(db, "File", name, r#"text: "first""#).await;
+        let mut queries = Vec::new();
+        for alias in ["a", "b"] {
+            let field = format!("{alias}: file(by: {{ name: {name:?} }}) {{ text }}");
+            let subscription = connection.subscribe(subscription(&field)).await.ok().unwrap();
+            let mut query = Subscriber { subscription, version: Version(0) };
+            assert_eq!(query.next().await, "first");
+            query.poll_idle().await;
+            queries.push((query, subscribe(db, &field, "first").await));
+        }
+        if name == "revoked" {
+            Keys::of(db).revoke(&root, Scope::Database, name).await.unwrap();
+        } else {
+            host.travel_to(2 * DAY);
+        }
+        update(db, "File", name, r#"text: "second""#).await;
+        for (query, of_admin) in &mut queries {
+            assert_eq!(of_admin.next().await, "second");
+            assert_eq!(query.end().await, UNAUTHENTICATED, "{name}");
+        }
+        assert_eq!(reason(&connection.ended().await), UNAUTHENTICATED);
+    }
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use super::fixture::*;
 use super::queries::{NAMES, RANK};
 use vivarium_schema::plan::Limits;
+use vivarium_storage::fair_queue::Class;
 
 const NOTES: &str = "tasks { nodes { note } }";
 
@@ -28,7 +29,7 @@ async fn a_result_that_outgrows_a_limit_ends_its_subscription() {
     let cases = [
         (Limits { live_answer_bytes_max: 9_000, ..Limits::default() }, EndReason::Failed, "live_answer_bytes_max"),
         (
-            Limits { subscription_memory_bytes_max: 9_000, ..Limits::default() },
+            Limits { subscription_memory_bytes_max: 90_000, ..Limits::default() },
             EndReason::Unavailable,
             "memory_bytes_max",
         ),
@@ -37,12 +38,29 @@ async fn a_result_that_outgrows_a_limit_ends_its_subscription() {
     for (limits, reason, setting) in cases {
         let Server { database: db, .. } = &Server::with(TASKS, limits).await;
         let (mut large, mut small) = (subscribe(db, NOTES, "").await, subscribe(db, RANK, "null").await);
-        let note = "x".repeat(10_000);
+        let note = "x".repeat(100_000);
         write(db, &format!(r#"createTasks(data: [{{ name: "a", rank: 1, note: "{note}" }}, {{ name: "b" }}])"#)).await;
         assert_eq!(large.end().await.0, reason);
         assert_eq!(small.next().await, "1");
         assert!(refusal(db, &Session::admin(), NOTES).await.to_string().contains(setting));
     }
+}
+
+#[tokio::test]
+async fn connections_beyond_their_own_memory_count_in_the_budget_of_the_node() {
+    let limits =
+        Limits { subscription_memory_bytes_max: 4 << 20, subscription_own_bytes: 1 << 20, ..Limits::default() };
+    let Server { database: db, .. } = &Server::with(TASKS, limits).await;
+    let connect = |class, bytes| db.connect_session(&Session::admin(), class, bytes);
+    let before = db.memory().bytes();
+    let visitor = connect(Class::Public, 512 << 10).unwrap();
+    assert!(connect(Class::Public, 512 << 10).is_err(), "visitors borrow nothing");
+    assert_eq!(db.memory().bytes(), before);
+    let user = connect(Class::Client, 3 << 20).unwrap();
+    assert_eq!(db.memory().bytes() - before, db.live_metrics().memory_bytes as usize - (1 << 20));
+    assert!(connect(Class::Client, 256 << 10).is_err(), "the rest is for those who are connected");
+    drop((visitor, user));
+    assert_eq!(db.memory().bytes(), before);
 }
 
 #[tokio::test]

@@ -8,6 +8,8 @@ killed_by! {
     subscriber_keeps_initial_rights: "live::access::a_subscriber_loses_what_its_rights_no_longer_cover",
     past_read_ignores_history_rules: "history::access::the_past_needs_history_of_the_old_and_the_newest_version",
     live_result_shared_across_rights: "live::access::only_callers_with_equal_rights_share_a_result",
+    watched_rights_outlive_credential: "live::access::the_watch_of_a_connection_lets_no_result_pass_after_its_credential_has_ended",
+    watched_rights_ignore_writes: "live::access::the_watch_of_a_connection_lets_no_result_pass_after_its_credential_has_ended",
     feed_skips_commit_after_token: "live::streams::a_backlog_comes_in_bounded_messages_of_whole_commits",
     feed_repeats_commit_of_token: "live::streams::every_token_resumes_with_exactly_the_later_changes",
     feed_omits_record_leaving_filter: "live::streams::relations_are_read_at_the_version_of_each_state",

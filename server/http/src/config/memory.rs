@@ -3,16 +3,22 @@
 //! Invariant: an explicit setting is never changed, and the defaults together fit into [`MEMORY_BYTES_MIN`] or more.
 
 use super::Settings;
+use vivarium_consensus::CONFLICT_WINDOW_BYTES_MAX;
 use vivarium_storage::runtime::mutant;
 
 /// The least memory that the defaults fit into. They shrink no further.
 pub const MEMORY_BYTES_MIN: u64 = 256 << 20;
-/// What no setting bounds: the program, the log's queue, connections and short requests.
+/// What no setting bounds: the program, the log's queue, the conflict window, plain connections and short requests.
 const OTHER_BYTES: u64 = 128 << 20;
 /// A memtable for each of the store's seven keyspaces, and two that are being flushed.
 const MEMTABLES: u64 = 9;
 /// The store's caches get what the other defaults leave, up to this part of the memory.
 const CACHE_SHARE: u64 = 8;
+/// The conflict window gets this part of the memory, up to its default size.
+const CONFLICT_WINDOW_SHARE: u64 = 32;
+/// The percentage of the node's budget that subscriptions may borrow by default, and the most that they may borrow.
+const SUBSCRIPTIONS_LOAN_PERCENT: usize = 75;
+const SUBSCRIPTIONS_LOAN_BYTES_MAX: usize = 1536 << 20;
 /// The memory of one password hash.
 const HASH_BYTES: u64 = 19 << 20;
 /// The lower bound of the default for concurrent long queries: a single one must not block all others.
@@ -54,16 +60,18 @@ pub struct MemoryBudgets {
     pub answers: u64,
     /// All long queries.
     pub long_queries: u64,
-    /// All subscriptions.
+    /// All subscriptions, without what they borrow from responses and long queries.
     pub subscriptions: u64,
     /// All password hashes.
     pub hashes: u64,
+    /// The conflict window. It is a part of the fixed amount in [`MemoryBudgets::total`].
+    pub conflict_window: u64,
 }
 
 impl MemoryBudgets {
     /// The memory that the process needs if all are used up at once.
     pub fn total(self) -> u64 {
-        let MemoryBudgets { cache, memtables, log_cache, answers, long_queries, subscriptions, hashes } = self;
+        let MemoryBudgets { cache, memtables, log_cache, answers, long_queries, subscriptions, hashes, .. } = self;
         let budgets = [cache, memtables, log_cache, answers, long_queries, subscriptions, hashes];
         budgets.into_iter().fold(OTHER_BYTES, u64::saturating_add)
     }
@@ -81,6 +89,7 @@ impl MemoryBudgets {
             long_queries: query * (memory / 2 / query).clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX),
             subscriptions: limits.subscription_memory_bytes_max as u64,
             hashes: HASH_BYTES * (cores / 2).min(memory / 16 / HASH_BYTES).max(1),
+            conflict_window: (memory / CONFLICT_WINDOW_SHARE).min(CONFLICT_WINDOW_BYTES_MAX as u64),
         };
         // A margin lets the user raise one setting without lowering another.
         let available = memory - OTHER_BYTES - memory / 16 - large.hashes;
@@ -99,7 +108,7 @@ impl MemoryBudgets {
             answers: share(large.answers),
             long_queries: share(large.long_queries),
             subscriptions: share(large.subscriptions),
-            hashes: large.hashes,
+            ..large
         }
     }
 }
@@ -119,6 +128,7 @@ impl Settings {
         }
         storage.memtable_bytes = fit(MEMTABLE, storage.memtable_bytes, defaults.memtables / MEMTABLES);
         storage.log_cache_bytes = size(fit(LOG_CACHE, storage.log_cache_bytes as u64, defaults.log_cache));
+        storage.conflict_window_bytes = size(defaults.conflict_window);
         let subscriptions = fit(SUBSCRIPTIONS, limits.subscription_memory_bytes_max as u64, defaults.subscriptions);
         let query = fit(QUERY, limits.memory_bytes_max as u64, defaults.long_queries / LONG_QUERIES_MIN);
         (limits.subscription_memory_bytes_max, limits.memory_bytes_max) = (size(subscriptions), size(query));
@@ -132,11 +142,19 @@ impl Settings {
             long_queries: query.saturating_mul(*http.long_queries_max.get_or_insert(size(fitting)) as u64),
             subscriptions,
             hashes: HASH_BYTES * u64::from(*rate_limits.hashes_max.get_or_insert(hashes)),
+            conflict_window: defaults.conflict_window,
         };
         // SQL sessions draw on what responses and long queries leave. Lowering a limit of those takes nothing from them.
         if !explicit_memory.0.contains(&NODE) {
             let long_queries = budgets.long_queries.max(defaults.long_queries);
             limits.node_memory_bytes_max = size(budgets.answers.max(defaults.answers).saturating_add(long_queries));
+        }
+        // A node with many subscribers needs most of its memory for them, and a node without any needs none.
+        if !explicit_memory.0.contains(&SUBSCRIPTIONS) {
+            let lender = limits.node_memory_bytes_max.min(size(defaults.answers + defaults.long_queries));
+            let loan = (lender / 100 * SUBSCRIPTIONS_LOAN_PERCENT).min(SUBSCRIPTIONS_LOAN_BYTES_MAX);
+            limits.subscription_own_bytes = size(subscriptions);
+            limits.subscription_memory_bytes_max = size(subscriptions) + loan;
         }
         budgets
     }

@@ -40,7 +40,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{ClusterOptions, NodeOptions, STALL_TIME, Token};
+use vivarium_consensus::{CONFLICT_WINDOW_BYTES_MAX, ClusterOptions, NodeOptions, STALL_TIME, Token};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{StoreOptions, WalOptions};
@@ -163,6 +163,9 @@ pub struct StorageSettings {
     /// Table files kept open between reads; derived from the process's file limit.
     #[serde(skip)]
     pub files_max: usize,
+    /// Bytes of the leader's conflict window; derived from the machine's memory.
+    #[serde(skip)]
+    pub conflict_window_bytes: usize,
 }
 
 impl Default for StorageSettings {
@@ -178,6 +181,7 @@ impl Default for StorageSettings {
             reserve_bytes: None,
             stall_ms_max: 60_000,
             files_max: StoreOptions::default().files_max,
+            conflict_window_bytes: CONFLICT_WINDOW_BYTES_MAX,
         }
     }
 }

@@ -182,10 +182,14 @@ fn the_default_budgets_add_up_to_less_than_the_memory() {
     let mut large = plain.clone();
     assert_eq!(large.fit_memory(16 << 30, 8).answers, 4 << 30);
     assert_eq!(std::mem::replace(&mut large.limits.node_memory_bytes_max, usize::MAX), 12 << 30);
+    assert_eq!(std::mem::replace(&mut large.limits.subscription_memory_bytes_max, 512 << 20), 2 << 30);
+    assert_eq!(std::mem::replace(&mut large.limits.subscription_own_bytes, usize::MAX), 512 << 20);
     assert_eq!(std::mem::replace(&mut large.storage.cache_bytes, plain.storage.cache_bytes), 2 << 30);
     assert_eq!(format!("{:?}", (&large.storage, &large.limits)), format!("{:?}", (&plain.storage, &plain.limits)));
     assert_eq!((large.http.long_queries_max, large.rate_limits.hashes_max), (Some(16), Some(4)));
     assert_eq!(plain.clone().fit_memory(0, 1), plain.clone().fit_memory(MEMORY_BYTES_MIN, 1));
+    let windows = [256, 512, 1024, 2048].map(|mib| plain.clone().fit_memory(mib << 20, 2).conflict_window >> 20);
+    assert_eq!(windows, [8, 16, 32, 32]);
 }
 
 #[test]

@@ -18,7 +18,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
 use vivarium_schema::database::naming_timeout;
-use vivarium_schema::{Code, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd};
+use vivarium_schema::{
+    Code, ConnectedSession, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd,
+};
 use vivarium_storage::fair_queue::Class;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -117,6 +119,7 @@ impl AdmittedSubscription {
 pub fn subscribe<'a>(
     context: &'a RequestContext<'_>,
     caller: &'a Caller,
+    connected: &'a Arc<ConnectedSession>,
     mut request: Request,
 ) -> BoxFuture<'a, Result<Result<AdmittedSubscription, Response>, HttpError>> {
     Box::pin(async move {
@@ -126,7 +129,7 @@ pub fn subscribe<'a>(
         let (_within_quota, slot) = allowance.admit(service).await?;
         let timeout = allowance.apply(&mut request);
         context.request_id.clone_into(&mut request.request_id);
-        let start = || Box::pin(database.subscribe(request.clone(), &caller.session));
+        let start = || connected.subscribe(request.clone());
         let started = service.admission().run_query(slot, Instant::now() + timeout, start).await?;
         if let Err(refused) = &started {
             service.counters().failed(&refused.errors);

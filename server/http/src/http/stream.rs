@@ -8,8 +8,8 @@ use super::encoding::Streamed;
 use super::execution::{self, AdmittedSubscription};
 use super::occupancy::StreamSlot;
 use super::response::{self, HttpError};
-use super::response_memory;
 use super::service::HttpService;
+use super::{response_memory, tls};
 use crate::auth::Caller;
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -18,11 +18,16 @@ use poem::{Body, Request, Response};
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
+use std::time::Duration;
 use vivarium_schema::{Code, EndReason, ResumeToken};
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 /// `EventSource` ignores an event without a `data` field.
 const COMPLETE: &[u8] = b"event: complete\ndata:\n\n";
+/// The memory of an idle stream's connection, without its session, its subscription and TLS.
+const STREAM_BYTES: usize = 20 << 10;
+/// `Retry-After` of a node that has no memory for a further stream.
+const FULL_RETRY: Duration = Duration::from_secs(1);
 
 /// The body of a subscription's response.
 struct ResponseStream {
@@ -58,7 +63,11 @@ pub async fn handle(
     operation.resume_after = last_event_id(request)?;
     let slot = service.occupancy().open_stream(&service.metrics().live.http_streams)?;
     slot.check(caller.class())?;
-    let subscription = match execution::subscribe(context, caller, operation).await? {
+    let bytes = STREAM_BYTES + tls::connection_bytes(request);
+    let connected = service.database(caller)?.connect_session(&caller.session, caller.class(), bytes);
+    let connected = connected
+        .map_err(|full| HttpError::from(full).with_header(header::RETRY_AFTER, response::retry_after(FULL_RETRY)))?;
+    let subscription = match execution::subscribe(context, caller, &connected, operation).await? {
         Ok(subscription) => subscription,
         Err(refused) => return single_result(context, caller, format, refused),
     };

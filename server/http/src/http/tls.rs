@@ -7,6 +7,8 @@ use crate::config::{SettingsError, TlsFiles};
 use crate::text_file;
 use arc_swap::ArcSwap;
 use jiff::Timestamp;
+use poem::Request;
+use poem::http::uri::Scheme;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -27,6 +29,8 @@ use vivarium_storage::runtime::BoxFuture;
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Several round trips on a poor mobile network.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+/// The keys and buffers of an idle encrypted connection.
+const CONNECTION_BYTES: usize = 8 << 10;
 
 /// The server's certificate.
 pub struct Tls {
@@ -168,6 +172,11 @@ pub enum ClientStream {
     Handshaking(Pin<Box<Timeout<Accept<TcpStream>>>>),
     Encrypted(Box<TlsStream<TcpStream>>),
     Failed,
+}
+
+/// The memory that TLS takes for the connection of a request.
+pub fn connection_bytes(request: &Request) -> usize {
+    if *request.scheme() == Scheme::HTTPS { CONNECTION_BYTES } else { 0 }
 }
 
 impl ClientStream {

@@ -14,7 +14,9 @@ const GAUGES: [Sampled; 4] = [
     ("queries", "Subscriptions to live queries", |live| live.live_queries),
     ("distinct_queries", "Live queries that are evaluated separately", |live| live.sources),
     ("change_streams", "Subscriptions to change streams", |live| live.change_streams),
-    ("memory_bytes", "Memory of the requests and latest results of subscriptions", |live| live.memory_bytes),
+    ("memory_bytes", "Memory of subscriptions: their connections, requests and latest results", |live| {
+        live.memory_bytes
+    }),
 ];
 const COUNTERS: [Sampled; 4] = [
     ("evaluations", "Evaluations of live queries", |live| live.evaluations),

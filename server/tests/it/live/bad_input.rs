@@ -54,11 +54,11 @@ fn a_flood_of_subscriptions_stops_at_the_limits_of_socket_and_node() {
     let refusals = (0..600).filter(|_| flood.receive().unwrap()["payload"][0]["extensions"]["code"] == "RATE_LIMITED");
     assert_eq!(refusals.count(), 500);
     other.subscribe("1", LIVE).expect("next");
-    assert_eq!(other.subscribe("2", LIVE).error_code(), "RATE_LIMITED");
     assert_eq!([app.metric("queries"), app.metric("distinct_queries")], [Some(101), Some(1)]);
+    assert_eq!(other.subscribe("2", LIVE).receive(), Err(1013), "a newcomer comes back for all its subscriptions");
     drop(flood);
-    app.await_metric("queries", 1);
-    other.subscribe("2", LIVE).expect("next");
+    app.await_metric("queries", 0);
+    Socket::open(&app, Some(&app.admin)).subscribe("2", LIVE).expect("next");
 }
 
 #[test]

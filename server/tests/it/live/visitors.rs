@@ -5,28 +5,30 @@ use super::fixture::*;
 use crate::harness::request;
 use serde_json::json;
 use std::io::Write;
+use tokio_tungstenite::tungstenite::Message;
 
-/// Starts distinct live queries until the node refuses one for this setting. Returns how many it has accepted.
-fn fill(socket: &mut Socket, name: &str, setting: &str) -> usize {
-    let is_refused = |nth: &usize| {
-        let query = format!("subscription {{ {name}{nth}: notes {{ nodes {{ text }} }} }}");
-        let message = socket.subscribe(&nth.to_string(), &query).receive().unwrap();
-        let is_error = message["type"] == "error";
-        assert!(!is_error || message["payload"][0]["message"].as_str().unwrap().contains(setting), "{message}");
-        is_error
-    };
-    (0..20).find(is_refused).expect("the pool is bounded")
+/// Starts distinct live queries, each on a socket of its own, until the node closes one for this setting.
+fn fill(app: &App, token: Option<&str>, setting: &str) -> Vec<Socket> {
+    let accepted = (0..20).map_while(|nth| {
+        let mut socket = Socket::open(app, token);
+        socket.subscribe("1", &format!("subscription {{ notes{nth}: notes {{ nodes {{ text }} }} }}"));
+        if let Message::Close(Some(frame)) = socket.0.read().unwrap() {
+            assert!(u16::from(frame.code) == 1013 && frame.reason.contains(setting), "{frame}");
+            return None;
+        }
+        Some(socket)
+    });
+    accepted.collect()
 }
 
 #[test]
 fn subscriptions_of_visitors_leave_room_for_other_callers() {
-    let limits = [("subscriptions_max", 4), ("live_queries_max", 4), ("subscription_memory_bytes_max", 90_000)];
+    let limits = [("subscriptions_max", 4), ("live_queries_max", 4), ("subscription_memory_bytes_max", 2_000_000)];
     for (setting, limit) in limits {
         let app = start(&format!("limits.{setting} = {limit}"));
-        app.add_note(&"x".repeat(20_000));
-        let [mut visitor, mut admin] = [None, Some(&*app.admin)].map(|token| Socket::open(&app, token));
-        assert_eq!(fill(&mut visitor, "visitor", setting), 4, "{setting}");
-        assert_eq!(fill(&mut admin, "admin", setting), 3, "{setting}");
+        app.add_note(&"x".repeat(400_000));
+        let sockets = [None, Some(&*app.admin)].map(|token| fill(&app, token, setting));
+        assert_eq!(sockets.map(|accepted| accepted.len()), [4, 3], "{setting}");
     }
 }
 

@@ -4,6 +4,7 @@
 //!
 //! Invariant: beyond its first 16 KiB, a message stays in the socket until there is memory for it.
 
+use super::link::Link;
 use crate::http::body::{UNCOUNTED_BYTES, WEIGHT};
 use crate::http::service::HttpService;
 use futures_util::FutureExt;
@@ -12,7 +13,7 @@ use std::io::{self, Cursor};
 use std::mem::take;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncBufRead, AsyncRead, AsyncReadExt, AsyncWrite, BufReader, ReadBuf, Take};
+use tokio::io::{AsyncBufRead, AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf, Take};
 use tokio::task::JoinHandle;
 use tokio::time::{Sleep, timeout};
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
@@ -20,16 +21,14 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use vivarium_storage::meter::{BodyClaim, BodyOwner};
 use vivarium_storage::runtime::mutant;
 
-/// A multiple of four, so that each fragment can have the mask of its frame.
-const FRAGMENT_BYTES_MAX: u64 = UNCOUNTED_BYTES as u64;
+/// The size of the library's read buffer. A multiple of four, so that each fragment can have the mask of its frame.
+pub const FRAGMENT_BYTES_MAX: usize = 512;
 const HEADER_BYTES_MAX: usize = 14;
-/// Most messages then take one system call.
-const BUFFER_BYTES: usize = 1 << 10;
 
 /// A connection whose reads yield short frames.
 pub struct Incoming {
     /// Its limit is the rest of the present fragment's payload.
-    connection: Take<BufReader<Upgraded>>,
+    connection: Take<Link>,
     service: HttpService,
     /// Whose share of the memory its messages use.
     pub owner: BodyOwner,
@@ -58,7 +57,7 @@ enum Memory {
 impl Incoming {
     pub fn new(connection: Upgraded, service: &HttpService, owner: BodyOwner) -> Incoming {
         Incoming {
-            connection: BufReader::with_capacity(BUFFER_BYTES, connection).take(0),
+            connection: Link::new(connection).take(0),
             service: service.clone(),
             owner,
             received_header: Vec::new(),
@@ -69,8 +68,8 @@ impl Incoming {
         }
     }
 
-    /// The bytes as they arrive.
-    pub fn connection(&mut self) -> &mut BufReader<Upgraded> {
+    /// The connection itself, whose frames are not cut.
+    pub fn connection(&mut self) -> &mut Link {
         self.connection.get_mut()
     }
 
@@ -109,11 +108,11 @@ impl Incoming {
     fn poll_fragment(&mut self, context: &mut Context<'_>, header: FrameHeader, bytes: u64) -> Poll<io::Result<()>> {
         let bytes_max = self.service.options().http.body_bytes_max as u64;
         // The library refuses a frame that is too long as soon as it has the header.
-        let length = if bytes > bytes_max { bytes } else { bytes.min(FRAGMENT_BYTES_MAX) };
+        let length = if bytes > bytes_max { bytes } else { bytes.min(FRAGMENT_BYTES_MAX as u64) };
         let is_final = header.is_final && length == bytes;
         if matches!(header.opcode, OpCode::Data(_)) && bytes <= bytes_max {
             let known_bytes = self.message_bytes + bytes;
-            if known_bytes > FRAGMENT_BYTES_MAX && !mutant("socket-messages-are-not-counted") {
+            if known_bytes > UNCOUNTED_BYTES as u64 && !mutant("socket-messages-are-not-counted") {
                 ready!(
                     self.poll_memory(context, if header.is_final { known_bytes.min(bytes_max) } else { bytes_max })
                 )?;

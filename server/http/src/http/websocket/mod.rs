@@ -3,6 +3,7 @@
 //! Invariant: no operation runs before the guard has admitted the caller.
 
 mod incoming;
+mod link;
 mod protocol;
 mod session;
 mod transport;
@@ -11,7 +12,7 @@ use super::context::RequestContext;
 use super::occupancy::StreamSlot;
 use super::response::{HttpError, REQUEST_ID};
 use super::service::HttpService;
-use super::{body, credential, guard};
+use super::{body, credential, guard, tls};
 use futures_util::FutureExt;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -24,6 +25,8 @@ use vivarium_schema::Code;
 
 /// How long a client may take to send `connection_init`, unless `http.arrival_ms_max` is shorter.
 const INIT_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The memory of an idle socket, without its session, its subscriptions and TLS.
+const SOCKET_BYTES: usize = 6 << 10;
 
 /// Whether a request asks for a WebSocket.
 pub fn is_upgrade(request: &Request) -> bool {
@@ -110,14 +113,17 @@ async fn serve(
     let refused = |refusal| refuse(service, &refusal);
     // Boxed, so that an idle socket does not keep the memory of this future.
     let mut caller = Box::pin(guard::admit(&context, &request)).await.map_err(refused)?;
+    let bytes = SOCKET_BYTES + tls::connection_bytes(&request);
     drop(request);
     slot.check(caller.class()).map_err(refused)?;
     // A socket cannot replace its token, so operations after a refresh must not count as token reuse.
     caller.session = caller.session.established();
     let database = service.database(&caller).map_err(refused)?;
     let _slots = guard::hold(&context, &caller, database).map_err(refused)?;
+    let connected = database.connect_session(&caller.session, caller.class(), bytes);
+    let connected = connected.map_err(|full| refused(full.into()))?;
     transport.set_owner(body::owner(&context, &caller));
-    Ok(SocketSession::new(&context, &caller, database).run(transport).await)
+    Ok(SocketSession::new(&context, &caller, database, &connected).run(transport).await)
 }
 
 /// Waits for `connection_init`, and returns the credentials in it.

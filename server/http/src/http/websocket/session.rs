@@ -17,8 +17,9 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
+use std::sync::Arc;
 use vivarium_schema::file::Uploads;
-use vivarium_schema::{Code, Database, EndReason, Request, SubscriptionEnd};
+use vivarium_schema::{Code, ConnectedSession, Database, EndReason, Request, SubscriptionEnd};
 use vivarium_storage::meter::BodyClaim;
 
 /// While this many messages wait for the client to read, its own messages are not read either.
@@ -29,6 +30,9 @@ pub struct SocketSession<'a> {
     context: &'a RequestContext<'a>,
     caller: &'a Caller,
     database: &'a Database,
+    connected: &'a Arc<ConnectedSession>,
+    /// The socket is older than one interval between pings.
+    is_established: bool,
     operations: BTreeMap<Id, (Kind, AbortHandle)>,
     running: FuturesUnordered<Abortable<BoxFuture<'a, (Id, Step)>>>,
     queue: VecDeque<Outgoing>,
@@ -50,6 +54,8 @@ enum Step {
     Result(Bytes),
     /// A response with errors only.
     Error(Vec<u8>),
+    /// The errors of a subscription for which the node has no room.
+    Full(Vec<u8>),
     Close(Close),
 }
 
@@ -60,15 +66,31 @@ struct Outgoing {
 }
 
 impl<'a> SocketSession<'a> {
-    pub fn new(context: &'a RequestContext<'a>, caller: &'a Caller, database: &'a Database) -> SocketSession<'a> {
+    pub fn new(
+        context: &'a RequestContext<'a>,
+        caller: &'a Caller,
+        database: &'a Database,
+        connected: &'a Arc<ConnectedSession>,
+    ) -> SocketSession<'a> {
         let (operations, running, queue) = Default::default();
-        SocketSession { context, caller, database, operations, running, queue, sending: None, closing: None }
+        SocketSession {
+            context,
+            caller,
+            database,
+            connected,
+            is_established: false,
+            operations,
+            running,
+            queue,
+            sending: None,
+            closing: None,
+        }
     }
 
     /// Acknowledges the connection and serves it until it must close.
     pub async fn run(&mut self, transport: &mut Transport) -> Close {
         let mut stopping = pin!(self.context.service.stopping());
-        let mut session_ended = pin!(self.database.session_ended(&self.caller.session));
+        let mut session_ended = self.connected.ended();
         self.enqueue(None, protocol::ack(self.context.service.options().http.socket_operations_max));
         loop {
             if transport.is_idle() {
@@ -88,6 +110,7 @@ impl<'a> SocketSession<'a> {
                 }
                 Some(step) = self.running.next() => {
                     if let Ok((id, step)) = step {
+                        self.is_established = transport.has_pinged();
                         self.on_step(id, step);
                     }
                 }
@@ -140,7 +163,7 @@ impl<'a> SocketSession<'a> {
         }
         guard::charge(context, caller, self.database)?;
         if request.is_subscription() {
-            self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, id, request, claim));
+            self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, self.connected, id, request, claim));
         } else {
             // The request carries the claim, so that an action can lower it, and keep it beyond the socket.
             if claim.is_some() {
@@ -172,9 +195,18 @@ impl<'a> SocketSession<'a> {
                 self.enqueue(Some(&id), text);
                 self.enqueue(Some(&id), protocol::complete(&id));
             }
-            Step::Error(response) => self.enqueue(Some(&id), protocol::error(&id, &response)),
+            Step::Full(response) if !self.is_being_served() => {
+                self.begin_close(Close::ended(EndReason::Unavailable, &response));
+            }
+            Step::Error(response) | Step::Full(response) => self.enqueue(Some(&id), protocol::error(&id, &response)),
             Step::Close(close) => self.begin_close(close),
         }
+    }
+
+    /// Whether a full node keeps this socket. Clients subscribe again only after a close, so a newcomer gets one, also
+    /// if some of its first subscriptions have found room.
+    fn is_being_served(&self) -> bool {
+        self.is_established && !self.subscriptions().is_empty()
     }
 
     fn enqueue(&mut self, id: Option<&Id>, text: impl Into<Bytes>) {
@@ -225,14 +257,16 @@ async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request:
 async fn subscribe(
     context: &RequestContext<'_>,
     caller: &Caller,
+    connected: &Arc<ConnectedSession>,
     id: Id,
     request: Request,
     claim: Option<BodyClaim>,
 ) -> Step {
-    let subscribed = execution::subscribe(context, caller, request).await;
+    let subscribed = execution::subscribe(context, caller, connected, request).await;
     drop(claim);
     let (code, response) = match subscribed {
         Ok(Ok(subscription)) => return pull(context.service, id, Box::new(subscription)).await,
+        Ok(Err(answer)) if answer.refused == Some(Code::RateLimited) => return Step::Full(answer.body),
         Ok(Err(answer)) => (answer.refused.unwrap_or(Code::InternalServerError), answer.body),
         Err(refusal) => (refusal.code, record_refusal(context, &refusal)),
     };

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a client that stops reading or answering is dropped within three ping intervals.
 
-use super::incoming::Incoming;
+use super::incoming::{self, Incoming};
 use super::protocol::{Close, CloseCode};
 use crate::http::service::HttpService;
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
-use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -25,9 +25,11 @@ use vivarium_storage::meter::{BodyClaim, BodyOwner};
 
 pub use tokio_tungstenite::tungstenite::handshake::derive_accept_key as accept_key;
 
-const READ_BUFFER_BYTES: usize = 4 << 10;
-/// Larger messages are fragmented, because the library's write buffer never shrinks.
+/// Larger messages are fragmented, so that a frame's copy of its payload is small, and pings pass in between.
 const FRAGMENT_BYTES_MAX: usize = 16 << 10;
+const HEADER_BYTES_MAX: usize = 4;
+/// Bounds the pongs for a client that pings without reading. The library writes no other frames than those of control.
+const CONTROL_BYTES_MAX: usize = 1 << 10;
 const UNANSWERED_PINGS_MAX: u8 = 2;
 /// How long the client may take to confirm a close.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -41,6 +43,7 @@ pub struct Transport {
     is_blocked: bool,
     pings: Interval,
     is_ping_due: bool,
+    has_pinged: bool,
     unanswered_pings: u8,
 }
 
@@ -55,10 +58,9 @@ impl Transport {
     pub async fn new(connection: Upgraded, service: &HttpService, owner: BodyOwner) -> Transport {
         let settings = &service.options().http;
         let config = WebSocketConfig::default()
-            .read_buffer_size(READ_BUFFER_BYTES)
+            .read_buffer_size(incoming::FRAGMENT_BYTES_MAX)
             .write_buffer_size(0)
-            // Bounds the pongs for a client that pings without reading.
-            .max_write_buffer_size(2 * FRAGMENT_BYTES_MAX)
+            .max_write_buffer_size(CONTROL_BYTES_MAX)
             .max_frame_size(Some(settings.body_bytes_max))
             .max_message_size(Some(settings.body_bytes_max));
         let socket =
@@ -66,7 +68,15 @@ impl Transport {
                 .await;
         let mut pings = tokio::time::interval_at(Instant::now() + settings.ping_interval(), settings.ping_interval());
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Transport { socket, unsent: None, is_blocked: false, pings, is_ping_due: false, unanswered_pings: 0 }
+        Transport {
+            socket,
+            unsent: None,
+            is_blocked: false,
+            pings,
+            is_ping_due: false,
+            has_pinged: false,
+            unanswered_pings: 0,
+        }
     }
 
     /// Sets whose share of the memory later messages use.
@@ -77,6 +87,11 @@ impl Transport {
     /// Whether the last message has been written to the connection.
     pub fn is_idle(&self) -> bool {
         self.unsent.is_none()
+    }
+
+    /// Whether the socket has been open for an interval between pings.
+    pub fn has_pinged(&self) -> bool {
+        self.has_pinged
     }
 
     /// Sets the text that [`Transport::exchange`] and [`Transport::flush`] write.
@@ -128,6 +143,7 @@ impl Transport {
             }
             self.unanswered_pings += 1;
             self.is_ping_due = true;
+            self.has_pinged = true;
         }
         loop {
             let flushed = self.socket.poll_flush_unpin(context).map_err(|_| broken())?;
@@ -137,20 +153,25 @@ impl Transport {
             if was_blocked {
                 self.unanswered_pings = 0;
             }
+            if take(&mut self.is_ping_due) {
+                self.socket.start_send_unpin(Message::Ping(Bytes::new())).map_err(|_| broken())?;
+                continue;
+            }
             let Some(frame) = self.next_frame() else { return Poll::Ready(Ok(())) };
-            self.socket.start_send_unpin(frame).map_err(|_| broken())?;
+            // The library would copy it into a buffer that never shrinks.
+            self.socket.get_mut().connection().queue(frame);
         }
     }
 
-    fn next_frame(&mut self) -> Option<Message> {
-        if take(&mut self.is_ping_due) {
-            return Some(Message::Ping(Bytes::new()));
-        }
+    fn next_frame(&mut self) -> Option<Bytes> {
         let (mut rest, opcode) = self.unsent.take().filter(|(rest, _)| !rest.is_empty())?;
         let fragment = rest.split_to(rest.len().min(FRAGMENT_BYTES_MAX));
-        let frame = Frame::message(fragment, OpCode::Data(opcode), rest.is_empty());
+        let header = FrameHeader { is_final: rest.is_empty(), opcode: OpCode::Data(opcode), ..FrameHeader::default() };
+        let mut frame = Vec::with_capacity(HEADER_BYTES_MAX + fragment.len());
+        header.format(fragment.len() as u64, &mut frame).expect("a vector takes any bytes");
+        frame.extend_from_slice(&fragment);
         self.unsent = Some((rest, Data::Continue));
-        Some(Message::Frame(frame))
+        Some(frame.into())
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, Close>> {
