@@ -225,6 +225,10 @@ impl Errand {
             Message::Notice(notice) => (self.database.compose_notice(notice).await, notice.members()),
         };
         match (composed, self.hook.clone()) {
+            (Ok(Some(requests)), _) if requests.is_empty() && !self.prints => {
+                let kind = members.get("kind").and_then(Value::as_str);
+                tracing::warn!(database, kind, reason = "the mail function made no request", "a mail was not sent");
+            }
             (Ok(Some(requests)), _) => self.send_composed(requests).await,
             (Ok(None), Some(hook)) => {
                 let mut body = Map::from_iter([("database".to_owned(), Value::from(database.as_str()))]);

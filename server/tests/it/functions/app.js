@@ -46,6 +46,7 @@ export async function onEvent({ headers, body }, tx) {
 }
 
 export function sendMail({ to, kind, token }, tx) {
+  if (to.endsWith(".invalid")) return;
   tx.send("provider", { path: "/mail", json: { to, kind, token } });
 }
 

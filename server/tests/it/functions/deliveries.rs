@@ -67,6 +67,15 @@ fn a_hanging_destination_holds_up_no_request_no_other_destination_and_no_shutdow
 }
 
 #[test]
+fn a_mail_for_which_the_function_sends_nothing_is_logged() {
+    let app = Application::start();
+    sign_up(&app.server, "nobody@example.invalid");
+    app.server.post("/auth/mail", None, &json!({ "email": "nobody@example.invalid", "kind": "RESET" }));
+    let line = app.server.await_log("the mail function made no request");
+    assert!(line.contains("WARN") && line.contains("RESET") && !line.contains("nobody"), "{line}");
+}
+
+#[test]
 fn a_restored_copy_sends_nothing_until_it_is_resumed() {
     let mut app = Application::start();
     app.mutate(r#"send(request: { then: "onReply" })"#);
