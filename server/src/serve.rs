@@ -155,6 +155,9 @@ async fn serve(
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
     // Before the first request, whose function may name a destination or a secret.
     state.databases().main().start_jobs(services.functions.endpoints());
+    if settings.is_project {
+        state.databases().main().trust_clock();
+    }
     let metrics = listener.metrics();
     metrics.certificates.set_peers(settings.cluster.as_ref().and_then(|cluster| cluster.tls.as_ref()));
     // Both go on while the node closes, on threads that no read can block.

@@ -4,7 +4,7 @@
 //! each task of [`Database::spawn_tasks`] has its condition here.
 
 use super::expiry::Queue;
-use super::jobs::{self, QueueSummary};
+use super::jobs::{self, ClockHold, QueueSummary};
 use super::{Database, JobStatus};
 use crate::stored_catalog::read_catalog;
 use crate::view::Horizons;
@@ -65,8 +65,11 @@ impl Agenda {
         agenda.add(has_dead_links(snapshot, database).await?.then_some(AT_ONCE));
         agenda.add_expiry(snapshot, database, &outline.queues, &mut reads).await?;
         let has_jobs = jobs::has_any(snapshot, database).await?;
-        if has_jobs && !agenda.has_jumped() {
-            agenda.add(jobs::next_due((node, database), snapshot, now).await?);
+        if has_jobs {
+            agenda.add(match clock.and_then(Clock::jump).map(ClockHold::of) {
+                Some(hold) => jobs::next_due_despite(hold, (node, database), snapshot, now).await?,
+                None => jobs::next_due((node, database), snapshot, now).await?,
+            });
         }
         // The sweeper creates the trusted time, and deletes it.
         if agenda.first_expiry.is_some() || (has_jobs && outline.has_module) {

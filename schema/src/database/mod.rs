@@ -52,6 +52,7 @@ use lasting::Lasting;
 use registry::Registration;
 use request::{operation, response};
 use schema_change::ActiveChanges;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
@@ -140,6 +141,8 @@ struct Shared {
     engines: functions::Engines,
     outbox: jobs::Outbox,
     failures: background::Failures,
+    /// See [`Database::trust_clock`].
+    trusts_clock: AtomicBool,
 }
 
 /// The errors of control-plane calls.
@@ -308,6 +311,7 @@ impl Database {
             memory,
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
+            trusts_clock: AtomicBool::new(false),
         };
         node.set_claim_source(ClaimSource { memory: shared.requests.clone(), bytes_max: limits.memory_bytes_max });
         let lasting = Lasting::new(&node, id);

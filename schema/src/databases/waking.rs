@@ -242,12 +242,14 @@ impl Waking {
             let outdated = directory.closed().filter(|(_, agenda)| self.is_leader && agenda.is_clock_outdated(now));
             Vec::from_iter(outdated.map(|(database, _)| database))
         };
+        let on_jump = hosted.main.on_jump();
         let mut jumped = 0;
         for batch in outdated.chunks(BATCH) {
             let options = TransactOptions::until(hosted.main.default_deadline()).unqueued();
             let renewed = transact_internal(node, options, |attempt| {
                 Box::pin(async move {
-                    let renew = |id: &DatabaseId| Clock::renew(&mut attempt.transaction, *id, now).map(usize::from);
+                    let renew =
+                        |id: &DatabaseId| Clock::renew(&mut attempt.transaction, *id, now, on_jump).map(usize::from);
                     batch.iter().map(renew).sum::<Result<usize, Error>>()
                 })
             });
@@ -256,7 +258,7 @@ impl Waking {
         if jumped > 0 {
             tracing::warn!(
                 databases = jumped,
-                "the clock moved ahead by more than a day, so expired data is hidden but not deleted, and jobs wait: see `vivarium expiry status`"
+                "the clock moved ahead by more than a day, or the server was down that long, so expired data is hidden but not deleted, and earlier jobs wait. If the time is right, run `vivarium expiry confirm-clock`"
             );
         }
         Ok(())

@@ -142,6 +142,24 @@ fn a_database_that_waits_for_its_clock_is_closed_and_reports_its_lag() {
 }
 
 #[test]
+fn a_job_from_after_a_jump_of_the_clock_opens_its_database() {
+    run(async {
+        let host = Host::open(NOTES).await;
+        start_jobs(&host.main);
+        create_with_module(&host.databases, "").await;
+        result(&shop(&host.databases).await, "tx.later('record', 'old', 'PT1H')").await;
+        shop(&host.databases).await.expire().await.unwrap();
+        host.travel_to(3 * DAY);
+        shop(&host.databases).await.expire().await.unwrap();
+        result(&shop(&host.databases).await, "tx.later('record', 'new', 'PT10M')").await;
+        close(&host.databases).await;
+        host.travel_to(3 * DAY + HOUR / 4);
+        await_jobs(&host.databases, 1).await;
+        assert_eq!(shop(&host.databases).await.job_status().await.unwrap().waiting, 1);
+    });
+}
+
+#[test]
 fn the_writes_of_another_node_open_a_database_for_their_work() {
     run(async {
         let mut all = cluster().await;

@@ -228,8 +228,9 @@ impl Status {
                  original, run `vivarium jobs resume`. A copy should stay paused."
             }
             Some("CLOCK_JUMP") => {
-                "Jobs and deliveries are paused, because the clock jumped.\nIf the new time is right, run `vivarium \
-                 expiry confirm-clock`. Otherwise correct the clock."
+                "Jobs and deliveries are paused, because the clock jumped. Only those that were queued since then, and \
+                 wait for no date, run.\nIf the new time is right, run `vivarium expiry confirm-clock`. Otherwise \
+                 correct the clock."
             }
             Some(_) => "Jobs and deliveries are paused. `vivarium jobs resume` ends the pause.",
         }

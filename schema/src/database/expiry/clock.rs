@@ -8,8 +8,8 @@ use vivarium_storage::{DatabaseId, MetaKind, Space};
 
 /// How far the stored time may be from the clock before it is written again.
 const HOUR_MICROS: u64 = 3_600_000_000;
-/// A longer step forward pauses deletion and jobs.
-const STEP_MICROS_MAX: i64 = 86_400_000_000;
+/// A longer step forward pauses deletion, and the jobs from before it.
+pub(in crate::database) const STEP_MICROS_MAX: i64 = 86_400_000_000;
 
 /// A step of the clock by more than a day, in microseconds since 1970. A downtime of that length looks the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,14 @@ pub struct ClockJump {
     pub from: i64,
     /// The time now, to within an hour.
     pub to: i64,
+}
+
+/// What a node does about a [`ClockJump`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnJump {
+    /// It records the jump, which an admin has to confirm.
+    Pause,
+    Trust,
 }
 
 /// The stored cell. It exists while the database has data that will expire, or jobs.
@@ -55,10 +63,24 @@ impl Clock {
     }
 
     /// Renews a database's cell as its sweeper would. Returns whether that has recorded a jump.
-    pub(crate) fn renew(transaction: &mut Transaction, database: DatabaseId, now: i64) -> Result<bool> {
-        let Some(old) = Clock::read(transaction, database)?.filter(|old| old.at(now) != *old) else { return Ok(false) };
-        Clock::write(Some(old.at(now)), transaction, database);
-        Ok(old.at(now).jump().is_some())
+    pub(crate) fn renew(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        now: i64,
+        on_jump: OnJump,
+    ) -> Result<bool> {
+        let Some(old) = Clock::read(transaction, database)? else { return Ok(false) };
+        let new = old.renewed(now, on_jump);
+        if new != old {
+            Clock::write(Some(new), transaction, database);
+        }
+        Ok(new != old && new.jump().is_some())
+    }
+
+    /// The cell that a node writes after a clock reading.
+    pub(super) fn renewed(self, now: i64, on_jump: OnJump) -> Clock {
+        let read = self.at(now);
+        if read.jump().is_some() && on_jump == OnJump::Trust { Clock::trusted(now) } else { read }
     }
 
     /// The cell after a clock reading. A jump clears automatically when the clock is set back.

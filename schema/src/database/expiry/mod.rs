@@ -28,6 +28,8 @@ use vivarium_storage::runtime::BoxFuture;
 
 pub(crate) use clock::Clock;
 pub use clock::ClockJump;
+pub(crate) use clock::OnJump;
+pub(super) use clock::STEP_MICROS_MAX;
 pub(super) use queue::Queue;
 
 /// Expiries that are closer together than this share a commit.
@@ -96,6 +98,17 @@ impl Database {
             })
             .await
         })
+    }
+
+    /// Makes all databases of this node accept any jump of the clock by themselves, as on a developer's machine that
+    /// is often off. Call it before the database is opened.
+    pub fn trust_clock(&self) {
+        self.inner.shared.trusts_clock.store(true, Ordering::Relaxed);
+    }
+
+    /// What this node does about a jump of the clock.
+    pub(crate) fn on_jump(&self) -> OnJump {
+        if self.inner.shared.trusts_clock.load(Ordering::Relaxed) { OnJump::Trust } else { OnJump::Pause }
     }
 
     /// Sweeps until no more due items can be deleted. The leader also does this automatically.

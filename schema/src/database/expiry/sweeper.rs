@@ -116,7 +116,7 @@ impl Sweeper {
             lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
         }
         let committer = Committer { database, catalog_version: schema.version, now };
-        let mut new = Some(old.map_or(Clock::trusted(now), |clock| clock.at(now)));
+        let mut new = Some(old.map_or(Clock::trusted(now), |clock| clock.renewed(now, database.on_jump())));
         if new != old {
             new.take_if(|_| is_idle && !is_partial);
             committer.commit(Action::SetClock { old, new }).await?;
@@ -126,7 +126,7 @@ impl Sweeper {
                     database = database.id().0,
                     jump.from,
                     jump.to,
-                    "the clock moved ahead by more than a day, so expired data is hidden but not deleted, and jobs wait: see `vivarium expiry status`"
+                    "the clock moved ahead by more than a day, or the server was down that long, so expired data is hidden but not deleted, and earlier jobs wait. If the time is right, run `vivarium expiry confirm-clock`"
                 );
             }
         }

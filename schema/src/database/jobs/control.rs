@@ -17,7 +17,7 @@ pub enum Pause {
     ByAdmin,
     /// The database is a copy of another cluster's. Until [`Database::resume_jobs`].
     Restored,
-    /// Until [`Database::confirm_clock`].
+    /// Until [`Database::confirm_clock`]. Work that is queued after the jump runs, unless it waits for a date.
     ClockJump,
 }
 

@@ -1,6 +1,7 @@
 //! One lane of a queue on the leader: the calls, or the requests to one destination. It starts those that are due.
 
-use super::control::{Control, Pause};
+use super::clock_hold::ClockHold;
+use super::control::Control;
 use super::parked::{Conditions, Parked};
 use super::row::{self, Place};
 use super::stranded;
@@ -47,6 +48,8 @@ pub(super) struct Lane {
     /// Since when the attempts of a job have ended without a commit, not even one that records its error.
     failing_since: Arc<Mutex<BTreeMap<DocumentId, Instant>>>,
     parked: Arc<Parked>,
+    /// That of the last round.
+    hold: Option<ClockHold>,
 }
 
 /// The first rows that are due before the next round.
@@ -89,6 +92,7 @@ impl Lane {
             stranded: stranded::Search::new(),
             failing_since: Arc::default(),
             parked: Arc::default(),
+            hold: None,
         }
     }
 
@@ -103,8 +107,13 @@ impl Lane {
         let running = lock(&self.running).clone();
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         database.inner.registration.check_live(&mut snapshot)?;
-        if pause(database, &mut snapshot, now)?.is_some() {
+        if Control::pause(database, &mut snapshot)?.is_some() {
             return Ok(Next::After(POLL_INTERVAL));
+        }
+        let jump = Clock::read(&mut snapshot, database.id())?.and_then(|clock| clock.at(now).jump());
+        let hold = jump.map(ClockHold::of);
+        if std::mem::replace(&mut self.hold, hold) != hold {
+            self.rescan_at = runtime::now();
         }
         let conditions = Conditions::of(database, &snapshot);
         if self.parked.release(&conditions) {
@@ -117,6 +126,9 @@ impl Lane {
         let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place, conditions.clone()).await;
+        }
+        if hold.is_some() {
+            return Ok(Next::After(if is_full { Duration::ZERO } else { POLL_INTERVAL }));
         }
         if !is_empty {
             Box::pin(self.stranded.step(database, &self.name, since, now)).await?;
@@ -141,9 +153,10 @@ impl Lane {
         let began = runtime::now();
         let is_rescan = began >= self.rescan_at;
         let key = |time| self.key(database, time);
-        let start = key(if is_rescan { 0 } else { self.start_micros.min(now) });
+        let first_micros = self.hold.map_or(0, |hold| hold.jumped_micros);
+        let start = key(if is_rescan { first_micros } else { self.start_micros }.min(now));
         let range = KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) };
-        let places = self.unparked_rows(snapshot, range).await?;
+        let places = self.ready_rows(database, snapshot, range).await?;
         if is_rescan {
             self.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
         }
@@ -151,13 +164,20 @@ impl Lane {
         Ok(Scan { due: places, is_rescan })
     }
 
-    /// The first rows of a range that are not parked, up to a batch.
-    async fn unparked_rows(&self, snapshot: &mut Transaction, range: KeyRange) -> Result<Vec<Place>, Error> {
+    /// The first rows of a range that are neither parked nor held, up to a batch.
+    async fn ready_rows(
+        &self,
+        database: &Database,
+        snapshot: &mut Transaction,
+        range: KeyRange,
+    ) -> Result<Vec<Place>, Error> {
         let mut found = Vec::new();
         let mut cursor = RangeCursor::new(Space::Meta, range);
         loop {
             let page = row::next_places(snapshot, &mut cursor, BATCH).await?;
-            found.extend(page.into_iter().filter(|place| !self.parked.contains(place)));
+            let mut may_run =
+                |place: &Place| self.hold.is_none_or(|hold| hold.lets_run(place, snapshot, database.id()));
+            found.extend(page.into_iter().filter(|place| !self.parked.contains(place) && may_run(place)));
             if cursor.has_ended() || found.len() >= BATCH {
                 break;
             }
@@ -218,10 +238,4 @@ impl Drop for Running {
     fn drop(&mut self) {
         lock(&self.all).remove(&self.id);
     }
-}
-
-/// Why the queue stands still at the time `now`, if it does.
-fn pause(database: &Database, transaction: &mut Transaction, now: i64) -> Result<Option<Pause>, Error> {
-    let has_jumped = Clock::read(transaction, database.id())?.is_some_and(|clock| clock.at(now).jump().is_some());
-    Ok(Control::pause(database, transaction)?.or(has_jumped.then_some(Pause::ClockJump)))
 }

@@ -6,6 +6,7 @@
 mod admin;
 mod attempt;
 mod change;
+mod clock_hold;
 mod control;
 mod delivery;
 #[cfg(madsim)]
@@ -39,6 +40,7 @@ use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 pub use admin::{JobAction, JobInfo, JobKind, JobStatus};
 pub(super) use change::{Due, Later, QueueChange};
+pub(super) use clock_hold::ClockHold;
 pub(super) use control::Control;
 pub use control::{Pause, paused_queue_of};
 pub use delivery::Delivery;
@@ -46,7 +48,7 @@ pub(super) use delivery::Outbox;
 #[cfg(madsim)]
 pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
-pub(super) use outlook::{QueueSummary, next_due};
+pub(super) use outlook::{QueueSummary, next_due, next_due_despite};
 pub use reply::Reply;
 pub(super) use retries::Retries;
 pub use row::JobState;

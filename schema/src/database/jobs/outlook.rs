@@ -2,6 +2,7 @@
 
 use super::admin::JobStatus;
 use super::attempt::FAILED_RETENTION_MICROS;
+use super::clock_hold::ClockHold;
 use super::control::{Control, Pause};
 use super::row::{self, JobState, Place};
 use super::stranded::is_ahead;
@@ -82,6 +83,23 @@ pub(in crate::database) async fn next_due(
         lanes.skip_through(&Place { time_micros: i64::MAX, id: DocumentId([u8::MAX; 16]), ..first }.key(database));
     }
     Ok(times.into_iter().min())
+}
+
+/// As [`next_due`], while a jump of the clock is not confirmed.
+pub(in crate::database) async fn next_due_despite(
+    hold: ClockHold,
+    (node, database): (&Node, DatabaseId),
+    snapshot: &mut Transaction,
+    now: i64,
+) -> Result<Option<i64>> {
+    if Control::pause_of((node, database), snapshot)?.is_some() {
+        return Ok(None);
+    }
+    let places = row::places(snapshot, JobState::Waiting.range(database), SEARCHED_MAX).await?;
+    if places.len() == SEARCHED_MAX {
+        return Ok(Some(now));
+    }
+    Ok(places.iter().filter(|place| hold.lets_run(place, snapshot, database)).map(|place| place.time_micros).min())
 }
 
 /// Whether a row may have been written while the clock was ahead.

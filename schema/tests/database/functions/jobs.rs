@@ -95,6 +95,31 @@ fn a_job_that_throws_is_retried_for_three_days_and_kept_for_two_weeks() {
 }
 
 #[test]
+fn a_jump_of_the_clock_holds_only_earlier_jobs_and_those_that_wait_for_a_date() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.later('record', 'old', 'PT1H'); tx.later('record', 'old', 'P2D')").await;
+        db.expire().await.unwrap();
+        host.travel_to(3 * DAY);
+        let dated = "tx.later('record', 'dated', new Date(Date.now() - 1)); tx.later('record', 'far', 'P2D')";
+        result(db, &format!("{dated}; tx.later('record', 'new'); tx.later('record', 'soon', 'PT1H')")).await;
+        assert_eq!(await_logged(db, 1).await, ["new"]);
+        host.travel_to(9 * DAY);
+        result(db, "tx.later('record', 'newest')").await;
+        let mut ran = await_logged(db, 3).await;
+        ran.sort();
+        assert_eq!(ran, ["new", "newest", "soon"]);
+        assert_eq!(jobs(db, JobState::Waiting).await.len(), 4);
+        assert_eq!(db.job_status().await.unwrap().pause, Some(Pause::ClockJump));
+
+        db.trust_clock();
+        await_logged(db, 7).await;
+        assert_eq!(db.expiry_status().await.unwrap().clock_jump, None);
+    });
+}
+
+#[test]
 fn missed_times_of_a_schedule_become_one_run() {
     run(async {
         let host = open_with(r#"extend schema @schedule(run: "record", every: "PT2H", offset: "PT7M")"#, "").await;
