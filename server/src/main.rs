@@ -1,6 +1,7 @@
 //! The `vivarium` binary: reads the command line, runs one command, exits with that command's code.
 
 mod allocator;
+mod app_sources;
 mod atomic_file;
 mod backup;
 mod build_kind;

@@ -17,7 +17,7 @@ use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What follows the `--accept` options of a refused change.
-pub const OPTIONS_ADVICE: &str = "These are options of this command, and of `vivarium schema apply`.";
+const OPTIONS_ADVICE: &str = "These are options of this command, and of `vivarium schema apply`.";
 /// The same under `vivarium dev`.
 const PROJECT_ADVICE: &str = "These are options of `vivarium dev`, and while that runs, of `vivarium schema apply \
                               vivarium/`.\nTo delete the development data and seed it again: vivarium dev --reset";
@@ -35,8 +35,8 @@ pub struct SchemaFile {
     pub only_first: bool,
     /// Schema coordinates at which it may break clients or lose data.
     pub accept: Vec<String>,
-    /// How to go on after a breaking change was refused.
-    pub advice: &'static str,
+    /// It is that of `vivarium dev`, whose only client is being edited too. So it may break all but stored values.
+    pub is_project: bool,
 }
 
 /// Where the settings say that the schema is.
@@ -125,7 +125,7 @@ impl SchemaPaths {
             module: None,
             only_first: false,
             accept: self.accept.clone(),
-            advice: if self.is_project { PROJECT_ADVICE } else { OPTIONS_ADVICE },
+            is_project: self.is_project,
         })
     }
 
@@ -172,13 +172,23 @@ impl SchemaFile {
 
     async fn try_apply(&self, database: &Database, only_newer: bool) -> Result<(), database::Error> {
         let functions = self.module.as_ref().map(ModuleFile::module);
-        let options = ApplyOptions { accept: self.accept.clone(), only_newer, functions, ..ApplyOptions::default() };
+        let options = ApplyOptions {
+            accept: self.accept.clone(),
+            accepts_lossless: self.is_project,
+            only_newer,
+            functions,
+            ..ApplyOptions::default()
+        };
         let applied = database.apply_schema(&self.sdl, options).await?;
         // The first schema's changes are not listed: everything is new.
         let listed =
             |change: &&Change| applied.version > 1 || change.safety != Safety::Safe || change.coordinate == "schema";
         for change in applied.changes.iter().filter(listed) {
-            tracing::info!(at = change.coordinate, what = change.description, "schema change");
+            if self.is_project && change.safety == Safety::Breaking {
+                output::print_info(&format!("Applied, and breaking: {change}"));
+            } else {
+                tracing::info!(at = change.coordinate, what = change.description, "schema change");
+            }
         }
         let breaks = |at: &&String| applied.changes.iter().any(|change| change.coordinate == **at);
         for at in self.accept.iter().filter(|at| !breaks(at)) {
@@ -202,7 +212,11 @@ impl SchemaFile {
             }
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
-                format!("{}: {}\n{}", self.name, changes::refusal(&breaking), self.advice)
+                if self.is_project {
+                    format!("{}: {}\n{PROJECT_ADVICE}", self.name, changes::refusal(&breaking, "loses stored values"))
+                } else {
+                    format!("{}: {}\n{OPTIONS_ADVICE}", self.name, changes::refusal(&breaking, changes::BREAKS))
+                }
             }
             error => format!("{}: {}.", self.name, error.to_string().trim_end_matches('.')),
         };

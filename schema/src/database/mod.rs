@@ -56,7 +56,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_consensus::{Consistency, Node, ReadSet, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::meter::{Claim, ClaimSource, RequestMemory};
 use vivarium_storage::runtime::{BoxFuture, Task};
@@ -87,6 +87,7 @@ pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas,
 pub use renamed::{Databases, bulk, interactive, reinstate};
 pub use request::response::naming_timeout;
 pub use request::syntax::Moment;
+pub use request::warning_log::log_response_warnings;
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
@@ -262,6 +263,29 @@ impl Database {
             let compiled_schema =
                 self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
             Ok(compiled_schema.catalog.clone())
+        })
+    }
+
+    /// Waits until the newest schema has another version than `seen`, and returns that version.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn next_schema_version(&self, seen: u32) -> BoxFuture<'_, Result<u32, TransactionError>> {
+        Box::pin(async move {
+            loop {
+                let mut transaction = commit::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
+                transaction.read_only();
+                let version = self.compiled_schema(&mut transaction).await?.catalog.version;
+                if version != seen {
+                    return Ok(version);
+                }
+                let mut reads = ReadSet::default();
+                reads.key(Space::Meta, &catalog_key(self.id()));
+                // It begins at the snapshot, so it also notices a commit that has come since.
+                let changed = self.node().watch(reads, transaction.version())?;
+                drop(transaction);
+                changed.await;
+            }
         })
     }
 

@@ -39,11 +39,12 @@ impl CoreMutation {
         let database = database_of(context)?;
         let actor = context.data::<Caller>()?.principal.name.clone();
         let functions = functions.map(|module| module.admit(context)).transpose()?;
+        let module = functions.clone();
         let options =
             ApplyOptions { dry_run, force, accept, expected_version, actor, functions, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
             Ok(mut applied) => {
-                SetupWarnings::extend(context, &sdl, &mut applied.changes)?;
+                SetupWarnings::extend(context, &sdl, module, &mut applied.changes).await?;
                 Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied)))
             }
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),

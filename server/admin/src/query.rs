@@ -58,7 +58,7 @@ impl CoreQuery {
         let functions = functions.map(|module| module.admit(context)).transpose()?;
         match database_of(context)?.diff_schema(&sdl, functions.as_ref()).await {
             Ok(mut changes) => {
-                SetupWarnings::extend(context, &sdl, &mut changes)?;
+                SetupWarnings::extend(context, &sdl, functions, &mut changes).await?;
                 let changes = changes.into_iter().map(Change::from).collect();
                 Ok(DiffSchemaResult::Diff(SchemaDiff { changes }))
             }

@@ -1,13 +1,15 @@
 //! Warns of what a schema needs and this node's configuration lacks, and of settings that match no database: in plans,
 //! at start-up and after a reload.
 
+use super::context::database_of;
 use async_graphql::Context;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_http::functions::FunctionServices;
 use vivarium_http::{AppState, AuthServices, Caller, OutsideServices};
 use vivarium_schema::catalog::SignInMethod;
-use vivarium_schema::database::{Change, DatabaseInfo, Safety};
+use vivarium_schema::database::{Change, DatabaseInfo, ModuleSource, Safety};
+use vivarium_schema::javascript::{Place, Setting, SettingKind, missing_settings};
 use vivarium_schema::name_pattern::{self, PLACEHOLDER};
 use vivarium_schema::{Catalog, Database, TransactionError, sdl};
 use vivarium_storage::runtime::BoxFuture;
@@ -22,6 +24,9 @@ pub struct SetupWarnings {
 }
 
 impl SetupWarnings {
+    /// How the description of a warning begins in a plan. Its class is `SAFE`, since earlier clients know no other.
+    pub const PREFIX: &str = "Warning: ";
+
     /// For a node with these services.
     pub fn new(services: &OutsideServices) -> SetupWarnings {
         SetupWarnings {
@@ -47,26 +52,48 @@ impl SetupWarnings {
 
     fn log_catalog(&self, name: &str, catalog: Result<&Catalog, impl std::fmt::Debug>) {
         match catalog {
-            Ok(catalog) => self.texts(name, catalog).iter().for_each(|text| tracing::warn!(database = name, "{text}")),
+            Ok(catalog) => {
+                let of_module = catalog.logic.module.iter().flat_map(|it| self.module_texts(name, &it.name, &it.text));
+                for text in self.texts(name, catalog).into_iter().chain(of_module) {
+                    tracing::warn!(database = name, "{text}");
+                }
+            }
             Err(error) => tracing::debug!(database = name, ?error, "cannot compare the schema with the configuration"),
         }
     }
 
-    /// Adds the warnings to the plan of a request's schema change. An empty plan stays empty.
-    pub(crate) fn extend(context: &Context<'_>, sdl: &str, changes: &mut Vec<Change>) -> async_graphql::Result<()> {
-        // Declaring a large schema again takes a while.
-        if changes.is_empty() || !["account", "hook"].iter().any(|directive| sdl.contains(directive)) {
+    /// Adds the warnings to the end of the plan of a request's schema change. An empty plan stays empty. Without a
+    /// `module`, the applied one stays.
+    pub(crate) async fn extend(
+        context: &Context<'_>,
+        sdl: &str,
+        module: Option<ModuleSource>,
+        changes: &mut Vec<Change>,
+    ) -> async_graphql::Result<()> {
+        if changes.is_empty() {
             return Ok(());
         }
-        let Ok(next) = sdl::declare(sdl, None) else { return Ok(()) };
-        for description in context.data::<SetupWarnings>()?.texts(&context.data::<Caller>()?.database_name, &next) {
-            changes.push(Change {
-                coordinate: "schema".to_owned(),
-                description,
-                safety: Safety::Safe,
-                successor: None,
-            });
+        let warnings = context.data::<SetupWarnings>()?;
+        let database = &context.data::<Caller>()?.database_name;
+        let mut texts = Vec::new();
+        // Declaring a large schema again takes a while.
+        if ["account", "hook"].iter().any(|directive| sdl.contains(directive))
+            && let Ok(next) = sdl::declare(sdl, None)
+        {
+            texts = warnings.texts(database, &next);
         }
+        if let Some(module) = module {
+            texts.extend(warnings.module_texts(database, &module.name, &module.text));
+        // The change may be applied already, so a failure of this read must not fail the request.
+        } else if let Ok(Some(module)) = database_of(context)?.module().await {
+            texts.extend(warnings.module_texts(database, &module.name, &module.text));
+        }
+        changes.extend(texts.into_iter().map(|text| Change {
+            coordinate: "schema".to_owned(),
+            description: format!("{}{text}", SetupWarnings::PREFIX),
+            safety: Safety::Safe,
+            successor: None,
+        }));
         Ok(())
     }
 
@@ -114,6 +141,25 @@ impl SetupWarnings {
             }
         }
         self.mail_text(database, catalog).into_iter().chain(self.method_texts(database, catalog)).chain(hooks).collect()
+    }
+
+    /// None in development, where a module may name settings that only production has.
+    fn module_texts(&self, database: &str, file: &str, source: &str) -> Vec<String> {
+        if self.prints_tokens {
+            return Vec::new();
+        }
+        let section = self.functions.serving_section(database);
+        let text = |Setting { kind, name, place }| {
+            let (what, table) = match kind {
+                SettingKind::Destination => ("the destination ", "destinations"),
+                SettingKind::Secret => ("the secret ", "secret_files"),
+                SettingKind::Value => ("tx.env.", "env"),
+            };
+            let Place { file, line, .. } = place;
+            format!("{file}:{line} uses {what}{name}, which this node lacks: set {section}.{table}.{name}.")
+        };
+        let is_set = |kind: SettingKind, name: &str| self.functions.has_setting(database, kind, name);
+        missing_settings(file, source, &is_set).into_iter().map(text).collect()
     }
 
     /// None in development, where a schema may be ahead of its settings, and passkeys need none.

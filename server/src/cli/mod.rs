@@ -34,6 +34,7 @@ mod restore_collections;
 mod restore_database;
 mod restore_erasures;
 mod schema;
+mod schema_check;
 mod schema_progress;
 mod schema_purge;
 mod schema_types;

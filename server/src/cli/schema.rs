@@ -1,4 +1,4 @@
-//! `vivarium schema`: print, diff, apply, purge, history, indexes, types, infer and convert.
+//! `vivarium schema`: print, diff, apply, purge, history, indexes, types, check, infer and convert.
 
 use super::each_database::{self, Format, Report, Targets};
 use super::schema_progress;
@@ -33,6 +33,8 @@ pub enum Schema {
     Indexes(Indexes),
     /// Print TypeScript declarations for the module of a schema file
     Types(super::schema_types::Types),
+    /// Check a project's schema, and the operations of its module and its app, without a server
+    Check(super::schema_check::Check),
     /// Infer a schema from CSV and JSON files
     Infer(super::infer::Infer),
     /// Convert a schema of Fauna, Dgraph, Amplify or Prisma
@@ -138,6 +140,7 @@ impl Schema {
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
             Schema::Types(types) => types.run(),
+            Schema::Check(check) => check.run(),
             Schema::Infer(infer) => infer.run(),
             Schema::Convert(convert) => convert.run(),
         }
@@ -266,11 +269,12 @@ struct Outcome {
 
 impl Outcome {
     fn into_report(self) -> Report {
-        let state = match self.changes.len() {
+        let state = match self.changes.iter().filter(|change| !change.is_warning()).count() {
             0 => "unchanged".to_owned(),
             count => format!("{}, {}", counted(count, "change"), if self.dry_run { "would be" } else { "now" }),
         };
         let text = format!("{state} at version {}", self.version);
+        let text = changes::warnings(&self.changes).fold(text, |text, warning| text + "\n  " + warning);
         Report { has_changes: !self.changes.is_empty(), text, json: json!(self) }
     }
 }
@@ -329,6 +333,7 @@ impl Diff {
             output::print_info("No differences.");
         } else {
             output::data(&table(&changes))?;
+            changes::warnings(&changes).for_each(output::print_info);
         }
         if self.exit_code && !changes.is_empty() {
             return Err(CliError::new(Exit::Found, ""));
@@ -380,6 +385,7 @@ impl Apply {
                 counted(backfilled, "document")
             )
         });
+        changes::warnings(changes).for_each(output::print_info);
         Ok(())
     }
 }
@@ -390,7 +396,7 @@ fn refusal(result: ChangeResult, files: &Files) -> CliError {
         ChangeResult::InvalidSchema { errors } => render_errors(schema, files.module.as_ref(), &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
-            format!("{}\nTo accept all changes: --force", changes::refusal(&changes))
+            format!("{}\nTo accept all changes: --force", changes::refusal(&changes, changes::BREAKS))
         }
         ChangeResult::VersionMismatch { expected, found } => format!(
             "The schema is at version {found}, not {expected}: another client changed it. Run `vivarium schema diff` again."

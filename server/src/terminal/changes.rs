@@ -1,7 +1,11 @@
 //! Formats schema changes, one per line.
 
 use serde::{Deserialize, Serialize};
+use vivarium_admin::SetupWarnings;
 use vivarium_schema::database;
+
+/// What a breaking change does.
+pub const BREAKS: &str = "breaks clients or loses data";
 
 /// One difference between two schemas.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -41,19 +45,34 @@ impl From<&database::Change> for Change {
     }
 }
 
+impl Change {
+    /// Whether it changes nothing, and only warns of something.
+    pub fn is_warning(&self) -> bool {
+        self.safety == Safety::Safe
+            && self.coordinate == "schema"
+            && self.description.starts_with(SetupWarnings::PREFIX)
+    }
+}
+
+/// The warnings of a plan, which [`table`] leaves out.
+pub fn warnings(changes: &[Change]) -> impl Iterator<Item = &str> {
+    changes.iter().filter(|change| change.is_warning()).map(|change| change.description.as_str())
+}
+
 /// The changes as a table.
 pub fn table(changes: &[Change]) -> String {
-    let width = width(changes);
+    let changes = Vec::from_iter(changes.iter().filter(|change| !change.is_warning()).cloned());
+    let width = width(&changes);
     let line = |change: &Change| {
         format!("{:<8}  {:<width$}  {}\n", change.safety.label(), change.coordinate, change.description)
     };
     changes.iter().map(line).collect()
 }
 
-/// Why a schema was not applied, and which options apply it.
-pub fn refusal(changes: &[Change]) -> String {
+/// Why a schema was not applied, and which options apply it. `harm` says what the changes do.
+pub fn refusal(changes: &[Change], harm: &str) -> String {
     let width = width(changes);
-    let mut out = "Nothing was applied: this breaks clients or loses data.\n\n".to_owned();
+    let mut out = format!("Nothing was applied: this {harm}.\n\n");
     for change in changes {
         out.push_str(&format!("  {:<width$}  {}\n", change.coordinate, change.description));
     }

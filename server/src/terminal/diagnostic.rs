@@ -43,6 +43,12 @@ impl From<&SchemaError> for Diagnostic {
 
 /// All errors of a text, each with its line.
 pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
+    let errors = counted(diagnostics.len(), "error");
+    format!("{}{file} has {errors}; nothing was changed.", list(file, text, diagnostics))
+}
+
+/// As [`render`], without the summary. An empty line follows each error.
+pub fn list(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
     let mut out = String::new();
     // In GraphQL a CR alone also ends a line.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -61,8 +67,6 @@ pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
         let _ = writeln!(out, "{margin} = rule: {}", diagnostic.rule);
         out.push('\n');
     }
-    let errors = counted(diagnostics.len(), "error");
-    let _ = write!(out, "{file} has {errors}; nothing was changed.");
     out
 }
 

@@ -41,7 +41,7 @@ enum Wanted {
     Method,
 }
 
-struct Flow<'t, 's> {
+pub(super) struct Flow<'t, 's> {
     tokens: &'t Tokens<'s>,
     bindings: &'t Bindings<'s>,
     known: BTreeMap<(usize, Wanted), Certainty>,
@@ -61,7 +61,7 @@ pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
     let mut start = (1, 1);
     let literal = |at: usize| {
         let written = tokens.text(at);
-        let value = String::from_iter(string::decode(written)?.into_iter().map(|(_, letter)| letter));
+        let value = string::value(written)?;
         let is_candidate = ["{", "#"].iter().chain(&KEYWORDS).any(|start| value.trim_start().starts_with(start));
         let is_operation = match passed.get(&at) {
             // A variable may start with a placeholder.
@@ -76,7 +76,12 @@ pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
     (0..tokens.len()).filter(|at| tokens.is_string(*at)).filter_map(literal).collect()
 }
 
-impl Literal<'_> {
+impl<'s> Literal<'s> {
+    /// The operation that is written so, with its opening quote at `start`. `None` if it is no valid string.
+    pub(super) fn operation(written: &'s str, start: (u32, u32)) -> Option<Literal<'s>> {
+        Some(Literal { value: string::value(written)?, is_operation: true, written, start })
+    }
+
     /// The line and the column in the module, from 1, of the character at this byte of the value.
     pub(crate) fn place(&self, value_offset: usize) -> (u32, u32) {
         let index = self.value.char_indices().take_while(|(at, _)| *at < value_offset).count();
@@ -87,12 +92,12 @@ impl Literal<'_> {
 }
 
 /// The line and the column at the end of a text that begins at `start`.
-fn place_after(start: (u32, u32), text: &str) -> (u32, u32) {
+pub(super) fn place_after(start: (u32, u32), text: &str) -> (u32, u32) {
     text.chars().fold(start, |(line, column), letter| if letter == '\n' { (line + 1, 1) } else { (line, column + 1) })
 }
 
 impl<'t, 's> Flow<'t, 's> {
-    fn new(tokens: &'t Tokens<'s>, bindings: &'t Bindings<'s>) -> Flow<'t, 's> {
+    pub(super) fn new(tokens: &'t Tokens<'s>, bindings: &'t Bindings<'s>) -> Flow<'t, 's> {
         let mut arguments = BTreeMap::<_, Vec<Span>>::new();
         for (function, binding) in bindings.all.iter().enumerate() {
             for (index, start) in binding.calls.iter().flat_map(|call| tokens.elements(*call).enumerate()) {
@@ -100,6 +105,24 @@ impl<'t, 's> Flow<'t, 's> {
             }
         }
         Flow { tokens, bindings, known: BTreeMap::new(), parameters: BTreeMap::new(), arguments, depth: 0 }
+    }
+
+    /// Whether this token is certainly the member `name` of `tx`: as its property, or as a variable taken from it.
+    pub(super) fn is_member_of_tx(&mut self, at: usize, name: &str) -> bool {
+        let tokens = self.tokens;
+        if tokens.is_member(at) {
+            return at > 1
+                && tokens.text(at) == name
+                && self.expression(self.chain_start(at - 2)..at - 1, Wanted::Tx) == Certainty::Certain;
+        }
+        let bindings = self.bindings;
+        let origin = bindings.meant(at).map(|index| &bindings.all[index].origin);
+        let Some(origin) = origin.filter(|origin| origin.key == Some(name)) else { return false };
+        let owner = match origin.parameter {
+            Some(parameter) => self.parameter(parameter, Wanted::Tx),
+            None => self.expression(origin.destructured.clone().unwrap_or_default(), Wanted::Tx),
+        };
+        owner == Certainty::Certain
     }
 
     /// The tokens of the literals that are the first argument of an operation, each with how sure that is.
@@ -162,7 +185,7 @@ impl<'t, 's> Flow<'t, 's> {
     }
 
     /// The first token of `a.b(c)[d].e`, from its last.
-    fn chain_start(&self, last: usize) -> usize {
+    pub(super) fn chain_start(&self, last: usize) -> usize {
         let tokens = self.tokens;
         let mut start = last;
         while last - start < SEARCHED_TOKENS_MAX {

@@ -30,6 +30,11 @@ pub(super) fn decode(literal: &str) -> Option<Vec<(usize, char)>> {
     Some(letters)
 }
 
+/// The text of a literal, which is given with its quotes. `None` as for [`decode`].
+pub(super) fn value(literal: &str) -> Option<String> {
+    Some(decode(literal)?.into_iter().map(|(_, letter)| letter).collect())
+}
+
 /// CR LF and CR are read as LF.
 fn next(rest: &mut &str) -> Option<char> {
     let letter = rest.chars().next()?;

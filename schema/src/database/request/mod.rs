@@ -17,6 +17,7 @@ pub(crate) mod response;
 pub(super) mod syntax;
 mod trace_context;
 mod versioned_record;
+pub(super) mod warning_log;
 
 pub use cancellation::Cancellation;
 pub use operation_kind::OperationKind;

@@ -80,6 +80,7 @@ pub(in crate::database) fn executed(
         body = errors;
     }
     warnings.extend_from_slice(&extensions.warnings);
+    super::warning_log::log(request, &warnings);
     write_extensions(extensions, [&warnings, &logs], request.want_version.then_some(version), &mut body);
     body.push(b'}');
     Response {

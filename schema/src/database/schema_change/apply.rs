@@ -201,7 +201,12 @@ async fn try_apply(
     }
     differences.extend(diff::stranded_jobs((node, database), &previous, &stage.target).await?);
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
-    gate::check(&changes, (&previous, &last), options)?;
+    let mut gated = changes.clone();
+    if options.accepts_lossless {
+        let lossy = diff::lossy_coordinates(node, database, &previous, &differences).await?;
+        gated.retain(|change| lossy.contains(&change.coordinate));
+    }
+    gate::check(&gated, (&previous, &last), options)?;
     access::check_applicable((node, database), &mut transaction, &stage.target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
     let held_writes = goal.writes().map(|writes| announce(&mut transaction, writes, &last)).transpose()?;

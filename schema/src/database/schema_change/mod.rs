@@ -99,6 +99,8 @@ pub struct ApplyOptions {
     /// Also apply the breaking changes at these schema coordinates: "Customer.email". Unused coordinates are ignored,
     /// so that the call can be repeated.
     pub accept: Vec<String>,
+    /// Also apply the breaking changes that lose no stored value.
+    pub accepts_lossless: bool,
     /// Refuse when the schema is at another version.
     pub expected_version: Option<u32>,
     /// Refuse an SDL text that was applied earlier and has been superseded, since it would undo later changes.

@@ -5,7 +5,9 @@ use insta::assert_snapshot;
 use serde_json::{Value as Json, json};
 use vivarium_consensus::{CommitOptions, Consistency};
 use vivarium_schema::catalog::FieldKind;
-use vivarium_schema::database::{Applied, ApplyOptions, Error, ProgressReport, SchemaChangeStep, apply, resume};
+use vivarium_schema::database::{
+    Applied, ApplyOptions, Error, ProgressReport, Safety, SchemaChangeStep, apply, resume,
+};
 use vivarium_schema::write::Writer;
 use vivarium_schema::{Catalog, scalar};
 use vivarium_storage::engine::catalog_key;
@@ -263,6 +265,56 @@ fn breaking_changes_are_accepted_one_by_one() {
         let all = accept(&["Person.age", "Person.nick", "Car.wheels"]);
         assert_eq!(applied(&mut fixture, &wanted_sdl, all.clone()).await.unwrap().version, 2);
         assert_eq!(applied(&mut fixture, &wanted_sdl, all).await.unwrap().changes, []);
+    });
+}
+
+#[test]
+fn only_the_loss_of_a_stored_value_is_refused_where_clients_may_break() {
+    let with_history = changed("Pet @collection", r#"Pet @collection @history(retain: "P1D")"#);
+    let expiring = |field: &str| {
+        changed(
+            "type Pet @collection { id: ID!",
+            &format!(r#"type Pet @collection @ttl(field: "ends") {{ id: ID! {field}"#),
+        )
+    };
+    let other_home = changed("type Home {", "type Flat {").replace("home: Home", "home: Flat");
+    // Each with the coordinates that lose a value. The fixture has no zip and no friends.
+    let edits = [
+        (changed("name: String!\n", "name: String\n"), ""),
+        (changed("age: Int", r#"years: Int @rename(from: "age")"#), ""),
+        (changed("age: Int", "age: String"), ""),
+        (changed(" zip: String", ""), ""),
+        (changed("  friends: [Person!]!\n", ""), ""),
+        (changed("NEW OLD", "NEW"), ""),
+        (changed("String! @unique", "String!"), ""),
+        (expiring("ends: DateTime"), ""),
+        (other_home.clone(), ""),
+        (changed("  nick: String\n", "").replace("age: Int", "age: String"), "Person.nick"),
+        (changed("nick: String", "nick: Pet"), "Person.nick"),
+        (changed("street: String! ", ""), "Home.street"),
+        (changed("street: String!", "street: Pet"), "Home.street"),
+        (expiring(r#"ends: DateTime! @default(value: "2001-01-01T00:00:00Z")"#), "Pet"),
+        (BEFORE.replace("Pet", "Animal"), "Pet"),
+    ];
+    run(async {
+        let options = ApplyOptions { accepts_lossless: true, ..ApplyOptions::default() };
+        for (sdl, expected) in edits {
+            let (mut fixture, _) = fixture().await;
+            let refused = match applied(&mut fixture, &sdl, options.clone()).await {
+                Ok(applied) => {
+                    assert!(applied.changes.iter().any(|change| change.safety == Safety::Breaking), "{sdl}");
+                    Vec::new()
+                }
+                Err(Error::Breaking(changes)) => Vec::from_iter(changes.into_iter().map(|change| change.coordinate)),
+                Err(error) => panic!("{sdl}: {error:?}"),
+            };
+            assert_eq!(refused.join(" "), expected, "{sdl}");
+        }
+        let (mut fixture, _) = fixture().await;
+        let without_street = other_home.replace("street: String! ", "");
+        assert!(matches!(applied(&mut fixture, &without_street, options.clone()).await, Err(Error::Refused(_))));
+        applied(&mut fixture, &with_history, options.clone()).await.unwrap();
+        assert!(matches!(applied(&mut fixture, BEFORE, options).await, Err(Error::Breaking(_))));
     });
 }
 

@@ -55,9 +55,10 @@ const PROXY_IDLE_MS_DEFAULT: u64 = 620_000;
 
 /// Vivarium's own events, and only actionable ones from libraries.
 const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
-/// `vivarium dev` shares its terminal with the app, so it leaves out the steps of a start and a stop.
+/// `vivarium dev` shares its terminal with the app, so it leaves out the steps of a start and a stop, and the audit.
 const PROJECT_LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn,vivarium_consensus=warn,\
-                                          vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn";
+                                          vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn,\
+                                          vivarium_schema::databases::maintenance=warn,audit=warn";
 /// `vivarium demo` also leaves out the steps that create its sample data.
 const DEMO_LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn,vivarium_consensus=warn,\
                                        vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn,\

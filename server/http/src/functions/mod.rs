@@ -21,6 +21,7 @@ use arc_swap::ArcSwap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::database::{Endpoints, NamedSecret};
+use vivarium_schema::javascript::SettingKind;
 use vivarium_schema::name_pattern::{self, ByDatabase, PLACEHOLDER};
 
 /// The loaded `[functions]` settings of all databases.
@@ -91,6 +92,15 @@ impl FunctionServices {
     /// Whether a database has this secret.
     pub fn has_secret(&self, database: &str, name: &str) -> bool {
         self.holds(database, |services| services.secrets.contains_key(name))
+    }
+
+    /// Whether a database has a setting that a module names.
+    pub fn has_setting(&self, database: &str, kind: SettingKind, name: &str) -> bool {
+        self.holds(database, |services| match kind {
+            SettingKind::Destination => services.destinations.contains_key(name),
+            SettingKind::Secret => services.secrets.contains_key(name),
+            SettingKind::Value => services.env.contains_key(name),
+        })
     }
 
     /// Whether a database shares this secret with the others of a pattern, so that its hooks cannot use it.

@@ -8,7 +8,7 @@ mod regions;
 use crate::client::Client;
 use crate::import::{Destination, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import};
 use crate::module_file::ModuleFile;
-use crate::schema_file::{OPTIONS_ADVICE, SchemaFile};
+use crate::schema_file::SchemaFile;
 use crate::serve;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -119,7 +119,7 @@ fn shop_schema() -> SchemaFile {
         module: Some(ModuleFile::built_in("app.js", MODULE)),
         only_first: true,
         accept: Vec::new(),
-        advice: OPTIONS_ADVICE,
+        is_project: false,
     }
 }
 

@@ -3,13 +3,14 @@
 //! It is three processes of this binary: the supervisor, which the user starts, the server, which is restarted for a
 //! new configuration, and the runner of the app's command. The last two end by themselves if the first is killed.
 
+mod operations;
 mod runner;
 mod seed;
 mod server;
 mod state;
 mod stop_requests;
 mod supervisor;
-mod types;
+pub(super) mod types;
 
 use crate::project;
 use crate::terminal::{CliError, Exit};
@@ -32,7 +33,7 @@ pub struct Dev {
     /// Delete the development data first, and seed it again
     #[arg(long)]
     reset: bool,
-    /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
+    /// Allow the loss of stored values at this schema coordinate, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE")]
     accept: Vec<String>,
     /// The roles whose API is written to api.graphql and graphql.ts [default: user; admin while there are no rules]

@@ -28,6 +28,7 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
     if seed.is_some() {
         state.begin_seed()?;
     }
+    vivarium_schema::database::log_response_warnings();
     let roles = BTreeSet::from_iter(dev.types_as.iter().cloned());
     let after_start = move |address: SocketAddr, database| {
         let client = admin_client(address)?;

@@ -5,7 +5,7 @@ use super::stop_requests::StopRequests;
 use super::{Dev, exit_code};
 use crate::project;
 use crate::terminal::{CliError, Exit, output};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getppid, kill_process};
 use std::io::{self, BufRead, BufReader};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::os::unix::process::CommandExt;
@@ -52,7 +52,7 @@ enum End {
 /// # Errors
 /// When the settings are invalid, or a process cannot be started.
 pub async fn run(dev: Dev) -> Result<i32, CliError> {
-    let mut requests = StopRequests::install(dev.parent)?;
+    let mut requests = StopRequests::install(dev.parent.or_else(script_shell))?;
     let contents = read_files();
     let server = Some(Server::start(&dev)?);
     let mut supervisor = Supervisor { dev, server, runner: None, url: None, seen: contents.clone(), found: contents };
@@ -177,6 +177,12 @@ impl Server {
         drop(self.child.stdin.take());
         self.child.wait().map(exit_code)
     }
+}
+
+/// The parent, if a script of `package.json` has started this process. A package manager passes a signal only to its
+/// script's shell, which ends without passing it on.
+fn script_shell() -> Option<i32> {
+    std::env::var_os("npm_lifecycle_event").map(|_| Pid::as_raw(getppid()))
 }
 
 /// The command line of one of the other processes.

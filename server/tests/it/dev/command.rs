@@ -4,6 +4,7 @@ use super::{Project, SCHEMA, await_condition};
 use crate::harness::Server;
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, Stdio};
 
 /// Starts a process whose parent then ends, and says so.
 const START: &str = "(sleep 600 > /dev/null 2>&1 & echo $! > orphan); echo started >&2";
@@ -60,4 +61,21 @@ fn nothing_outlives_a_killed_supervisor() {
     // This waits until every process has closed standard error.
     assert_eq!(server.end().0.signal(), Some(9));
     await_condition("the orphan has ended", || test_kill_process(pid(&project, "orphan")).is_err());
+}
+
+#[test]
+fn nothing_outlives_the_shell_of_a_package_script() {
+    let project = Project::new(SCHEMA);
+    let dev =
+        project.command(&["dev", "--listen", "127.0.0.1:0", "--", "sh", "-c", "echo started >&2; exec sleep 600"]);
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#""$@"; exit"#, "sh"]).arg(dev.get_program()).args(dev.get_args());
+    shell.envs(dev.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell.env("npm_lifecycle_event", "dev").current_dir(project.dir.path("")).stdin(Stdio::null());
+    let server = Server::launch(shell, None).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
+    server.await_log("started");
+    let endpoint = server.endpoint.clone();
+    server.signal("TERM");
+    assert_eq!(server.end().0.signal(), Some(15));
+    assert!(endpoint.connect().is_err());
 }

@@ -8,13 +8,15 @@ const WITH_RULES: &str = r#"
 type Note @collection @access(to: [READ], role: "user") { id: ID! text: String! @unique price: Decimal }
 type Secret @collection { id: ID! }
 "#;
-const WITH_FUNCTION: &str = "type Note @collection { id: ID! text: String! @unique }\ntype Query { answer: Int! @function(role: \"public\") }\n";
+const WITH_FUNCTION: &str =
+    "type Note @collection { id: ID! body: String @unique }\ntype Query { answer: Int! @function(role: \"public\") }\n";
 
 #[test]
 fn saved_files_are_applied_and_the_types_follow() {
     let project = Project::new(SCHEMA);
     let server = project.start(&[]);
     assert!(project.read("graphql.ts").contains("  Decimal: string;\n"));
+    server.data(r#"mutation { createNote(data: { text: "a", price: "1" }) { note { id } } }"#, json!({}));
 
     project.save("schema.graphql", "\u{feff}type Note @collection {\r\n  id: ID!\r\n  text: String! @unique\r\n}\r\n");
     assert!(server.await_log("To accept").contains("--accept Note.price"));
@@ -23,6 +25,10 @@ fn saved_files_are_applied_and_the_types_follow() {
     project.run(0, &["schema", "apply", "vivarium/", "--accept", "Note.price"]);
     await_condition("the types lack the field", || !project.read("graphql.ts").contains("'price'"));
     assert!(!project.read("api.graphql").contains("price"));
+
+    project.save("schema.graphql", r#"type Note @collection { id: ID! body: String @rename(from: "text") @unique }"#);
+    server.await_log("Applied, and breaking: Note.body: Renames text to body.");
+    await_condition("the types have the new name", || project.read("graphql.ts").contains("'body'"));
 
     project.save("functions.js", "\u{feff}export function answer() {\r\n  return 42;\r\n}\r\n");
     project.save("schema.graphql", WITH_FUNCTION);
@@ -91,6 +97,7 @@ fn a_folder_is_deployed_and_compared() {
 #[test]
 fn a_failed_start_names_the_way_out() {
     let project = Project::new(SCHEMA);
+    project.save("seed/Note.jsonl", r#"{ "text": "a", "price": "1" }"#);
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let printed = project.run(6, &["dev", "--listen", &address, "--", "touch", "started"]);
@@ -104,6 +111,7 @@ fn a_failed_start_names_the_way_out() {
 
     project.save("schema.graphql", "type Note @collection { id: ID! text: String! @unique }");
     let printed = project.run(4, &["dev"]);
+    assert!(printed.contains("loses stored values"), "{printed}");
     assert!(printed.contains("--accept Note.price") && printed.contains("--reset"), "{printed}");
     std::fs::remove_file(project.dir.path("vivarium/schema.graphql")).unwrap();
     assert!(project.run(2, &["dev"]).contains("There is no vivarium/schema.graphql"));

@@ -1,5 +1,6 @@
 //! `vivarium dev`, and the commands that take its folder.
 
+mod app_operations;
 mod command;
 mod files;
 mod seeds;

@@ -8,6 +8,19 @@ use crate::instance::{Instance, cli, column, convert_to_utf16};
 use serde_json::{Value, json};
 
 const DOUBLE: &str = r#"type Query { double(n: Int!): Int! @function(role: "public") }"#;
+/// Each way to name a setting, and some that only look like one.
+const NAMES: &str = r#"
+const link = (it, path) => `${it.env.APP_URL}/${path}`;
+export function invite({ to }, tx) {
+  const { FROM, REPLY_TO: replyTo } = tx.env;
+  tx.send("crm", { json: { link: link(tx, tx.sign("invitations", "x")), env: to.env.NOT, a: tx.env["QUOTED"] } });
+  tx.send("crm"); tx.send("computed" + to); to.send("other"); // tx.send("comment")
+  return tx.verify("a", "b", { algorithm: "SHA-1", secret: "second" });
+}
+export const ask = (_, { fetch, env }) => fetch("model", { json: env.MODEL });
+"#;
+const MISSING: &str = "destinations.provider. env.APP_URL. env.FROM. env.REPLY_TO. destinations.crm. \
+                       secret_files.invitations. env.QUOTED. secret_files.second. destinations.model. env.MODEL.";
 
 #[test]
 fn a_module_is_applied_kept_and_removed_with_the_schema() {
@@ -17,11 +30,17 @@ fn a_module_is_applied_kept_and_removed_with_the_schema() {
     dir.write("app.js", MODULE);
     convert_to_utf16(dir, "app.js");
     instance.cli("schema apply app.graphql").fail(4, "add --functions FILE");
-    let plan = instance.cli("schema apply app.graphql --functions ./app.js").succeed();
-    assert!(
-        plan.contains("set functions.secret_files.events") && plan.contains("set functions.destinations"),
-        "{plan}"
-    );
+    let (plan, notes) = instance.cli("schema apply app.graphql --functions ./app.js").exit(0);
+    assert!(notes.starts_with("The schema is at version 1.") && !plan.contains("Warning"), "{plan}{notes}");
+    assert!(notes.contains("set functions.secret_files.events") && notes.contains("set functions.destinations."));
+    let last = "uses the destination provider, which this node lacks: set functions.destinations.provider.";
+    assert!(notes.ends_with(last), "{notes}");
+    dir.write("edited.graphql", &format!("{SCHEMA} # edited"));
+    assert!(instance.cli("schema diff edited.graphql").exit(0).1.ends_with(last));
+    dir.write("names.js", &format!("{MODULE}{NAMES}"));
+    let (_, notes) = instance.cli("schema diff app.graphql --functions names.js").exit(0);
+    let named = Vec::from_iter(notes.lines().filter_map(|line| Some(line.split_once("lacks: set functions.")?.1)));
+    assert_eq!(named.join(" "), MISSING, "{notes}");
     assert_eq!(instance.cli("schema print --functions").succeed(), MODULE.trim().replace('\n', "\r\n"));
     instance.cli("schema diff app.graphql --exit-code").succeed();
     instance.cli("schema diff app.graphql --functions app.js --exit-code").succeed();

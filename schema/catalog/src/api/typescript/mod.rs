@@ -1,6 +1,7 @@
 //! TypeScript declarations for a module: `tx`, the exports that the schema names, and the operations that it runs.
-//! For an app, the setup of gql.tada.
+//! For an app, the setup of gql.tada and the check of its documents.
 
+mod app_documents;
 mod exports;
 mod operations;
 mod tada;
@@ -10,6 +11,7 @@ use crate::catalog::Scalar;
 use crate::sdl::SchemaError;
 use std::collections::BTreeMap;
 
+pub use app_documents::{AppReport, check_app};
 pub use operations::broken_operations;
 pub use tada::gql_tada;
 

@@ -66,18 +66,46 @@ fn blame_removal(mut error: SchemaError, previous: &Catalog, next: &Catalog) -> 
 }
 
 fn validate(schema: &Valid<Schema>, literal: &Literal<'_>) -> Result<Valid<ExecutableDocument>, SchemaError> {
-    ExecutableDocument::parse_and_validate(schema, &literal.value, "operation").map_err(|invalid| {
-        // An unknown field leaves its variables and fragments unused, and those may come first in the text.
-        let first = invalid.errors.iter().min_by_key(|each| is_unused(&each.error.to_string()));
-        let first = first.expect("an invalid document has an error");
-        let (line, column) = literal.place(first.error.location().map_or(0, |span| span.offset()));
-        let message = format!("This operation is not valid: {}.", first.error);
-        SchemaError { message, line, column, rule: SchemaError::MODULE }
+    parse(schema, &literal.value).map_err(|problems| {
+        problems.first().expect("an invalid document has an error").within(literal, SchemaError::MODULE)
     })
 }
 
-fn is_unused(message: &str) -> bool {
-    message.starts_with("unused variable") || message.ends_with("must be used in an operation")
+/// An error of a document.
+pub(super) struct Problem {
+    /// A fragment of a sentence.
+    pub(super) text: String,
+    /// Where it is in the document, in bytes.
+    pub(super) offset: usize,
+}
+
+/// Validates a document. The first of its problems is the one to mend first.
+pub(super) fn parse(schema: &Valid<Schema>, text: &str) -> Result<Valid<ExecutableDocument>, Vec<Problem>> {
+    ExecutableDocument::parse_and_validate(schema, text, "operation").map_err(|invalid| {
+        let mut problems = Vec::from_iter(invalid.errors.iter().map(|each| Problem {
+            text: each.error.to_string(),
+            offset: each.error.location().map_or(0, |span| span.offset()),
+        }));
+        // An unknown field leaves its variables and fragments unused, and those may come first in the text.
+        problems.sort_by_key(|problem| problem.is_unused_variable() || problem.is_unused_fragment());
+        problems
+    })
+}
+
+impl Problem {
+    pub(super) fn is_unused_variable(&self) -> bool {
+        self.text.starts_with("unused variable")
+    }
+
+    pub(super) fn is_unused_fragment(&self) -> bool {
+        self.text.ends_with("must be used in an operation")
+    }
+
+    /// The error in the source that has the document as this literal.
+    pub(super) fn within(&self, literal: &Literal<'_>, rule: &'static str) -> SchemaError {
+        let (line, column) = literal.place(self.offset);
+        SchemaError { message: format!("This operation is not valid: {}.", self.text), line, column, rule }
+    }
 }
 
 struct Types<'a> {

@@ -3,7 +3,7 @@
 //! Comparing catalogs yields [`Difference`]s without reading data; [`describe`] counts records and turns them into
 //! [`Change`]s.
 
-use super::rounding::{Rounding, is_rounded};
+use super::rounding::{Rounding, is_rounded, paths};
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, Schedule, TypeId};
 use crate::database::schema_change::backfill::deadline;
@@ -11,7 +11,7 @@ use crate::database::{Size, size};
 use crate::migrate::LostValues;
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Consistency, Node, RangeCursor, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -75,6 +75,12 @@ pub(super) enum Effect {
     Expires(CollectionId, FieldId, i64),
     /// The difference exists only if a stored value is rounded.
     Rounds(Rounding),
+    /// The field's values are deleted or altered, as the description says.
+    LosesValues(Owner, FieldId),
+    /// Any record may be deleted, as the description says.
+    LosesRecords(CollectionId),
+    /// Old versions are deleted, as the description says. Those of deleted records cannot be counted.
+    LosesVersions,
 }
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
@@ -118,6 +124,25 @@ pub(in crate::database) fn describe<'f>(
     })
 }
 
+/// The coordinates of the breaking differences that delete or alter a value that is stored under `previous`.
+pub(in crate::database) fn lossy_coordinates<'f>(
+    node: &'f Node,
+    database: DatabaseId,
+    previous: &'f Catalog,
+    differences: &'f [Difference],
+) -> BoxFuture<'f, Result<BTreeSet<String>>> {
+    Box::pin(async move {
+        let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost: None };
+        let mut coordinates = BTreeSet::new();
+        for difference in differences.iter().filter(|difference| difference.safety == Safety::Breaking) {
+            if counter.is_lossy(previous, difference.effect).await? {
+                coordinates.insert(difference.coordinate.clone());
+            }
+        }
+        Ok(coordinates)
+    })
+}
+
 /// Counts affected data, caching collection sizes.
 struct DataCounter<'a> {
     node: &'a Node,
@@ -129,7 +154,11 @@ struct DataCounter<'a> {
 impl DataCounter<'_> {
     async fn sentence(&mut self, previous: &Catalog, effect: Effect) -> Result<String> {
         Ok(match effect {
-            Effect::None | Effect::Rounds(_) => String::new(),
+            Effect::None
+            | Effect::Rounds(_)
+            | Effect::LosesValues(..)
+            | Effect::LosesRecords(_)
+            | Effect::LosesVersions => String::new(),
             Effect::DeletesRecords(id) => {
                 let (name, size) = (name(previous, id), self.size(id).await?);
                 match size.rows {
@@ -140,7 +169,7 @@ impl DataCounter<'_> {
             Effect::DeletesValues(id, field) => {
                 let name = field_of(previous, id, field).map_or("", |field| &field.name);
                 match self.value_count(previous, id, field).await? {
-                    ValueCount { with: 0, .. } => format!("Deletes {name}, which no record has."),
+                    ValueCount { with: 0, whole: true, .. } => format!("Deletes {name}, which no record has."),
                     value_count => format!("Deletes {name}, set in {value_count}. {BYTES_STAY}"),
                 }
             }
@@ -180,16 +209,64 @@ impl DataCounter<'_> {
                 size => format!("This concerns {}.", sized(size, "record")),
             },
             Effect::Expires(id, field, delay) => {
-                let now = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
-                let is_due =
-                    |value: ValueRef<'_>| matches!(value, ValueRef::DateTime(at) if at.saturating_add(delay) <= now);
-                concerns(&self.count(previous, (id, field), is_due).await?)
+                concerns(&self.count(previous, (id, field), self.is_due(delay)).await?)
             }
             Effect::ReadsRecords(id) => {
                 let size = self.size(id).await?;
                 if size.rows == 0 { String::new() } else { format!("Reads {}.", sized(size, "record")) }
             }
         })
+    }
+
+    /// Whether the effect of a breaking difference meets a stored value. A conversion keeps each value, or is refused.
+    async fn is_lossy(&mut self, previous: &Catalog, effect: Effect) -> Result<bool> {
+        match effect {
+            Effect::None
+            | Effect::ConvertsValues(..)
+            | Effect::ConvertsWithin(..)
+            | Effect::Joins(_)
+            | Effect::ReadsRecords(_)
+            | Effect::ConcernsAll(_) => Ok(false),
+            Effect::LosesVersions => Ok(true),
+            Effect::DeletesRecords(id) | Effect::LosesRecords(id) => Ok(self.size(id).await?.rows > 0),
+            Effect::DeletesLinks(links) => Ok(size::entries(self.node, self.database, links).await?.rows > 0),
+            Effect::DeletesValues(id, field) | Effect::EmptiesValues(id, field) | Effect::ReplacesValues(id, field) => {
+                // The values of a computed field follow from others.
+                let is_computed = field_of(previous, id, field).is_some_and(|field| field.computed.is_some());
+                Ok(!is_computed && self.has_value(previous, Owner::Collection(id), field).await?)
+            }
+            Effect::LosesValues(owner, field) => self.has_value(previous, owner, field).await,
+            Effect::Rounds(rounding) => self.has_rounded(previous, rounding).await,
+            // Such a difference is breaking where those records begin to expire.
+            Effect::ConcernsNulls(id, field) => self.has_any(previous, (id, field), |value| value.is_null()).await,
+            Effect::Expires(id, field, delay) => self.has_any(previous, (id, field), self.is_due(delay)).await,
+        }
+    }
+
+    /// The test of whether a time is at least `delay` ago.
+    fn is_due(&self, delay: i64) -> impl Fn(ValueRef<'_>) -> bool + use<> {
+        let now = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
+        move |value| matches!(value, ValueRef::DateTime(at) if at.saturating_add(delay) <= now)
+    }
+
+    /// Whether any record has a value in a field of a collection or of an embedded type.
+    async fn has_value(&self, previous: &Catalog, owner: Owner, field: FieldId) -> Result<bool> {
+        for (id, path) in paths(previous, owner, field) {
+            if self.has_any(previous, (id, path[0]), |value| is_set(value, &path[1..])).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the field of any record passes a test. Unlike a count, this may read all records.
+    async fn has_any(
+        &self,
+        previous: &Catalog,
+        field: (CollectionId, FieldId),
+        passes: impl Fn(ValueRef<'_>) -> bool,
+    ) -> Result<bool> {
+        Ok(self.count_until(previous, field, passes, |count| count.with > 0).await?.with > 0)
     }
 
     /// Describes what happens to unconvertible values.
@@ -220,7 +297,7 @@ impl DataCounter<'_> {
         let Some(fitted) = rounding.fitted(previous) else { return Ok(false) };
         for (id, path) in rounding.paths(previous) {
             let passes = |value: ValueRef<'_>| is_rounded(&fitted, value, &path[1..]);
-            if self.count_until(previous, (id, path[0]), passes, |count| count.with > 0).await?.with > 0 {
+            if self.has_any(previous, (id, path[0]), passes).await? {
                 return Ok(true);
             }
         }
@@ -300,6 +377,15 @@ impl std::fmt::Display for ValueCount {
             (true, false) => write!(out, "{with} of {}", counted(*of, "record")),
             (false, _) => write!(out, "{with} of the first {of} records"),
         }
+    }
+}
+
+/// Whether there is a value at `path` inside `value`.
+fn is_set(value: ValueRef<'_>, path: &[FieldId]) -> bool {
+    match (value, path) {
+        (ValueRef::List(items), _) => items.iter().any(|item| is_set(item, path)),
+        (ValueRef::Record(record), [member, rest @ ..]) => is_set(record.field(*member), rest),
+        (value, _) => !value.is_null(),
     }
 }
 

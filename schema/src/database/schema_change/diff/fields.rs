@@ -22,7 +22,7 @@ impl Differ<'_> {
                     Some(id) if old.is_stored() => ("", Effect::DeletesValues(id, old.id)),
                     None if old.is_stored() => (
                         "Deletes the field and its values. The bytes stay until `vivarium schema purge`.",
-                        Effect::None,
+                        self.loses_values(before, old),
                     ),
                     _ => ("Removes the field.", self.related().unlinks(old)),
                 };
@@ -134,9 +134,14 @@ impl Differ<'_> {
             Some(id) if field.computed.is_some() => Effect::ReplacesValues(id, old.id),
             Some(id) if old.is_stored() => Effect::EmptiesValues(id, old.id),
             _ if self.related().stays(old) => Effect::None,
+            None if old.is_stored() => self.loses_values(before, old),
             _ => self.related().unlinks(old),
         };
         self.add_with(coordinate, Safety::Breaking, what, effect);
+    }
+
+    fn loses_values(&self, before: Owner<'_>, old: &Field) -> Effect {
+        self.stored(before).map_or(Effect::None, |owner| Effect::LosesValues(owner, old.id))
     }
 
     /// A relation to the same collection whose cardinality or storage changed.

@@ -16,7 +16,7 @@ mod strict;
 mod tables;
 mod unpaired;
 
-pub(super) use effect::describe;
+pub(super) use effect::{describe, lossy_coordinates};
 pub(super) use logic::{broken_module, stranded_jobs};
 
 use super::{Change, Safety};

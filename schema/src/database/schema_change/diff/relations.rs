@@ -2,7 +2,7 @@
 
 use super::Safety;
 use super::effect::Effect;
-use crate::catalog::{Catalog, Conversion, Field, FieldKind, Pairs};
+use crate::catalog::{Catalog, Conversion, Field, FieldKind, Owner, Pairs};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// The relations of two catalogs.
@@ -116,6 +116,7 @@ impl RelationDiff<'_> {
                 let (keeps, effect) = match self.stays(old) {
                     true if !instead.is_empty() => (", which keeps its values", Effect::None),
                     true => ("", Effect::None),
+                    false if old.is_stored() => ("", Effect::LosesValues(Owner::Collection(owner), old.id)),
                     false => ("", self.unlinks(old)),
                 };
                 let what = format!(

@@ -19,7 +19,8 @@ impl Differ<'_> {
             }
             (_, Some(after)) => (Safety::Safe, format!("Keeps old versions for {} from now on.", duration(after))),
         };
-        self.add(&collection.name, safety, sentence);
+        let effect = if safety == Safety::Breaking { Effect::LosesVersions } else { Effect::None };
+        self.add_with(&collection.name, safety, sentence, effect);
     }
 
     pub(super) fn ttl(&mut self, before: Owner<'_>, known: &Collection, collection: &Collection) {
@@ -38,7 +39,10 @@ impl Differ<'_> {
             Some(old_delay) if old_delay == delay => {}
             Some(old_delay) if old_delay < delay => self.add(&collection.name, Safety::Safe, sentence),
             _ => {
-                let effect = old.map_or(Effect::None, |old| Effect::Expires(known.id, old.id, delay));
+                // Existing records have no time in a new field, unless the change gives them one.
+                let is_empty = !field.required && field.computed.is_none() && self.converted(before, field).is_none();
+                let unknown = if is_empty { Effect::None } else { Effect::LosesRecords(known.id) };
+                let effect = old.map_or(unknown, |old| Effect::Expires(known.id, old.id, delay));
                 let sentence = sentence + " Records past that time are deleted immediately.";
                 self.add_with(&collection.name, Safety::Breaking, sentence, effect);
             }

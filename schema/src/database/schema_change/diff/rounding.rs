@@ -21,8 +21,9 @@ impl Differ<'_> {
     /// Compares a field with the one whose values it takes over.
     pub(super) fn rounding(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
         use ColumnType::{Char, HalfVec, Inet, Real, Time, Timestamp, TimestampTz, Varchar};
+        let loss = Effect::LosesValues(owner, old.id);
         if field.kind == FieldKind::Scalar(Scalar::Vector) && old.kind != field.kind {
-            self.add(coordinate, Safety::Breaking, "Rounds the converted numbers to 32-bit floats.".to_owned());
+            self.add_with(coordinate, Safety::Breaking, "Rounds the converted numbers to 32-bit floats.", loss);
         }
         let Some((column_type, modifiers)) = field.column_type().filter(|_| !mutant("rounding-is-not-breaking")) else {
             return;
@@ -42,30 +43,15 @@ impl Differ<'_> {
             let what = format!("{verb} stored values to {name}.");
             self.add_with(coordinate, Safety::Breaking, what, Effect::Rounds(rounding));
         } else if verb == "Rounds" {
-            self.add(coordinate, Safety::Breaking, format!("Rounds the converted values to {name}."));
+            self.add_with(coordinate, Safety::Breaking, format!("Rounds the converted values to {name}."), loss);
         }
     }
 }
 
 impl Rounding {
-    /// Where records have the field: their collection, and the fields that lead to it.
+    /// Where records have the field.
     pub(super) fn paths(self, previous: &Catalog) -> Vec<(CollectionId, Vec<FieldId>)> {
-        if let Owner::Collection(id) = self.owner {
-            return vec![(id, vec![self.field])];
-        }
-        let mut found = Vec::new();
-        for collection in &previous.collections {
-            let mut ahead = Vec::from_iter(collection.fields.iter().map(|field| (field, vec![field.id])));
-            while let Some((field, path)) = ahead.pop() {
-                let extended = |id: FieldId| [&path[..], &[id]].concat();
-                if matches!(field.kind, FieldKind::Embedded(id) if self.owner == Owner::Embedded(id)) {
-                    found.push((collection.id, extended(self.field)));
-                } else {
-                    ahead.extend(members(previous, field).iter().map(|member| (member, extended(member.id))));
-                }
-            }
-        }
-        found
+        paths(previous, self.owner, self.field)
     }
 
     /// The old field with the new SQL type.
@@ -75,6 +61,26 @@ impl Rounding {
         let column = ColumnMapping { column_type, modifiers, ..ColumnMapping::default() };
         Some(Field { column: Some(Box::new(column)), computed: None, ..old.clone() })
     }
+}
+
+/// Where records have a field: their collection, and the fields that lead to it.
+pub(super) fn paths(previous: &Catalog, owner: Owner, wanted: FieldId) -> Vec<(CollectionId, Vec<FieldId>)> {
+    if let Owner::Collection(id) = owner {
+        return vec![(id, vec![wanted])];
+    }
+    let mut found = Vec::new();
+    for collection in &previous.collections {
+        let mut ahead = Vec::from_iter(collection.fields.iter().map(|field| (field, vec![field.id])));
+        while let Some((field, path)) = ahead.pop() {
+            let extended = |id: FieldId| [&path[..], &[id]].concat();
+            if matches!(field.kind, FieldKind::Embedded(id) if owner == Owner::Embedded(id)) {
+                found.push((collection.id, extended(wanted)));
+            } else {
+                ahead.extend(members(previous, field).iter().map(|member| (member, extended(member.id))));
+            }
+        }
+    }
+    found
 }
 
 /// Whether `fitted` changes a value at `path` inside `value`. One that it refuses fails the change instead.

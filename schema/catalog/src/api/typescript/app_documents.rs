@@ -1,0 +1,135 @@
+//! Validates the documents that the files of an app pass to `graphql`, with the fragments that they take from each
+//! other.
+//!
+//! A fragment is found by its name. Where that does not tell which one is meant, it is left out, and causes no error.
+
+use super::operations::{Problem, parse};
+use crate::javascript::{Literal, documents};
+use crate::sdl::SchemaError;
+use apollo_compiler::ast::{self, Definition, Selection};
+use apollo_compiler::validation::Valid;
+use apollo_compiler::{Name, Schema};
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
+/// What the check of an app has found.
+pub struct AppReport {
+    /// How many documents it has checked.
+    pub documents: usize,
+    /// The errors of each source, in the order of the text.
+    pub errors: Vec<Vec<SchemaError>>,
+}
+
+struct Document<'s> {
+    /// The index of its source.
+    source: usize,
+    literal: Literal<'s>,
+    /// The fragments that it defines, and those that it spreads.
+    defined: BTreeSet<Name>,
+    spread: BTreeSet<Name>,
+}
+
+/// A document as it is sent.
+struct Joined<'d, 's> {
+    /// The document itself, and then those with its fragments.
+    parts: Vec<&'d Document<'s>>,
+    /// The fragments that several other files define.
+    ambiguous: BTreeSet<&'d Name>,
+}
+
+/// Checks the sources of an app against an API. Each invalid document gives one error.
+///
+/// # Panics
+/// If the SDL did not come from [`crate::api::generate`].
+pub fn check_app(generated: &str, sources: &[&str]) -> AppReport {
+    let schema = LazyCell::new(|| crate::api::compile(generated));
+    let mut all = Vec::new();
+    for (source, text) in sources.iter().enumerate() {
+        all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
+    }
+    let mut errors = vec![Vec::new(); sources.len()];
+    for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(&schema)) {
+        errors[source].push(error);
+    }
+    for errors in &mut errors {
+        // Each document that has a fragment finds its error.
+        errors.sort_by_key(|error| (error.line, error.column));
+        errors.dedup();
+    }
+    AppReport { documents: all.len(), errors }
+}
+
+impl<'s> Document<'s> {
+    fn new(source: usize, literal: Literal<'s>) -> Document<'s> {
+        let parsed = ast::Document::parse(&literal.value, "operation").unwrap_or_else(|invalid| invalid.partial);
+        let mut defined = BTreeSet::new();
+        let mut ahead = Vec::new();
+        for definition in &parsed.definitions {
+            match definition {
+                Definition::OperationDefinition(operation) => ahead.extend(&operation.selection_set),
+                Definition::FragmentDefinition(fragment) => {
+                    defined.insert(fragment.name.clone());
+                    ahead.extend(&fragment.selection_set);
+                }
+                _ => {}
+            }
+        }
+        let mut spread = BTreeSet::new();
+        while let Some(selection) = ahead.pop() {
+            match selection {
+                Selection::Field(field) => ahead.extend(field.selection_set.iter().flatten()),
+                Selection::InlineFragment(fragment) => ahead.extend(&fragment.selection_set),
+                Selection::FragmentSpread(each) => spread.extend([each.fragment_name.clone()]),
+            }
+        }
+        Document { source, literal, defined, spread }
+    }
+}
+
+impl<'d, 's> Joined<'d, 's> {
+    fn of(document: &'d Document<'s>, all: &'d [Document<'s>]) -> Joined<'d, 's> {
+        let mut joined = Joined { parts: vec![document], ambiguous: BTreeSet::new() };
+        let mut next = 0;
+        while let Some(&part) = joined.parts.get(next) {
+            next += 1;
+            for name in &part.spread {
+                if joined.parts.iter().any(|known| known.defined.contains(name)) {
+                    continue;
+                }
+                let mut holders = Vec::from_iter(all.iter().filter(|other| other.defined.contains(name)));
+                if holders.iter().any(|holder| holder.source == part.source) {
+                    holders.retain(|holder| holder.source == part.source);
+                }
+                match holders[..] {
+                    [] => {}
+                    [holder] => joined.parts.push(holder),
+                    _ => joined.ambiguous.extend([name]),
+                }
+            }
+        }
+        joined
+    }
+
+    /// Its first error, and the index of the source that has it.
+    fn error(&self, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
+        let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
+        let mut problem = parse(schema, &text).err()?.into_iter().find(|problem| self.counts(problem))?;
+        for part in &self.parts {
+            let length = part.literal.value.len();
+            if problem.offset <= length {
+                return Some((part.source, problem.within(&part.literal, "operation")));
+            }
+            problem.offset -= length + 1;
+        }
+        unreachable!("an error is within its text")
+    }
+
+    /// A fragment may be for other documents. A directive that begins with `_`, such as gql.tada's `@_unmask`, is for the
+    /// client.
+    fn counts(&self, problem: &Problem) -> bool {
+        let is_missing = |name: &&Name| problem.text.starts_with(&format!("cannot find fragment `{name}`"));
+        let is_of_left_out =
+            self.ambiguous.iter().any(is_missing) || (problem.is_unused_variable() && !self.ambiguous.is_empty());
+        !(is_of_left_out || problem.is_unused_fragment() || problem.text.starts_with("cannot find directive `@_"))
+    }
+}

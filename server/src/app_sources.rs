@@ -1,0 +1,93 @@
+//! The source files of a project's app, and the check of the documents that they pass to `graphql`.
+
+use crate::project;
+use crate::terminal::diagnostic::{self, Diagnostic};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use vivarium_schema::{api, counted};
+
+const EXTENSIONS: [&str; 11] = ["js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "cts", "vue", "svelte", "astro"];
+/// Beside a `package.json`, these folders hold what tools have made.
+const OUTPUT_FOLDERS: [&str; 5] = ["dist", "build", "out", "target", "coverage"];
+/// Nobody writes a larger file by hand.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// The files in the order of their paths. Two are equal while no file has changed.
+#[derive(PartialEq)]
+pub struct AppSources(Vec<SourceFile>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SourceFile {
+    path: PathBuf,
+    bytes: u64,
+    modified: Option<SystemTime>,
+}
+
+impl AppSources {
+    /// The source files among these paths, and below them. Below them it follows no link, and skips what it cannot read.
+    pub fn find(paths: &[PathBuf]) -> AppSources {
+        let mut files = Vec::new();
+        let mut folders = Vec::new();
+        for path in paths {
+            if path.is_dir() {
+                folders.push(path.clone());
+            } else {
+                files.extend(SourceFile::of(path));
+            }
+        }
+        while let Some(folder) = folders.pop() {
+            for entry in folder.read_dir().into_iter().flatten().flatten() {
+                let path = entry.path();
+                match entry.file_type() {
+                    _ if entry.file_name().as_encoded_bytes().starts_with(b".") => {}
+                    Ok(kind) if kind.is_dir() && !is_skipped(&path) => folders.push(path),
+                    Ok(kind) if kind.is_file() => files.extend(SourceFile::of(&path)),
+                    _ => {}
+                }
+            }
+        }
+        files.sort();
+        files.dedup();
+        AppSources(files)
+    }
+
+    /// Checks the documents against a generated API, which is that of `roles`. Returns how many there are.
+    ///
+    /// # Errors
+    /// The text that shows each invalid one, with its file and line.
+    pub fn check(&self, generated: &str, roles: &str) -> Result<usize, String> {
+        let read = |file: &SourceFile| {
+            let bytes = std::fs::read(&file.path).ok()?;
+            let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
+            text.contains("graphql").then(|| (file.path.display().to_string(), text))
+        };
+        let sources = Vec::from_iter(self.0.iter().filter_map(read));
+        let report = api::check_app(generated, &Vec::from_iter(sources.iter().map(|(_, text)| text.as_str())));
+        let mut listed = String::new();
+        for ((file, text), errors) in sources.iter().zip(&report.errors) {
+            listed += &diagnostic::list(file, text, &Vec::from_iter(errors.iter().map(Diagnostic::from)));
+        }
+        match report.errors.iter().map(Vec::len).sum::<usize>() {
+            0 => Ok(report.documents),
+            count => Err(format!("{listed}The app's operations have {} for role={roles}.", counted(count, "error"))),
+        }
+    }
+}
+
+impl SourceFile {
+    fn of(path: &Path) -> Option<SourceFile> {
+        path.extension().filter(|extension| EXTENSIONS.iter().any(|each| extension == each))?;
+        let metadata = path.metadata().ok().filter(|metadata| metadata.len() <= FILE_BYTES_MAX)?;
+        let path = path.strip_prefix(".").unwrap_or(path).to_owned();
+        Some(SourceFile { path, bytes: metadata.len(), modified: metadata.modified().ok() })
+    }
+}
+
+/// Whether a folder holds packages, built files, the database's own files, or another project.
+fn is_skipped(folder: &Path) -> bool {
+    let is_output = OUTPUT_FOLDERS.iter().any(|name| folder.ends_with(name));
+    folder.ends_with("node_modules")
+        || (is_output && folder.with_file_name("package.json").exists())
+        || (folder.ends_with(project::FOLDER) && folder.join(project::SCHEMA).exists())
+        || folder.join(project::path(project::SCHEMA)).exists()
+}

@@ -1,0 +1,98 @@
+//! The check of the app's operations, and the warnings of their responses.
+
+use super::{Project, SCHEMA};
+use serde_json::json;
+
+const WITH_RULES: &str = r#"
+type Note @collection @access(to: [READ, CREATE], role: "user") { id: ID! text: String! @unique }
+type Secret @collection { id: ID! }
+"#;
+
+fn write(project: &Project, name: &str, text: &str) {
+    let path = project.dir.path(name);
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+    std::fs::write(path, text).unwrap();
+}
+
+/// The places of the errors that a check has printed.
+fn places(printed: &str) -> Vec<&str> {
+    printed.lines().filter_map(|line| Some(line.split_once("--> ")?.1)).collect()
+}
+
+#[test]
+fn the_check_names_each_invalid_document_once() {
+    let project = Project::new(WITH_RULES);
+    let wrong = "graphql('{ nothing }')";
+    for (name, text) in [
+        ("package.json", "{}"),
+        (
+            "src/Row.tsx",
+            "const A = <p>Don't</p>;\nexport const Row = graphql(`fragment Row on Note @_unmask { text }`);",
+        ),
+        ("src/List.vue", "<script setup>\nconst L = graphql(`{ notes { nodes { ...Row } } }`, [Row])\n</script>"),
+        ("src/a.ts", "graphql('fragment Twice on Note { id }'); // graphql('{ nothing }')"),
+        ("src/b.ts", "graphql('fragment Twice on Note { text }'); graphql(`{ ${computed} }`); other.graphql('{ a }')"),
+        ("src/c.ts", "graphql('query ($on: Boolean) { notes { nodes { ...Twice } } }', [Twice])"),
+        ("src/github.ts", "import { a, graphql, b } from '@octokit/graphql'; graphql('{ viewer { login } }')"),
+        ("dist/bundle.js", wrong),
+        ("node_modules/a/index.js", wrong),
+        (".cache/a.js", wrong),
+        ("vivarium/client/a.ts", wrong),
+    ] {
+        write(&project, name, text);
+    }
+    assert!(project.run(0, &["schema", "check"]).contains("The app has 5 GraphQL documents."));
+
+    let forms = [
+        "\u{feff}import { graphql } from '../../vivarium/graphql';",
+        "graphql('mutation { noSuchMutation { id } }');",
+        "graphql(`mutation ($t: String!) {",
+        "  createNote(data: { body: $t, text: $t }) { note { id } } }`);",
+        "graphql('{ notes(orderBy: { text: DOWN }) { totalCount } }');",
+        "graphql('{ secrets { totalCount } }');",
+        "graphql('{ notes { nodes { ...Missing } } }');",
+        "graphql('{ notes {');",
+    ];
+    write(&project, "src/build/forms.ts", &forms.join("\r\n"));
+    write(&project, "src/Row.tsx", "graphql(`fragment Row on Note {\n  txet }`);");
+    project.save("functions.js", "export const a = (_, tx) => tx.admin('{ nothing }');");
+    let printed = project.run(4, &["schema", "check"]);
+    let lines = Vec::from_iter(places(&printed).into_iter().map(|place| place.rsplit_once(':').unwrap().0.to_owned()));
+    let mut expected = vec!["vivarium/functions.js:1".to_owned(), "src/Row.tsx:2".to_owned()];
+    expected.extend([2, 4, 5, 6, 7, 8].map(|line| format!("src/build/forms.ts:{line}")));
+    assert_eq!(lines, expected, "{printed}");
+    assert!(printed.contains("src/Row.tsx:2:3") && printed.contains("7 errors for role=user"), "{printed}");
+
+    project.save("functions.js", "");
+    project.run(0, &["schema", "check", "src/a.ts"]);
+    project.run(8, &["schema", "check", "scr"]);
+    project.save("schema.graphql", "type Note @collection { id: ID! text: Strng }");
+    assert_eq!(places(&project.run(4, &["schema", "check"])), ["vivarium/schema.graphql:1:39"]);
+}
+
+#[test]
+fn the_check_takes_the_roles_of_the_generated_types() {
+    let project = Project::new(WITH_RULES);
+    write(&project, "admin.ts", "graphql('{ secrets { totalCount } }')");
+    project.run(4, &["schema", "check"]);
+    project.run(0, &["dev", "--types-as", "admin,user", "--", "true"]);
+    project.run(0, &["schema", "check"]);
+}
+
+#[test]
+fn dev_prints_what_an_edit_breaks_and_each_warning_once() {
+    let project = Project::new(SCHEMA);
+    write(&project, "src/app.ts", "graphql('{ notes { nodes { price } } }')");
+    let server = project.start(&[]);
+    project.save("schema.graphql", &SCHEMA.replace("price", "cost"));
+    server.await_log("--> src/app.ts:1:28");
+    write(&project, "src/app.ts", "graphql('{ notes { nodes { cost } } }')");
+    server.await_log("The app's operations are valid again.");
+
+    let scan = r#"query Dear { notes(where: { cost: { gt: "1" } }, first: 1) { nodes { id } } }"#;
+    let warnings = server.ask(scan, json!({}))["extensions"]["warnings"].clone();
+    assert_eq!(server.ask(scan, json!({}))["extensions"]["warnings"], warnings);
+    let (_, printed) = server.stop();
+    assert_eq!(printed.matches(warnings[0].as_str().unwrap()).count(), 1, "{printed}");
+    assert!(printed.contains("query Dear") && !printed.contains("audit"), "{printed}");
+}
