@@ -15,21 +15,31 @@ const INLINE: [(&str, Signature); 8] = [
     ("image/gif", |bytes| bytes.starts_with(b"GIF87a") || bytes.starts_with(b"GIF89a")),
     ("image/webp", |bytes| bytes.starts_with(b"RIFF") && has_at(bytes, 8, b"WEBP")),
     ("image/avif", |bytes| brands(bytes).any(|brand| brand == b"avif" || brand == b"avis")),
-    // Readers accept the header anywhere in the first kilobyte.
-    ("application/pdf", |bytes| (0..1024).any(|at| has_at(bytes, at, b"%PDF-"))),
     // A tag, or the eleven bits that begin a frame.
     ("audio/mpeg", |bytes| bytes.starts_with(b"ID3") || matches!(bytes, [0xff, 0xe0..=0xff, ..])),
     ("video/mp4", |bytes| brands(bytes).next().is_some()),
+    // Readers accept the header anywhere in the first kilobyte.
+    ("application/pdf", |bytes| (0..1024).any(|at| has_at(bytes, at, b"%PDF-"))),
 ];
+
+/// The ISO media files of phones that are no MP4 videos, by their first brand.
+const BRANDS: [(&[u8; 4], &str); 4] =
+    [(b"heic", "image/heic"), (b"heix", "image/heic"), (b"M4A ", "audio/mp4"), (b"qt  ", "video/quicktime")];
 
 /// Whether a browser may show a file of this type in place. Any other is served as an attachment.
 pub fn is_inline(media_type: &str) -> bool {
     INLINE.iter().any(|(name, _)| *name == media_type)
 }
 
-/// Whether the bytes belie a type that is shown in place.
-pub(super) fn is_belied(media_type: &str, bytes: &[u8]) -> bool {
-    INLINE.iter().any(|(name, has_signature)| *name == media_type && !has_signature(bytes))
+/// The type to store. A browser takes the declared one from the file's extension, so the bytes win over a type that is
+/// shown in place.
+pub(super) fn corrected<'t>(declared: &'t str, bytes: &[u8]) -> &'t str {
+    if INLINE.iter().all(|(name, has_signature)| *name != declared || has_signature(bytes)) {
+        return declared;
+    }
+    let by_brand = BRANDS.iter().find(|(brand, _)| brands(bytes).next() == Some(*brand)).map(|(_, name)| *name);
+    let by_signature = || INLINE.iter().find(|(_, has_signature)| has_signature(bytes)).map(|(name, _)| *name);
+    by_brand.or_else(by_signature).unwrap_or(UNKNOWN)
 }
 
 /// A type in lower case and without parameters; `None` if it is malformed.

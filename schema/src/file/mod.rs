@@ -5,6 +5,7 @@
 mod address;
 pub(crate) mod chunks;
 mod media_type;
+mod name;
 mod upload;
 
 pub use address::FileAddress;

@@ -3,17 +3,17 @@
 //! An upload has its bytes in base64, or names them by their digest. So variables, idempotency keys and functions carry
 //! a file of a multipart request without holding it.
 
-use super::{File, FileAddress, media_type};
+use super::{File, FileAddress, media_type, name};
 use crate::{Input, hex, scalar};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::fmt;
 use std::sync::Arc;
 use vivarium_storage::meter::BodyClaim;
 
-/// What file systems allow.
-const NAME_BYTES_MAX: usize = 255;
+const NAMELESS: &str = "The file needs a name.";
 
 /// The bytes of a file with their digest. Cheap to clone.
 #[derive(Clone)]
@@ -32,6 +32,8 @@ pub(crate) struct Upload {
     size: Option<usize>,
     sha256: Option<String>,
     content: Option<Content>,
+    /// Whether `name` or `media_type` differs from the input in more than its spelling.
+    is_corrected: bool,
 }
 
 impl Content {
@@ -48,6 +50,16 @@ impl Content {
     /// The bytes.
     pub fn bytes(&self) -> &[u8] {
         &self.0.1
+    }
+
+    /// The `Upload` that stands for these bytes in variables. It has the name and the type that would be stored, so that a
+    /// function judges those. What cannot be corrected stays, and is refused with the path of its input.
+    pub fn as_upload(&self, given_name: &str, given_type: &str) -> Value {
+        let name = name::normalize(given_name).unwrap_or_default();
+        let declared = media_type::normalize(given_type).unwrap_or_else(|| given_type.to_owned());
+        let corrected = media_type::corrected(&declared, self.bytes());
+        let media_type = if corrected == declared { given_type } else { corrected };
+        json!({ "name": name, "type": media_type, "size": self.bytes().len(), "sha256": self.sha256() })
     }
 }
 
@@ -96,7 +108,11 @@ impl Upload {
             match (member.as_str(), value.source()) {
                 ("__typename", _) => {}
                 ("url", Input::String(url)) => upload.url = Some(url.clone()),
-                ("name", Input::String(name)) => upload.name = Some(checked_name(name)?),
+                ("name", Input::String(given)) => {
+                    let name = name::normalize(given).ok_or(NAMELESS)?;
+                    upload.is_corrected = name != *given;
+                    upload.name = Some(name);
+                }
                 ("type", Input::String(given)) => {
                     let malformed = "The type of a file is a media type, such as image/png.";
                     upload.media_type = Some(media_type::normalize(given).ok_or(malformed)?);
@@ -117,6 +133,11 @@ impl Upload {
             upload.check_against(content)?;
             upload.size = Some(content.bytes().len());
             upload.sha256 = Some(content.sha256().to_owned());
+            if let Some(declared) = &mut upload.media_type {
+                let corrected = media_type::corrected(declared, content.bytes()).to_owned();
+                upload.is_corrected |= corrected != *declared;
+                *declared = corrected;
+            }
         }
         Ok(upload)
     }
@@ -130,6 +151,11 @@ impl Upload {
             && agrees(&self.media_type, &stored.media_type)
             && agrees(&self.sha256, &stored.sha256)
             && self.size.is_none_or(|size| size == stored.size)
+    }
+
+    /// Whether it is stored with another name or type than the input has.
+    pub(crate) fn is_corrected(&self) -> bool {
+        self.is_corrected
     }
 
     /// The members that it gives.
@@ -153,9 +179,10 @@ impl Upload {
         self.check_against(content)?;
         let file = File { size: content.bytes().len(), ..self.members() };
         if self.name.is_none() {
-            return Err("The file needs a name.".to_owned());
+            return Err(NAMELESS.to_owned());
         }
-        if media_type::is_belied(&file.media_type, content.bytes()) {
+        // An input can name the bytes of a part with another type than the part has.
+        if media_type::corrected(&file.media_type, content.bytes()) != file.media_type {
             return Err(format!("The file does not begin as {} does: upload it with its real type.", file.media_type));
         }
         Ok((file, content.clone()))
@@ -166,15 +193,4 @@ impl Upload {
             && self.sha256.as_deref().is_none_or(|digest| digest == content.sha256());
         if is_right { Ok(()) } else { Err("The size or the sha256 of the upload is not that of its bytes.".to_owned()) }
     }
-}
-
-fn checked_name(name: &str) -> Result<String, String> {
-    // The marks that turn text around can disguise an extension.
-    let is_refused = |each: char| {
-        each.is_control() || matches!(each, '/' | '\\' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    if matches!(name, "" | "." | "..") || name.len() > NAME_BYTES_MAX || name.contains(is_refused) {
-        return Err(format!("The name of a file has 1 to {NAME_BYTES_MAX} bytes, and no path or control character."));
-    }
-    Ok(name.to_owned())
 }

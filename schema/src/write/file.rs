@@ -192,6 +192,13 @@ impl WorkingSet<'_> {
     /// The new file of an upload, whose bytes are offered from now on. The error is a sentence.
     fn accept(&mut self, upload: &Upload) -> Result<File, String> {
         let (file, content) = upload.resolve(&self.deferred.files.uploads)?;
+        // The function may have allowed the file for the name and the type that it saw.
+        if self.deferred.is_for_function && upload.is_corrected() {
+            return Err(format!(
+                "A function cannot correct a file: give it the name \"{}\" and the type {}, or send a multipart request.",
+                file.name, file.media_type
+            ));
+        }
         match self.origin {
             Origin::Application => self.deferred.files.count(&file)?,
             // An import makes its commits smaller by itself.

@@ -47,5 +47,15 @@ fn a_function_and_an_action_store_an_upload_whose_bytes_they_never_see() {
         data(&server.post("/graphql", None, &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
     let expected = ["argument name,sha256,size,type", "trigger note.txt 3"].map(|text| [text; 2]).concat();
     assert_eq!(column(&entries["entries"]["nodes"], "text"), expected);
+
+    // A function sees the type that is stored, or else the file is refused.
+    let attach = r#"mutation ($file: Upload!) { attach(name: "picture", file: $file) { file { type } } }"#;
+    let mislabelled = Sample { media_type: "image/jpeg".to_owned(), ..Sample::picture() };
+    for file in [&mislabelled, &Sample::new("a.exe\t", "text/plain", b"abc")] {
+        let reply = server.post("/graphql", None, &json!({ "query": attach, "variables": { "file": file.json() } }));
+        assert!(error(&reply, "BAD_USER_INPUT").contains("cannot correct a file"));
+    }
+    let stored = data(&send_form(server, None, &form(attach, json!({}), &mislabelled)));
+    assert_eq!(stored["attach"]["file"]["type"], "image/png");
     assert_verified(server);
 }

@@ -160,13 +160,9 @@ fn names_types_and_members_are_checked_and_a_key_compares_the_bytes() {
     };
     let named = |name: &str| Sample::new(name, "text/plain", b"abc").json();
     for (file, words) in [
-        (named("../a"), "no path"),
-        (named("a\r\nb"), "control character"),
-        (named("gpj.\u{202e}exe"), "control character"),
-        (named(&"é".repeat(128)), "255 bytes"),
+        (named("a/.."), "needs a name"),
+        (named("\r\n"), "needs a name"),
         (Sample::new("a", "text", b"").json(), "media type"),
-        (Sample::new("a.png", "image/png", b"<script>").json(), "does not begin as image/png"),
-        (Sample::new("a.pdf", "Application/PDF; x=1", b"<html>").json(), "does not begin as application/pdf"),
         (json!({ "name": "a", "base64": "!" }), "not base64"),
         (json!({ "base64": "" }), "needs a name"),
         (json!({ "name": "a", "base64": "", "size": 1 }), "not that of its bytes"),
@@ -189,6 +185,59 @@ fn names_types_and_members_are_checked_and_a_key_compares_the_bytes() {
     assert_eq!(data(&ask(read.clone()))["upsertDoc"]["doc"]["file"], read);
     read["name"] = json!("renamed.txt");
     assert!(error(&ask(read), "BAD_USER_INPUT").contains("cannot be changed or copied"));
+}
+
+#[test]
+fn a_file_is_stored_with_the_type_of_its_bytes_and_a_name_that_can_be_saved() {
+    let Instance { server, dir: _dir } = &docs();
+    let stored = |file: &Sample| {
+        let payload = put(server, "a", file);
+        // The same file in base64 is corrected in the same way, and so keeps its URL.
+        let again = server.data(PUT_DOC, json!({ "name": "a", "file": file.json() }));
+        assert_eq!(again["upsertDoc"]["doc"], payload["doc"]);
+        payload["doc"]["file"].clone()
+    };
+    for (declared, bytes, wanted) in [
+        ("image/jpeg", &Sample::picture().bytes[..], "image/png"),
+        ("image/png", b"RIFF\0\0\0\0WEBP", "image/webp"),
+        ("image/jpeg", b"\0\0\0\x10ftypheic\0\0\0\0", "image/heic"),
+        ("audio/mpeg", b"\0\0\0\x10ftypM4A \0\0\0\0", "audio/mp4"),
+        ("video/mp4", b"\0\0\0\x10ftypqt  \0\0\0\0", "video/mp4"),
+        ("image/png", b"<script>", "application/octet-stream"),
+        ("Application/PDF; x=1", b"", "application/octet-stream"),
+        ("text/plain", b"%PDF-1.7", "text/plain"),
+    ] {
+        assert_eq!(stored(&Sample::new("a", declared, bytes))["type"], wanted);
+    }
+    for (given, wanted) in [
+        ("album/../a.txt", "a.txt"),
+        ("C:\\Users\\a.txt", "a.txt"),
+        ("a\t\u{202e}gpj.exe", "agpj.exe"),
+        ("50%20off; a=b.txt", "50%20off; a=b.txt"),
+        (&format!("{}.txt", "報".repeat(90)), &format!("{}.txt", "報".repeat(83))),
+        (&format!("a.{}", "é".repeat(200)), &format!("a.{}", "é".repeat(126))),
+    ] {
+        assert_eq!(stored(&Sample::new(given, "text/plain", b"abc"))["name"], wanted);
+    }
+
+    let operations = json_part("operations", &json!({ "query": PUT_DOC, "variables": { "name": "a", "file": null } }));
+    let map = json_part("map", &json!({ "0": ["variables.file"] }));
+    for (agent, parameters, wanted) in [
+        (".NET", &b"name=0; filename=\"=?utf-8?B?w6k=?=\"; filename*=utf-8''%C3%A9"[..], "é"),
+        ("any", b"FILENAME*=UTF-8'fr'%C3%A9%3B; name=\"0\"; filename=\"e\"", "é;"),
+        ("any", b"name=\"0\"; filename*=iso-8859-1''%E9", "é"),
+        ("any", b"name=\"0\"; filename=\"\xe9\"", "é"),
+        ("any", b"name=\"0\"; filename*=broken; filename=plain", "plain"),
+        ("any", b"name=\"0\"; filename=\"\\\"a\\\"; filename*=''b\"", "\"a\"; filename*=''b"),
+        ("Mozilla/5.0", b"name=\"0\"; filename=\"%22a%22%0D%0A%20\"", "\"a\"%20"),
+        ("Python/3.11 aiohttp/3.9.5", b"name=\"0\"; filename=\"My%20%C3%A9%2520\"", "My é%20"),
+        ("Python/3.11 aiohttp/3.9.5", b"name=\"0\"; filename=\"50%20 off\"", "50%20 off"),
+    ] {
+        let part = [&b"--edge\r\ncontent-disposition: form-data; "[..], parameters, b"\r\n\r\nabc\r\n"].concat();
+        let form = body(&[operations.clone(), map.clone(), part]);
+        let reply = server.request("POST", "/graphql", &[MULTIPART, PREFLIGHT, ("user-agent", agent)], &form);
+        assert_eq!(data(&reply)["upsertDoc"]["doc"]["file"]["name"], wanted);
+    }
 }
 
 #[test]
@@ -220,6 +269,7 @@ fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
     let set = |token: &str, file: &Sample| send_form(&app, Some(token), &form(SET_AVATAR, json!({}), file));
     data(&set(&ada, &Sample::picture()));
     error(&set(&ada, &Sample::text("no picture")), "CHECK_VIOLATION");
+    error(&set(&ada, &Sample::new("me.png", "image/png", b"GIF89a")), "CHECK_VIOLATION");
     let heavy = Sample { bytes: Sample::picture().bytes.repeat(10), ..Sample::picture() };
     error(&set(&ada, &heavy), "CHECK_VIOLATION");
 

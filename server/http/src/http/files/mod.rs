@@ -4,6 +4,7 @@ mod arrival;
 pub(super) mod download;
 mod file_map;
 pub(super) mod pace;
+mod part_name;
 mod pieces;
 mod range;
 pub(super) mod token;

@@ -5,6 +5,7 @@
 use super::arrival::{self, Arrival, Bounds, STEP_BYTES_MIN};
 use super::file_map::FileMap;
 use super::pace;
+use super::part_name::{self, Escaping};
 use crate::auth::Caller;
 use crate::config::RateLimitSettings;
 use crate::http::admission::no_memory;
@@ -17,7 +18,6 @@ use crate::http::response::{HttpError, retry_after};
 use multer::{Field, Multipart};
 use poem::Request;
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, Version, header};
-use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -30,6 +30,9 @@ use vivarium_storage::runtime::mutant;
 const WEIGHT: usize = 4;
 /// The uploads of one caller that may wait for their turn. Each holds a connection.
 const WAITING_MAX: usize = 100;
+/// A turn has so many shares, which together stand for the largest upload.
+const TURN_SHARES: usize = 16;
+const SHARE_BYTES: usize = 1 << 20;
 /// For the map, the boundaries and the headers of all parts.
 const FRAMING_BYTES_MAX: usize = 128 << 10;
 /// A browser sends these to another origin only after a preflight.
@@ -45,7 +48,8 @@ struct Parts {
 
 /// The queue for `rate_limits.uploads_max`. A key has no limit, since it may serve many people.
 pub fn queue(limits: &RateLimitSettings) -> Arc<FairQueue> {
-    let party_max = if limits.uploads_max == 0 { usize::MAX } else { limits.uploads_max as usize };
+    // The queue does not count the largest permit.
+    let party_max = limits.uploads_max.checked_sub(1).map_or(usize::MAX, |others| others as usize * TURN_SHARES + 1);
     let limited = Share { party_max, ..Share::UNLIMITED };
     FairQueue::new(usize::MAX, |class| if class == Class::Program { Share::UNLIMITED } else { limited })
 }
@@ -84,7 +88,9 @@ pub async fn handle(
     let wait_max = allowance.timeout.saturating_add(link_time);
     let began = Instant::now();
     let party = Party { database: database.id(), ..owner.party().clone() };
-    let _turn = take_turn(context, &party, if shares_connection { Duration::ZERO } else { wait_max }).await?;
+    // Since it cannot wait, it takes only the part of a turn that its size needs.
+    let shares = if shares_connection { expected.div_ceil(SHARE_BYTES).clamp(1, TURN_SHARES) } else { TURN_SHARES };
+    let _turn = take_turn(context, &party, shares, if shares_connection { Duration::ZERO } else { wait_max }).await?;
     let claim = database.request_memory().claim_body_of(&owner, expected.min(STEP_BYTES_MIN));
     let claim = timeout(wait_max.saturating_sub(began.elapsed()), claim).await.map_err(|_| no_memory())?;
     let bounds = Bounds {
@@ -112,7 +118,7 @@ pub async fn handle(
         return Ok(refusal);
     }
 
-    let files = parts.files(&mut map, file_bytes_max).await?;
+    let files = parts.files(&mut map, Escaping::of(request.headers()), file_bytes_max).await?;
     drop(parts.multipart);
     let file_bytes: usize = files.iter().map(|file| file.bytes().len()).sum();
     pace::wait(service, database, &party, file_bytes, allowance.timeout).await;
@@ -142,23 +148,23 @@ fn boundary(request: &Request) -> Result<String, HttpError> {
         .map_err(|_| HttpError::bad_request("Content-Type has no boundary. Let the HTTP client set that header."))
 }
 
-/// Waits until the caller has fewer than `rate_limits.uploads_max` uploads in progress.
+/// Waits until so many shares of the caller's `rate_limits.uploads_max` turns are free.
 async fn take_turn(
     context: &RequestContext<'_>,
     party: &Party,
+    shares: usize,
     wait_max: Duration,
 ) -> Result<Option<Ticket>, HttpError> {
     if context.is_unlimited() {
         return Ok(None);
     }
     let queue = context.service.uploads();
-    let (turn, granted) = queue.join(party);
+    let (turn, granted) = queue.join_sized(party, shares);
     if turn.has_permit() || (queue.waiting(party) <= WAITING_MAX && timeout(wait_max, granted).await.is_ok()) {
         return Ok(Some(turn));
     }
     context.audit("rate-limited", "uploads_max");
-    let limit = context.service.options().rate_limits.uploads_max;
-    let message = format!("{limit} uploads are in progress (rate_limits.uploads_max). Wait until one has ended.");
+    let message = "Too many uploads are in progress (rate_limits.uploads_max). Wait until one has ended.";
     Err(HttpError::of(Code::RateLimited, message).with_header(header::RETRY_AFTER, retry_after(Duration::from_secs(1))))
 }
 
@@ -172,7 +178,12 @@ impl Parts {
     }
 
     /// The remaining parts, which must be the files of the map.
-    async fn files(&mut self, map: &mut FileMap, bytes_max: usize) -> Result<Vec<Content>, HttpError> {
+    async fn files(
+        &mut self,
+        map: &mut FileMap,
+        escaping: Escaping,
+        bytes_max: usize,
+    ) -> Result<Vec<Content>, HttpError> {
         let (mut files, mut left) = (Vec::new(), bytes_max);
         while let Some(part) = self.next().await? {
             let name = part.name().unwrap_or_default().to_owned();
@@ -181,19 +192,14 @@ impl Parts {
                     "The part \"{name:.40}\" is not in the map, or comes twice."
                 )));
             }
-            // Browsers and curl escape a quotation mark so.
-            let file_name = part.file_name().unwrap_or_default().replace("%22", "\"");
-            let media_type = part.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
-            let media_type = String::from_utf8_lossy(media_type).into_owned();
+            let header_bytes = |name: HeaderName| part.headers().get(name).map_or(&[][..], HeaderValue::as_bytes);
+            let file_name = part_name::file_name(header_bytes(header::CONTENT_DISPOSITION), escaping);
+            let media_type = String::from_utf8_lossy(header_bytes(header::CONTENT_TYPE)).into_owned();
             let bytes = self.bytes(part, left).await?.ok_or_else(|| too_large(bytes_max))?;
             left -= bytes.len();
             let content =
                 tokio::task::spawn_blocking(|| Content::new(bytes)).await.map_err(|_| HttpError::stopping())?;
-            let size = content.bytes().len();
-            map.fill(
-                &name,
-                &json!({ "name": file_name, "type": media_type, "size": size, "sha256": content.sha256() }),
-            );
+            map.fill(&name, &content.as_upload(&file_name, &media_type));
             files.push(content);
         }
         match map.missing() {
