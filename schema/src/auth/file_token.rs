@@ -3,7 +3,7 @@
 //! Invariant: a token has no rights of its own. It becomes a session that is authenticated like any other.
 
 use super::account::{Account, SessionToken};
-use super::time::DAY;
+use super::time::{DAY, HOUR};
 use super::{Claim, Digest, Jwt, Secret, Session, Token, TokenKind, invalid_token};
 use crate::access::Claims;
 use crate::{ApiError, Code, TransactionError};
@@ -14,10 +14,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::DatabaseId;
-use vivarium_storage::cipher::{DataKey, Generation, Sealed};
-use vivarium_storage::runtime::Runtime;
+use vivarium_storage::cipher::{DataKey, Sealed};
 
 const PURPOSE: &[u8] = b"file token";
+/// Within one such period a credential gets the same token, so that a browser finds its URLs in its cache.
+const PERIOD: u64 = 12 * HOUR;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Grant {
@@ -51,7 +52,7 @@ impl Grant {
         database: DatabaseId,
         now: u64,
     ) -> Result<Grant, TransactionError> {
-        let mut expires_at = now + DAY;
+        let mut expires_at = now - now % PERIOD + DAY;
         let holder = match &session.claim {
             Claim::Token(Token { kind: TokenKind::Key, digest }) => Holder::Key(*digest),
             Claim::Token(token) => {
@@ -79,9 +80,9 @@ impl Grant {
         Ok(Grant { expires_at, holder })
     }
 
-    pub(crate) fn seal(&self, cursor_key: [u8; 32], runtime: &Runtime) -> Secret {
+    pub(crate) fn seal(&self, cursor_key: [u8; 32]) -> Secret {
         let plain = serde_json::to_vec(self).expect("a grant is JSON");
-        let sealed = DataKey::derived(cursor_key, PURPOSE).seal_value(Generation::default(), &[], &plain, runtime);
+        let sealed = DataKey::derived(cursor_key, PURPOSE).seal_repeatably(&plain);
         Secret::new(BASE64_URL_SAFE_NO_PAD.encode(sealed))
     }
 

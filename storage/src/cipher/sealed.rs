@@ -92,12 +92,18 @@ impl DataKey {
     ) -> Vec<u8> {
         let (header, rest) = plain.bytes().split_at(HEADER_BYTES);
         let parts = [&header[COUNT], &rest[..rest.len() - CHECKSUM_BYTES]];
-        self.seal((generation, &header[COUNT.end..]), place, &parts, runtime)
+        self.seal((generation, &header[COUNT.end..]), place, &parts, random_salt(runtime))
     }
 
     /// As [`DataKey::seal_document`], for any bytes.
     pub fn seal_value(&self, generation: Generation, place: &[u8], plain: &[u8], runtime: &Runtime) -> Vec<u8> {
-        self.seal((generation, VALUE_LABEL), place, &[plain], runtime)
+        self.seal((generation, VALUE_LABEL), place, &[plain], random_salt(runtime))
+    }
+
+    /// As [`DataKey::seal_value`], but equal values get equal bytes, which whoever sees them can tell. The salt is a keyed
+    /// hash of the value, so different values still share no key stream.
+    pub fn seal_repeatably(&self, plain: &[u8]) -> Vec<u8> {
+        self.seal((Generation::default(), VALUE_LABEL), &[], &[plain], self.blinder(b"salt").digest(plain))
     }
 
     fn seal(
@@ -105,10 +111,8 @@ impl DataKey {
         (generation, label): (Generation, &[u8]),
         place: &[u8],
         parts: &[&[u8]],
-        runtime: &Runtime,
+        salt: [u8; SALT_BYTES],
     ) -> Vec<u8> {
-        // A planted bug: two writes to one cell share their key stream.
-        let salt = if mutant("seal-repeats-its-salt") { [0; SALT_BYTES] } else { runtime.random_bytes() };
         let mut bytes = Vec::with_capacity(FRAME_BYTES + parts.iter().map(|part| part.len()).sum::<usize>());
         for part in [&FORMAT[..], &generation.0.to_le_bytes(), label, &salt].iter().chain(parts) {
             bytes.extend_from_slice(part);
@@ -118,6 +122,11 @@ impl DataKey {
         bytes.extend_from_slice(tag.expect("a value is far shorter than the 64 GiB of GCM").as_ref());
         with_checksum(bytes)
     }
+}
+
+fn random_salt(runtime: &Runtime) -> [u8; SALT_BYTES] {
+    // A planted bug: two writes to one cell share their key stream.
+    if mutant("seal-repeats-its-salt") { [0; SALT_BYTES] } else { runtime.random_bytes() }
 }
 
 fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {

@@ -28,7 +28,7 @@ impl Database {
                 auth::create_cursor_key(&mut attempt.transaction, database, runtime)?;
                 let key =
                     auth::cursor_key(&mut attempt.transaction, database).await?.ok_or_else(auth::invalid_token)?;
-                Ok(FileToken { token: grant.seal(key, runtime), expires_at: grant.expires_at })
+                Ok(FileToken { token: grant.seal(key), expires_at: grant.expires_at })
             })
         });
         Box::pin(issued)

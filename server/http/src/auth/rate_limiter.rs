@@ -41,6 +41,11 @@ impl Rate {
         Rate { events, period: Duration::from_secs(86_400) }
     }
 
+    /// The same steady rate, with a burst of so many periods.
+    pub fn saved_for(self, periods: u32) -> Rate {
+        Rate { events: self.events.saturating_mul(periods), period: self.period * periods }
+    }
+
     /// When the allowance is full again after one more event, or the wait until that event is allowed.
     fn after_event(self, full_at: Option<&Instant>, now: Instant) -> Result<Instant, Duration> {
         let interval = self.period.checked_div(self.events).unwrap_or_default();

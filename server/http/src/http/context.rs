@@ -41,7 +41,11 @@ pub struct RequestContext<'a> {
     is_direct: bool,
 }
 
-/// A rate limit. All but `User` and `Database` count by client address.
+/// A browser asks for all pictures of a page at once, and never again for one that was refused. So downloads have an
+/// allowance of their own, of which a caller can save up so many seconds.
+const DOWNLOAD_BURST_SECONDS: u32 = 20;
+
+/// A rate limit. All but those of a user and of a database count by client address.
 #[derive(Clone, Copy, Hash)]
 pub enum Limit<'a> {
     Failures,
@@ -49,7 +53,9 @@ pub enum Limit<'a> {
     AccountSignIns(DatabaseId, &'a str),
     Mails,
     Public,
+    PublicDownloads,
     User(DatabaseId, &'a str),
+    UserDownloads(DatabaseId, &'a str),
     Database { id: DatabaseId, per_second: u32, public: bool },
 }
 
@@ -61,8 +67,8 @@ impl Limit<'_> {
             Limit::SignIns => "rate_limits.sign_ins_per_minute",
             Limit::AccountSignIns(..) => "rate_limits.account_sign_ins_per_minute",
             Limit::Mails => "rate_limits.address_mails_per_day",
-            Limit::Public => "rate_limits.public_requests_per_second",
-            Limit::User(..) => "rate_limits.user_requests_per_second",
+            Limit::Public | Limit::PublicDownloads => "rate_limits.public_requests_per_second",
+            Limit::User(..) | Limit::UserDownloads(..) => "rate_limits.user_requests_per_second",
             Limit::Database { .. } => "requestsPerSecond",
         }
     }
@@ -214,6 +220,7 @@ impl<'a> RequestContext<'a> {
     /// A limit's address key, its rate, and a description of what it counts.
     fn describe(&self, limit: Limit<'_>) -> (Option<IpAddr>, Rate, &'static str) {
         let (limits, address) = (&self.service.options().rate_limits, Some(self.address()));
+        let downloads = |per_second| Rate::per_second(per_second).saved_for(DOWNLOAD_BURST_SECONDS);
         match limit {
             Limit::Failures => {
                 (address, Rate::per_minute(limits.failures_per_minute), "invalid tokens from this address")
@@ -229,6 +236,10 @@ impl<'a> RequestContext<'a> {
                 (address, Rate::per_second(limits.public_requests_per_second), "requests from this address")
             }
             Limit::User(..) => (None, Rate::per_second(limits.user_requests_per_second), "requests of this user"),
+            Limit::PublicDownloads => {
+                (address, downloads(limits.public_requests_per_second), "downloads from this address")
+            }
+            Limit::UserDownloads(..) => (None, downloads(limits.user_requests_per_second), "downloads of this user"),
             Limit::Database { per_second, .. } => {
                 (None, Rate::per_second(per_second), "requests for this database's quota")
             }

@@ -273,10 +273,12 @@ fn missing_credential(privilege: Privilege) -> HttpError {
 /// The caller's own limit comes first, so that its refused requests do not use up the database's quota.
 /// Public callers have a bucket of their own, so that they cannot lock out keys and users.
 pub fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), HttpError> {
+    let is_download = context.route.handler == Handler::File;
     if is_public(caller) {
-        context.charge(Limit::Public)?;
+        context.charge(if is_download { Limit::PublicDownloads } else { Limit::Public })?;
     } else if caller.principal.roles.contains(USER) {
-        context.charge(Limit::User(database.id(), &caller.principal.name))?;
+        let limit = if is_download { Limit::UserDownloads } else { Limit::User };
+        context.charge(limit(database.id(), &caller.principal.name))?;
     }
     // Admins must be able to revoke the key that exhausts the quota.
     match database.quotas().requests_per_second.filter(|_| context.route.is_for_apps()) {

@@ -75,6 +75,9 @@ fn a_token_is_good_only_for_files_is_not_logged_and_ends_with_its_credential() {
     let (app, ada, created) = team();
     let link = with_token(&app, &url_of(&created), &ada);
     let (url, file_token) = link.split_once("?t=").unwrap();
+    // A new period of tokens can begin between two of three requests, but not twice.
+    let [second, third] = [(); 2].map(|()| with_token(&app, url, &ada));
+    assert!(link == second || second == third, "a browser cannot cache a URL that changes");
     assert_is(&app.get(&link, None), &Sample::text("plan"));
     unauthenticated(&app.post("/auth/file-token", None, &json!({})));
     unauthenticated(&app.post("/graphql", Some(file_token), &query("{ __typename }")));
@@ -97,6 +100,23 @@ fn a_token_is_good_only_for_files_is_not_logged_and_ends_with_its_credential() {
     unauthenticated(&app.get(&of_key, None));
     let (_, log) = app.server.stop();
     assert!(!log.contains(&file_token[..middle]), "{log}");
+}
+
+#[test]
+fn downloads_have_an_allowance_of_their_own_that_fits_a_page() {
+    let limits = "[rate_limits]\npublic_requests_per_second = 1\nuser_requests_per_second = 1\n";
+    let app = App::start_in(TestDir::new(), TEAMS, limits);
+    let ada = sign_up(&app, "ada@example.com");
+    let doc = json!({ "name": "a", "isOpen": true, "file": Sample::picture().json() });
+    let created = app.post("/rest/docs", Some(&app.admin), &doc).json();
+    let url = created["file"]["url"].as_str().unwrap();
+    for (token, words) in [(None, "downloads from this address"), (Some(ada.as_str()), "downloads of this user")] {
+        let (served, refusal) =
+            (0..1_000).map(|_| app.get(url, token)).enumerate().find(|(_, it)| it.status != 200).unwrap();
+        assert!(served >= 20, "{served}");
+        assert!(refused(&refusal, 429, "RATE_LIMITED").contains(words));
+    }
+    data(&app.post("/graphql", Some(&ada), &query("{ __typename }")));
 }
 
 #[test]
@@ -148,6 +168,8 @@ fn no_uploaded_page_runs_in_the_origin_of_the_server() {
     let shown = [
         (Sample::picture(), "inline", Some("sandbox")),
         (Sample::new("a", "application/pdf", b"%PDF-1.7"), "inline", None),
+        (Sample::new("a", "audio/mpeg", b"ID3"), "inline", None),
+        (Sample::new("a", "video/mp4", b"\0\0\0\x0cftypisom"), "inline", None),
     ];
     for (file, disposition, policy) in pages.into_iter().chain(shown) {
         let reply = server.get(&url_of(&put(server, "a", &file)), None);

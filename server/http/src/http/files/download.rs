@@ -18,6 +18,9 @@ use vivarium_storage::runtime::mutant;
 
 /// Only the caller's browser keeps it, and asks again after five minutes.
 const CACHE_CONTROL: &str = "private, max-age=300";
+/// In a sandbox, browsers show no PDF, and a player may fail to fetch its file. Sound and video have no scripts, and
+/// the viewer of a PDF has an origin of its own.
+const UNSANDBOXED: [&str; 3] = ["application/pdf", "audio/mpeg", "video/mp4"];
 
 /// Answers a GET or a HEAD.
 pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Request) -> Result<Response, HttpError> {
@@ -77,8 +80,7 @@ fn head(file: &File, request: &Request) -> ResponseBuilder {
         .header(header::ACCEPT_RANGES, "bytes")
         .header(header::CACHE_CONTROL, CACHE_CONTROL)
         .header(header::VARY, "Authorization, Vivarium-As");
-    // Browsers do not show a PDF in a sandbox. Their viewers have an origin of their own.
-    if file.media_type == "application/pdf" {
+    if UNSANDBOXED.contains(&file.media_type.as_str()) {
         response
     } else {
         response.header(header::CONTENT_SECURITY_POLICY, "sandbox")
