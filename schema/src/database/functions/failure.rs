@@ -1,7 +1,7 @@
 //! What a client learns of a failed call.
 //!
-//! Invariant: without diagnostics it sees only `tx.fail`, the errors of `tx.run`, the message of a `@check`, and limits.
-//! Everything else could quote data that its rules hide.
+//! Invariant: without diagnostics it sees only `tx.fail`, the errors of `tx.run`, the message of a `@check`, limits,
+//! and the cause of a violation. Everything else could quote data that its rules hide.
 
 use super::call::Ending;
 use super::log::{LogLevel, LogLine};
@@ -33,6 +33,7 @@ impl Execution<'_> {
             }
             Ending::Aborted(abort) => return abort,
         };
+        let cause = operation.as_ref().and_then(|operation| self.cause(&operation.failures));
         match operation.and_then(|operation| passed_on(&self.caller.schema.catalog, operation)) {
             Some(failure) if self.has_diagnostics => {
                 let stack = self.located(thrown.stack);
@@ -50,7 +51,11 @@ impl Execution<'_> {
                 ApiError { extra: Vec::new(), ..exceeded("nests its calls too deeply", 0) },
                 thrown.stack,
             ),
-            None => self.failed(export, thrown.message, thrown.stack),
+            None => {
+                let mut failure = self.failed(export, thrown.message, thrown.stack);
+                failure.extra.extend(cause.map(|cause| ("cause", cause)));
+                failure
+            }
         }
         .into()
     }

@@ -6,6 +6,7 @@
 
 mod action;
 mod call;
+mod cause;
 mod changes;
 mod encoding;
 mod endpoints;

@@ -108,6 +108,56 @@ fn a_client_sees_only_the_errors_that_are_meant_for_it() {
 }
 
 #[test]
+fn the_cause_of_a_violation_names_only_the_fields_of_the_callers_api() {
+    const TEAMS: &str = r#"
+        type Team @collection @access(to: [READ], role: "public") @unique(fields: ["city", "secretRank"])
+          @check(expr: { or: [{ size: { lt: 50 } }, { secretRank: { gt: 1 } }] }) {
+          id: ID! slug: String! @unique city: String size: Int! @default(value: 1) @check(expr: { gt: 0 })
+          secretRank: Int! @default(value: 0) @access(to: [READ], role: "staff")
+        }
+        type Pass @collection { id: ID! secretCode: String! @unique secretTeam: Team! }"#;
+    run(async {
+        let host = open_with(TEAMS, "").await;
+        let db = &host.main;
+        let team = r#"secretTeam: { create: { slug: "taken", city: "Bern" } }"#;
+        write(db, &format!(r#"createPass(data: {{ secretCode: "taken", {team} }})"#)).await;
+        let admin = |field: &str| format!("await tx.admin('mutation {{ {field} {{ __typename }} }}')");
+        let taken = admin(r#"createTeam(data: { slug: "taken" })"#);
+        for (field, code, fields) in [
+            (r#"createTeam(data: { slug: "taken" })"#, "UNIQUE_VIOLATION", &["slug"][..]),
+            (r#"createTeam(data: { slug: "b", city: "Bern" })"#, "UNIQUE_VIOLATION", &["city"]),
+            (r#"createTeam(data: { slug: "b", size: 0 })"#, "CHECK_VIOLATION", &["size"]),
+            (r#"createTeam(data: { slug: "b", size: 50 })"#, "CHECK_VIOLATION", &[]),
+            (
+                r#"createPass(data: { secretCode: "taken", secretTeam: { create: { slug: "b" } } })"#,
+                "UNIQUE_VIOLATION",
+                &[],
+            ),
+            (r#"deleteTeam(by: { slug: "taken" })"#, "REFERENCE_VIOLATION", &[]),
+        ] {
+            let response = call(db, &public(), &admin(field)).await;
+            let extensions = assert_error(&response, "FUNCTION_FAILED", "See the server log");
+            assert_eq!(extensions["cause"], json!({ "code": code, "fields": fields }), "{field}");
+            let text = response.to_string();
+            assert!(["taken", "Bern", "secret", "Pass"].iter().all(|hidden| !text.contains(hidden)), "{text}");
+        }
+        // An error that the function has caught, or that is no violation, is no cause.
+        for code in
+            [format!("try {{ {taken} }} catch {{}} throw new Error()"), admin(r#"deleteTeam(by: { slug: "b" })"#)]
+        {
+            assert!(assert_error(&call(db, &public(), &code).await, "FUNCTION_FAILED", "")["cause"].is_null());
+        }
+    });
+}
+
+#[test]
+#[ignore = "make planted"]
+fn the_planted_bug_of_a_cause_is_detected() {
+    let test = "functions::calls::the_cause_of_a_violation_names_only_the_fields_of_the_callers_api";
+    vivarium_storage::runtime::mutation_testing::assert_killed("cause-names-hidden-fields", test);
+}
+
+#[test]
 fn admins_and_the_log_get_the_stack_and_the_console() {
     run(async {
         let host = open().await;

@@ -212,7 +212,8 @@ impl Shop {
             ensure(answer["data"][field].is_null(), "disclosed", || format!("{other} reads {answer}"))?;
         }
         let (answer, _) = self.ask(session(other), "mutation { pry }".to_owned()).await;
-        let is_mute = code(&answer) == "FUNCTION_FAILED" && !answer.to_string().contains("sku");
+        // The cause names the field, which customers can read, but not its value.
+        let is_mute = code(&answer) == "FUNCTION_FAILED" && !answer.to_string().contains("mug");
         ensure(is_mute, "disclosed", || format!("an error of tx.admin reaches {other} as {answer}"))
     }
 
