@@ -20,7 +20,7 @@ use vivarium_schema::auth::{
     Token, normalize_login, wrong_password,
 };
 use vivarium_schema::catalog::SignInMethod;
-use vivarium_schema::{Code, Database, GlobalId, TransactionError, control};
+use vivarium_schema::{ApiError, Code, Database, GlobalId, TransactionError, control};
 
 /// Room for a profile in `data`.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -119,7 +119,7 @@ impl Accounts<'_> {
 
     async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
-        let hash = self.context.service.passwords().hash(self.caller.class(), password).await?;
+        let hash = self.hash("password", password).await?;
         let signed_up = self.stored().sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
         match signed_up.inspect_err(|_| self.context.audit("sign-up.failed", ""))? {
             SignedUp::SignedIn(session) => Ok(self.signed_in("sign-up", &session)),
@@ -162,27 +162,25 @@ impl Accounts<'_> {
     }
 
     async fn set_password(&self, form: NewPassword) -> Result<Response, HttpError> {
-        let (passwords, session) = (self.context.service.passwords(), &self.caller.session);
+        let session = &self.caller.session;
         let NewPassword { new, old, token, data } = form;
         match (old, token, data) {
             (Some(old), None, None) => {
                 self.charge_account(&self.caller.principal.name)?;
                 let stored = self.check_password(old, self.stored().password_of_session(session).await?).await?;
-                self.stored()
-                    .change_password(session, &stored, &passwords.hash(self.caller.class(), new).await?)
-                    .await?;
+                self.stored().change_password(session, &stored, &self.hash("new", new).await?).await?;
                 self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
             (None, None, None) => {
                 self.charge_account(&self.caller.principal.name)?;
-                self.stored().set_first_password(session, &passwords.hash(self.caller.class(), new).await?).await?;
+                self.stored().set_first_password(session, &self.hash("new", new).await?).await?;
                 self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
             (None, Some(token), data) => {
                 let token = self.mailed_token(&token)?;
-                let hash = passwords.hash(self.caller.class(), new).await?;
+                let hash = self.hash("new", new).await?;
                 let reset =
                     self.stored().reset_password_with_data(token, &hash, data.as_deref().map(RawValue::get)).await;
                 Ok(self.signed_in("password.reset", &reset.map_err(|abort| self.token_refused(abort))?))
@@ -262,6 +260,15 @@ impl Accounts<'_> {
         // The parser would also fill a struct from an array.
         let form = serde_json::from_slice(&body).ok().filter(|_| body.trim_ascii_start().starts_with(b"{"));
         form.ok_or_else(T::misshapen)
+    }
+
+    /// Hashes the new password in this member of the form.
+    async fn hash(&self, member: &str, password: Secret) -> Result<Secret, ApiError> {
+        let hashed = self.context.service.passwords().hash(self.caller.class(), password).await;
+        hashed.map_err(|failure| match failure.code {
+            Code::BadUserInput => failure.with("inputPath", vec![member]),
+            _ => failure,
+        })
     }
 
     async fn check_password(

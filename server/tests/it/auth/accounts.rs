@@ -86,6 +86,10 @@ fn malformed_forms_are_refused_without_quoting_them() {
         let message = refused(&post(route, body), 400, "BAD_USER_INPUT");
         assert!(!message.contains(PASSWORD) && !message.contains("987"), "{message}");
     }
+    assert_eq!(
+        post("sign-up", login(ADA, "short")).json()["errors"][0]["extensions"]["inputPath"],
+        json!(["password"])
+    );
     assert_eq!(post("sign-in", login(ADA, &"x".repeat(70_000))).status, 413);
     assert_eq!(app.request("POST", "/auth/sign-in", &[("content-type", "text/plain")], b"{}").status, 415);
     assert_eq!(app.get("/auth/sign-out", None).status, 405);
