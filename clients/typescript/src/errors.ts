@@ -31,6 +31,13 @@ export type ErrorCode =
   | 'UNAVAILABLE'
   | 'UNIQUE_VIOLATION';
 
+/** A constraint that a write has broken. */
+export interface Violation {
+  code: Extract<ErrorCode, `${string}_VIOLATION`>;
+  /** Those of its fields that the caller's API has, which may be none. */
+  fields: string[];
+}
+
 /** One member of a response's `errors`. */
 export interface ResponseError {
   message: string;
@@ -46,6 +53,8 @@ export interface ResponseError {
     inputPath?: (string | number)[];
     /** With `REJECTED`: the first argument of the function's `tx.fail`. */
     reason?: string;
+    /** With `FUNCTION_FAILED`: the constraint at which the function has failed. */
+    cause?: Violation;
     retryAfterMs?: number;
     [member: string]: unknown;
   };
@@ -66,6 +75,12 @@ export class VivariumError extends Error {
   ) {
     super(errors.map(error => error.message).join('\n'));
     this.code = errors[0].extensions.code;
+  }
+
+  /** The constraint of the first error, whether the write itself or a function has broken it. */
+  get violation(): Violation | undefined {
+    const { code, fields = [], cause } = this.errors[0].extensions;
+    return code.endsWith('_VIOLATION') ? ({ code, fields } as Violation) : cause;
   }
 }
 

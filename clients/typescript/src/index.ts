@@ -2,7 +2,14 @@ export type { SessionStorage, SignedIn, User } from './account.js';
 export type { Auth, Credentials, Entered, Methods, NewUser, ProviderOptions, ProviderResult } from './auth-types.js';
 export { type Client, connect, type RequestOptions } from './client.js';
 export type { Document, ResultOf, VariablesOf } from './document.js';
-export { type ErrorCode, NetworkError, OutcomeUnknownError, type ResponseError, VivariumError } from './errors.js';
+export {
+  type ErrorCode,
+  NetworkError,
+  OutcomeUnknownError,
+  type ResponseError,
+  type Violation,
+  VivariumError,
+} from './errors.js';
 export type {
   ListResult,
   LiveListOptions,

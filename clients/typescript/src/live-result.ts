@@ -6,8 +6,9 @@ import type { Snapshot, Source } from './live-query.js';
 import type { Session } from './session.js';
 import { Cell, isolate } from './store.js';
 
-/** What an optimistic write does to the results of one document with one set of variables. */
+/** What an optimistic write does to the results of one document. */
 export interface Change {
+  /** The target of the results that it changes, or the beginning that their targets share. */
   target: string;
   apply(value: unknown): unknown;
   isInFlight?: boolean;
@@ -67,7 +68,7 @@ export function liveResult(session: Session, target: string, start: Start): Live
       publish();
     },
     take(offered) {
-      const own = [...offered].filter(change => change.target === target);
+      const own = [...offered].filter(change => target.startsWith(change.target));
       for (const change of own) {
         const { version } = change;
         changes.add(change);

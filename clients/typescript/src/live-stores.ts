@@ -91,8 +91,11 @@ export function listStore<Node>(stores: Stores, document: AnyDocument, given: un
 
 /** Shows the changes of a write, until it has failed or the results include it. */
 export function showChanges({ results, pending }: Stores, updates: readonly Optimistic<Document>[]): Progress {
-  const changes = updates.map(([document, variables, apply]): Change => {
-    const target = keyOf(document, variables);
+  const changes = updates.map((update): Change => {
+    const [document, variables] = update;
+    const apply = update.length === 3 ? update[2] : update[1];
+    // All keys of a document begin alike.
+    const target = update.length === 3 ? keyOf(document, variables) : keyOf(document, {}).slice(0, -'{}]'.length);
     const toNodes = (list: ListResult<unknown>) => ({ ...list, nodes: apply(list.nodes) });
     return isPaged(textOf(document)) ? { target: `list${target}`, apply: toNodes } : { target, apply };
   });

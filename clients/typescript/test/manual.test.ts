@@ -131,14 +131,19 @@ test('urql commits once and joins pages without a warning', async t => {
   assert.equal(warn.mock.callCount(), 0);
 });
 
-test('Relay compiles with the types of scalars, and commits once', async t => {
+test('Relay compiles with the types of scalars, commits once, and subscribes', async t => {
   write('relay.config.json', blocks(MANUAL, 'json'));
-  write('schema.graphql', await (await fetch(`${server.origin}/schema.graphql`)).text());
+  mkdirSync(join(project, 'vivarium'));
+  write('vivarium/api.graphql', await (await fetch(`${server.origin}/schema.graphql`)).text());
   write('src/Stock.ts', `graphql\`${ADD_STOCK}\`;`);
+  write('src/Live.ts', `graphql\`${LIVE_STOCK.replace('subscription', 'subscription LiveSubscription')}\`;`);
   run(resolve('node_modules/.bin/relay-compiler'), ['--noWatchman']);
   const artifact = join(project, 'src/__generated__/StockMutation.graphql');
   assert.match(readFileSync(`${artifact}.ts`, 'utf8'), /readonly price: string;/);
-  run(resolve('node_modules/.bin/tsc'), ['--ignoreConfig', '--noCheck', '--module', 'NodeNext', `${artifact}.ts`]);
+  const live = join(project, 'src/__generated__/LiveSubscription.graphql');
+  const sources = [`${artifact}.ts`, `${live}.ts`];
+  run(resolve('node_modules/.bin/tsc'), ['--ignoreConfig', '--noCheck', '--module', 'NodeNext', ...sources]);
+  const { default: subscription } = await import(pathToFileURL(`${live}.js`).href);
   const { default: mutation } = await import(pathToFileURL(`${artifact}.js`).href);
 
   const [{ relay }, before] = [await clients(t), await stock()];
@@ -146,6 +151,12 @@ test('Relay compiles with the types of scalars, and commits once', async t => {
     Relay.commitMutation(relay, { mutation, variables: {}, onCompleted, onError }),
   );
   assert.equal(await stock(), before + 1);
+
+  const shown = await new Promise<unknown>((onNext, onError) => {
+    const running = Relay.requestSubscription(relay, { subscription, variables: {}, onNext, onError });
+    t.after(() => running.dispose());
+  });
+  assert.equal((shown as Stock).product.stock, before + 1);
 });
 
 test('Apollo Client and urql share a socket, and their operations outlast a restart', async t => {

@@ -152,6 +152,22 @@ test('an optimistic change is undone if its write fails, or changes nothing', as
   await reaches(state => shown(state) === '');
 });
 
+test('an optimistic change without variables shows in all stores of its document, and in no other', async t => {
+  const db = open();
+  const other = String(Posts).replace('100', '99') as typeof Posts;
+  const stores = [
+    db.live(Posts, { room: 'left' }),
+    db.live(Posts, { room: 'right' }),
+    db.live(other, { room: 'left' }),
+  ];
+  await Promise.all(stores.map(store => record(t, store).reaches(state => state.data)));
+  const all = () => stores.map(store => shown(store.get()));
+  const refused = db.request(Send, { room: 'left', text: 'refused' }, { optimistic: [[Posts, adding('a')]] });
+  assert.deepEqual(all(), ['a', 'a', '']);
+  await assert.rejects(refused, { violation: { code: 'CHECK_VIOLATION', fields: ['text'] } });
+  assert.deepEqual(all(), ['', '', '']);
+});
+
 test('a list that starts while a write waits shows it, on top of its pages', async t => {
   const network = new Network();
   const db = open({ fetch: network.fetch, ordered: true });

@@ -34,9 +34,12 @@ export function useTypes() {
       optimistic: [
         [Paged, { id: '' }, nodes => [{ id: 'pending', text: nodes[0]?.text ?? '' }, ...nodes]],
         [Count, {}, ({ count }) => ({ count: count + 1 })],
+        [Paged, nodes => nodes.filter(node => node.text)],
       ],
     },
   ) satisfies Promise<{ id: string }>;
+  // @ts-expect-error: the result has another type
+  db.request(Send, { text: '' }, { optimistic: [[Count, () => ({ count: '' })]] });
   // @ts-expect-error: the node lacks a field
   db.request(Send, { text: '' }, { optimistic: [[Paged, { id: '' }, nodes => [{ id: '' }, ...nodes]]] });
   // @ts-expect-error: the variable has another type
