@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import http2 from 'node:http2';
+import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { ApolloClient, gql, InMemoryCache } from '@apollo/client';
 import { fetchExchange, Client as Urql } from '@urql/core';
-import { type Client, connect, type Options, VivariumError } from '@vivarium-db/client';
+import { type Client, connect, type Options, type ResponseError, VivariumError } from '@vivarium-db/client';
 import UploadHttpLink from 'apollo-upload-client/UploadHttpLink.mjs';
 import { vivarium } from '../../../server/tests/clients/src/server.js';
 import { startServer } from './notes.js';
@@ -15,6 +17,8 @@ type Added = { createDocs: { docs: { file: Stored }[]; commit: { version: string
 const Add = `mutation ($docs: [DocCreate!]!) {
   createDocs(data: $docs) { docs { file { url name type } } commit { version } }
 }`;
+
+const ME = JSON.stringify({ query: '{ me { id } }' });
 
 const server = await startServer(undefined, 'test/files.graphql');
 after(() => server.stop());
@@ -80,4 +84,30 @@ test('URLs share one token, which is that of the current user', async t => {
   await db.auth.signUp(newUser());
   assert.equal((await fetch(await db.fileUrl(file))).status, 404);
   await assert.rejects(connect({ url: server.origin, token: 'wrong' }).fileUrl(file), VivariumError);
+});
+
+test('over HTTP/2, six small uploads arrive at once, but not six of any size', async t => {
+  const { token } = (await connect({ url: server.origin }).auth.signUp(newUser())) as { token: string };
+  const connection = http2.connect(server.origin);
+  t.after(() => connection.destroy());
+  const form = new FormData();
+  form.set('operations', JSON.stringify({ query: Add, variables: { docs: [{ file: null }] } }));
+  form.set('map', '{ "0": ["variables.docs.0.file"] }');
+  form.set('0', note('a'));
+  const encoded = new Response(form);
+  const body = Buffer.from(await encoded.arrayBuffer());
+  const headers = { ':method': 'POST', ':path': '/graphql', authorization: `Bearer ${token}` };
+  const type = encoded.headers.get('content-type') ?? '';
+  const codes = async (length: object) => {
+    const uploads = Array.from({ length: 6 }, () =>
+      connection.request({ ...headers, ...length, 'content-type': type }),
+    );
+    // The server begins those before it answers a later request.
+    await json(connection.request({ ...headers, 'content-type': 'application/json' }).end(ME));
+    const results = await Promise.all(uploads.map(upload => json(upload.end(body))));
+    return new Set((results as { errors?: ResponseError[] }[]).map(({ errors }) => errors?.[0]?.extensions.code));
+  };
+  assert.deepEqual(await codes({ 'content-length': body.length }), new Set([undefined]));
+  // An upload of unknown length counts as the largest.
+  assert.deepEqual(await codes({}), new Set([undefined, 'RATE_LIMITED']));
 });
