@@ -23,18 +23,18 @@ struct Corrected<'q>(&'q Term, usize);
 
 /// The matches of a search: the position of each record with its score, best first. `records` are those that the caller
 /// may read and that pass the filter, ascending by id, each with the searched fields.
-/// A word is a typo if none of the records in `wider` has it.
+/// A word is a typo if none of the records in `wider` has it, or at most 20 and 50 times as many have only a neighbour.
 pub fn rank(search: &Search, records: &[Vec<Text<'_>>], wider: &[Vec<Text<'_>>]) -> Vec<(usize, f64)> {
     let Some(fields) = records.first() else { return Vec::new() };
     let query = Query::parse(&search.text, &Vec::from_iter(fields.iter().map(|it| it.is_english)), Some(search.prefix));
     let terms = correct(&query, if search.typos { 4 } else { 0 }, wider);
-    // By record, then by term, then by field: the words that are the term, and those that are similar to it.
+    // By record, then by term, then by field: the words that are the term, those that are similar to it, and its corrections.
     let of_term = |term: &Corrected<'_>, fields: &Analysed<'_>| Vec::from_iter(fields.iter().map(|it| term.count(it)));
     let counts = Vec::from_iter(
         analyse(records).iter().map(|fields| Vec::from_iter(terms.iter().map(|term| of_term(term, fields)))),
     );
-    let has = |record: usize, term: usize| counts[record][term].iter().any(|count| *count != [0, 0]);
-    let is_in = |record: usize, field: usize| counts[record].iter().any(|term| term[field] != [0, 0]);
+    let has = |record: usize, term: usize| counts[record][term].iter().any(|count| *count != [0; 3]);
+    let is_in = |record: usize, field: usize| counts[record].iter().any(|term| term[field] != [0; 3]);
     let candidates = Vec::from_iter((0..records.len()).filter(|record| (0..terms.len()).any(|it| has(*record, it))));
     let mean = |field: usize| {
         let mut classes = BTreeMap::new();
@@ -53,7 +53,7 @@ pub fn rank(search: &Search, records: &[Vec<Text<'_>>], wider: &[Vec<Text<'_>>])
         }
         let mut score = 0.0;
         for term in (0..terms.len()).filter(|term| has(record, *term)) {
-            let kind = usize::from(counts[record][term].iter().all(|count| count[0] == 0));
+            let kind = (0..2).find(|kind| counts[record][term].iter().any(|count| count[*kind] > 0)).unwrap_or(2);
             let mut tf = 0.0;
             for (field, count) in counts[record][term].iter().enumerate().filter(|(_, count)| count[kind] > 0) {
                 let length = length(class(records[record][field].length()));
@@ -61,7 +61,9 @@ pub fn rank(search: &Search, records: &[Vec<Text<'_>>], wider: &[Vec<Text<'_>>])
             }
             let df = candidates.iter().filter(|other| has(**other, term)).count() as f64;
             let rarity = libm::log(1.0 + (2.0 * candidates.len() as f64 - df + 0.5) / (df + 0.5));
-            score += rarity * 2.2 * tf / (tf + 1.2) * (terms[term].0.repeats * [1.0, 0.5][kind]);
+            let Corrected(typed, edits) = terms[term];
+            let lead = if edits > 0 && kind < 2 { rarity * 2.2 * 0.5 * typed.repeats } else { 0.0 };
+            score += rarity * 2.2 * tf / (tf + 1.2) * (typed.repeats * [1.0, 0.5, 0.5][kind]) + lead;
         }
         hits.push((record, score));
     }
@@ -81,16 +83,31 @@ fn analyse<'r>(records: &'r [Vec<Text<'r>>]) -> Vec<Analysed<'r>> {
 /// Corrects at most `left` terms.
 fn correct<'q>(query: &'q Query, mut left: usize, records: &[Vec<Text<'_>>]) -> Vec<Corrected<'q>> {
     let analysed = LazyCell::new(|| analyse(records));
-    let is_missing = |term: &Corrected<'_>| analysed.iter().flatten().all(|field| term.count(field) == [0, 0]);
+    let is_missing = |term: &Corrected<'_>| analysed.iter().flatten().all(|field| term.count(field) == [0; 3]);
+    let having =
+        |term: &Corrected<'_>| analysed.iter().filter(|it| it.iter().any(|field| term.count(field) != [0; 3])).count();
+    let may_be_typo = |term: &Term| {
+        let word = &term.word.folded;
+        !term.is_literal && !term.is_stop_word && !word.chars().any(char::is_numeric) && word.chars().count() >= 4
+    };
     let mut terms = Vec::new();
     for term in &query.terms {
         let (word, mut edits) = (&term.word.folded, 0);
-        let is_plain = !term.is_literal && !term.is_stop_word && !word.chars().any(char::is_numeric);
-        if left > 0 && is_plain && word.chars().count() >= 4 && is_missing(&Corrected(term, 0)) {
+        if left > 0 && may_be_typo(term) && is_missing(&Corrected(term, 0)) {
             left -= 1;
             edits = if word.chars().count() >= 8 && is_missing(&Corrected(term, 1)) { 2 } else { 1 };
         }
         terms.push(Corrected(term, edits));
+    }
+    for term in terms.iter_mut().filter(|term| term.1 == 0 && may_be_typo(term.0)) {
+        if left == 0 {
+            break;
+        }
+        let own = having(term);
+        if own <= 20 {
+            left -= 1;
+            term.1 = usize::from(having(&Corrected(term.0, 1)) - own >= 50 * own);
+        }
     }
     terms
 }
@@ -114,7 +131,7 @@ fn order_factor(query: &Query, terms: &[Corrected<'_>], fields: &[Text<'_>]) -> 
 }
 
 impl Corrected<'_> {
-    /// 0 for a form of the term, and 1 for a similar word. No word of the tests mixes alphabets.
+    /// 0 for a form of the term, 1 for a similar word, and 2 for a correction. No word of the tests mixes alphabets.
     fn kind(&self, word: &Word, field: &Text<'_>) -> Option<usize> {
         let Corrected(term, edits) = *self;
         if term.is_stop_word && field.is_english {
@@ -129,11 +146,11 @@ impl Corrected<'_> {
             let distances = distances(&typed, &other);
             distances[if term.is_prefix { 0 } else { other.len() }..].iter().any(|distance| *distance <= reach)
         };
-        (term.stands_for(word, field) || edits > 0 && is_near()).then_some(1)
+        if term.stands_for(word, field) { Some(1) } else { (edits > 0 && is_near()).then_some(2) }
     }
 
-    fn count(&self, (field, words): &(&Text<'_>, Vec<Word>)) -> [usize; 2] {
-        let mut counts = [0, 0];
+    fn count(&self, (field, words): &(&Text<'_>, Vec<Word>)) -> [usize; 3] {
+        let mut counts = [0; 3];
         words.iter().filter_map(|word| self.kind(word, field)).for_each(|kind| counts[kind] += 1);
         counts
     }

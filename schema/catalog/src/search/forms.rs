@@ -24,8 +24,10 @@ pub struct WordRange {
 pub enum Likeness {
     /// The word itself, in any form.
     Same,
-    /// A completion, a correction, an alias or a synonym.
+    /// A completion, an alias or a synonym.
     Similar,
+    /// A word that the term may be a typo of.
+    Corrected,
 }
 
 /// The words that a term stands for in one language.

@@ -62,7 +62,12 @@ impl Search {
             let frequency: f64 = best.chunk_by(|one, next| one.field == next.field).map(of_field).sum();
             let is_whole = likeness == Likeness::Same || self.query.analyzer.is_first();
             let weight = f64::from(self.query.terms[term].repeats) * if is_whole { 1.0 } else { SIMILAR_SHARE };
-            statistics.rarities[term] * 2.2 * frequency / (frequency + 1.2) * weight
+            let score = statistics.rarities[term] * 2.2 * frequency / (frequency + 1.2) * weight;
+            if statistics.edits[term] == 0 || likeness == Likeness::Corrected || self.query.analyzer.is_first() {
+                return score;
+            }
+            // A record with the word as it was typed gains more than any correction can score.
+            score + statistics.rarities[term] * 2.2 * SIMILAR_SHARE * f64::from(self.query.terms[term].repeats)
         };
         let hits = by_record(postings).filter(|record| self.has_enough(record));
         hits.map(|record| (record[0].id, by_term(record).map(of_term).sum())).collect()

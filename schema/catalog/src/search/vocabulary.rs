@@ -62,6 +62,17 @@ impl Search {
         (0..self.terms()).filter(is_typo).collect()
     }
 
+    /// The terms that are not corrected, but may be if they prove to be far rarer than the words one edit away.
+    pub fn doubtful_terms(&self, vocabulary: &Vocabulary) -> Vec<usize> {
+        if !self.looks_for_typos_widely() || vocabulary.corrections_left() == 0 {
+            return Vec::new();
+        }
+        let may_be_typo = |term: &usize| {
+            vocabulary.edits(*term) == 0 && Variants::exist(&self.query.terms[*term], self.query.analyzer, 1)
+        };
+        (0..self.terms()).filter(may_be_typo).collect()
+    }
+
     /// Lets the first of these terms also stand for the words that many edits away. Returns those terms.
     pub fn correct_first(&self, vocabulary: &mut Vocabulary, mut terms: Vec<usize>, edits: u8) -> Vec<usize> {
         terms.truncate(CORRECTIONS_MAX);
@@ -114,13 +125,18 @@ impl Vocabulary {
     pub fn likeness(&self, field: usize, term: usize, word: &Spelling) -> Option<Likeness> {
         let (own, synonyms) = self.forms[field][term].split_first()?;
         let is_variant = || self.variants[term].as_ref().is_some_and(|variants| variants.has(&word.folded));
-        let is_similar = || is_variant() || synonyms.iter().any(|forms| forms.has(word));
-        own.likeness(word).or_else(|| is_similar().then_some(Likeness::Similar))
+        let as_synonym = || synonyms.iter().any(|forms| forms.has(word)).then_some(Likeness::Similar);
+        own.likeness(word).or_else(as_synonym).or_else(|| is_variant().then_some(Likeness::Corrected))
     }
 
     /// The number of edits by which a term is corrected.
     pub fn edits(&self, term: usize) -> u8 {
         self.variants[term].as_ref().map_or(0, Variants::edits)
+    }
+
+    /// How many more of its terms may be corrected.
+    pub fn corrections_left(&self) -> usize {
+        CORRECTIONS_MAX.saturating_sub(self.variants.iter().flatten().count())
     }
 
     /// An estimate of its memory.

@@ -3,6 +3,8 @@
 use super::*;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use vivarium_oracle::ranking::{Search, rank};
+use vivarium_oracle::text::Text;
 use vivarium_schema::catalog::Catalog;
 use vivarium_storage::engine::FeatureLevel;
 
@@ -14,6 +16,7 @@ const ITEMS: &str = r#"
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "search::typing::";
+        one_record_ends_a_correction: "a_word_that_is_far_rarer_than_its_neighbour_is_corrected_after_its_own_records",
         filter_makes_a_typo: "typos_are_decided_without_the_filter_and_reported",
     }
 }
@@ -104,6 +107,38 @@ async fn typos_are_decided_without_the_filter_and_reported() {
         let list = format!("items({arguments}) {{ count: totalCount typos: corrections {{ was: word will: to }} }}");
         assert_eq!(read(db, &list).await, expected, "{arguments}");
     }
+}
+
+#[tokio::test]
+async fn a_word_that_is_far_rarer_than_its_neighbour_is_corrected_after_its_own_records() {
+    let long = format!("selling my iphnoe{}", " very".repeat(60));
+    let names = [vec![long.as_str()], vec!["iPhone"; 50]].concat();
+    let Host { main: db, .. } = &items(ITEMS, &names).await;
+    let found = async |arguments: &str| {
+        read(db, &format!("items({arguments}, first: 1) {{ totalCount nodes {{ shelf }} corrections {{ to }} }}")).await
+    };
+    let typo = r#"search: { text: "iphnoe" }"#;
+    assert_eq!(found(typo).await, "51 0 iphone");
+    assert_eq!(found(&format!("{typo}, where: {{ shelf: {{ lt: 3 }} }}")).await, "3 0 iphone");
+    assert_eq!(found(r#"search: { text: "iphnoe", typos: false }"#).await, "1 0");
+    assert_eq!(found(r#"search: { text: "iphone" }"#).await, "50 1");
+    let cursor = read(db, &format!("items({typo}, first: 1) {{ pageInfo {{ endCursor }} }}")).await;
+    assert_eq!(found(&format!("{typo}, after: {cursor:?}")).await, "51 1 iphone");
+
+    let search =
+        Search { text: "iphnoe".to_owned(), needs_all_words: false, prefix: false, typos: true, weights: vec![1.0] };
+    let texts = Vec::from_iter(names.iter().map(|name| [name.to_string()]));
+    let records = Vec::from_iter(texts.iter().map(|values| vec![Text { values, is_english: false }]));
+    let expected = rank(&search, &records, &records).into_iter().map(|(at, score)| format!("{score:?} {at}"));
+    let scores = read(
+        db,
+        r#"items(search: { text: "iphnoe", fields: ["name"] }, first: 60) { edges { score node { shelf } } }"#,
+    )
+    .await;
+    assert_eq!(scores, Vec::from_iter(expected).join(" "));
+
+    write(db, "deleteItems(where: { shelf: { eq: 50 } })").await;
+    assert_eq!(found(typo).await, "1 0");
 }
 
 #[tokio::test]
