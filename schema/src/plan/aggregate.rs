@@ -6,7 +6,7 @@ use super::selection::{json_string, location, selected};
 use super::template::Template;
 use super::tree::{Leaf, RecordPlan, Selected, Slot};
 use crate::ApiError;
-use crate::catalog::{Collection, FieldKind};
+use crate::catalog::Collection;
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::FieldAggregate;
 use crate::query::aggregate::add_field_aggregate;
@@ -302,14 +302,14 @@ impl<'d> Builder<'d> {
         for (at, field) in collected.iter().enumerate() {
             let kind = match (field.name(), collection.any_field_named(field.name())) {
                 ("__typename", _) => KeyField::Typename(json_string(&collection.group_values_type())),
-                (_, Some(known)) => match known.kind {
-                    FieldKind::ToOne { target, .. } => {
+                (_, Some(known)) => match known.relation() {
+                    Some((target, _)) => {
                         let target = catalog.collection(target).expect("a catalog resolves its own relations");
                         let record = self.record(target, &field.selections())?;
                         relations.push(RelationPlan { field: known.id, record });
                         KeyField::Record { field: known.id, relation: relations.len() - 1 }
                     }
-                    _ => KeyField::Value { field: known.id, leaf: self.leaf(known) },
+                    None => KeyField::Value { field: known.id, leaf: self.leaf(known) },
                 },
                 (_, None) => return Err(unplanned(field.field())),
             };

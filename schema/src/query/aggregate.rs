@@ -32,10 +32,11 @@ pub struct RequiredStatistics {
 }
 
 impl Aggregate {
-    /// A row for each of the first `limit` groups, in the order of their keys. `None` if a field cannot be grouped by.
+    /// A row for each of the first `limit` groups, in the order of their keys. `None` unless each field is a key
+    /// with one value.
     pub fn grouped_by(fields: &[&Field], limit: usize) -> Option<Aggregate> {
-        let keys =
-            fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
+        let key = |field: &&Field| field.key_form().map(|_| GroupKey::of(field, None)).filter(GroupKey::is_one_value);
+        let keys = fields.iter().map(key).collect::<Option<_>>()?;
         let reordered = vec![None; fields.len()];
         let groups = Some(Grouping {
             having: None,
@@ -124,12 +125,24 @@ pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted
 #[derive(Clone, Debug)]
 pub(crate) struct GroupKey {
     pub(crate) field: FieldId,
+    pub(crate) source: KeySource,
     pub(crate) bucket: Option<Bucket>,
     /// The zone of the buckets of instants; `None` for UTC.
     pub(crate) zone: Option<Zone>,
     /// The key's type, if it is a scalar.
     pub(crate) scalar: Option<Scalar>,
     pub(crate) scale: Option<u32>,
+}
+
+/// Where the values of a key come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeySource {
+    /// The field has one value.
+    Value,
+    /// The field is a list, and a record is in the group of each element.
+    Elements,
+    /// The field is a relation that the record does not hold, and a record is in the group of each visible relative.
+    Relatives,
 }
 
 /// The filter, order and page of the groups.
@@ -178,6 +191,18 @@ impl GroupKey {
     pub(crate) fn of(field: &Field, bucket: Option<Bucket>) -> GroupKey {
         let scalar = if let FieldKind::Scalar(scalar) = field.kind { Some(scalar) } else { None };
         let scale = field.precision.map(|precision| precision.scale);
-        GroupKey { field: field.id, bucket, zone: None, scalar, scale }
+        let source = if field.is_to_many() || field.computed_relation().is_some() {
+            KeySource::Relatives
+        } else if field.list.is_some() {
+            KeySource::Elements
+        } else {
+            KeySource::Value
+        };
+        GroupKey { field: field.id, source, bucket, zone: None, scalar, scale }
+    }
+
+    /// Whether an index entry or a column can have its value.
+    pub(crate) fn is_one_value(&self) -> bool {
+        self.source == KeySource::Value
     }
 }

@@ -4,6 +4,7 @@
 //! a record gets them only for the aggregator that asks.
 
 use super::any_end::EndTest;
+use super::filter_match::ascending;
 use super::fold::Folded;
 use super::follow::Starts;
 use super::gate::Evaluation;
@@ -74,7 +75,7 @@ impl View<'_> {
         Ok(outcomes.into_iter().map(|outcome| outcome.value).collect())
     }
 
-    /// Compiles those of `fields` that are derived.
+    /// Compiles those of `fields` that are derived values.
     pub(crate) fn derivations(
         &mut self,
         collection: CollectionId,
@@ -82,7 +83,8 @@ impl View<'_> {
     ) -> Result<Vec<Derivation>, TransactionError> {
         let (catalog, collection) = (self.catalog, self.collection(collection));
         let mut derivations = Vec::new();
-        for field in collection.derived.iter().filter(|field| fields.contains(&field.id)) {
+        for field in collection.derived.iter().filter(|field| fields.contains(&field.id) && field.relation().is_none())
+        {
             derivations.push(self.compute(|| Derivation::of(catalog, collection, field))??);
         }
         Ok(derivations)
@@ -109,6 +111,27 @@ impl View<'_> {
                 }
                 record.set_field(derivation.field.id, outcome.value)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Gives records the ids of their visible relatives, as a list in the field of the relation, for an aggregator.
+    /// Their memory is added to `held`.
+    pub(crate) async fn fill_relatives(
+        &mut self,
+        field: FieldId,
+        route: &Route,
+        records: &mut [Record],
+        held: &mut usize,
+    ) -> Result<(), TransactionError> {
+        let ids = ascending(records.iter().map(|record| record.id).collect());
+        let lists = self.unless_mutant(mutant("groups-show-hidden-relatives")).follow(route, &ids).await?;
+        for record in records {
+            let relatives = &lists[ids.partition_point(|id| *id < record.id)];
+            // The ids are held in their list and in the copy of the document.
+            self.hold_bytes(held, record.bytes().len()).await?;
+            self.hold_ids(held, 3 * relatives.len()).await?;
+            record.set_field(field, Value::List(relatives.iter().copied().map(Value::Uuid).collect()))?;
         }
         Ok(())
     }

@@ -44,7 +44,7 @@ impl View<'_> {
     }
 
     /// Waits for the memory of so many more bytes.
-    pub(super) async fn hold_bytes(&mut self, held: &mut usize, more: usize) -> Result<(), TransactionError> {
+    pub(crate) async fn hold_bytes(&mut self, held: &mut usize, more: usize) -> Result<(), TransactionError> {
         let portions = *held / meter::UNCOUNTED_BYTES;
         *held += more;
         if *held / meter::UNCOUNTED_BYTES > portions { self.hold_all(*held).await } else { Ok(()) }

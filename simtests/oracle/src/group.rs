@@ -1,4 +1,5 @@
 //! Grouping: keys, time buckets, `having`, and the order of groups. Null is a key like any other.
+//! A record is in the group of each element of a list or a to-many relation, and in that of null if there is none.
 
 use crate::aggregate::{Column, canonical};
 use crate::logic::{Truth, and, not, or};
@@ -68,6 +69,7 @@ pub struct Group<R> {
 }
 
 /// The value of one key field.
+#[derive(Clone)]
 pub struct GroupKey {
     /// The field's name.
     pub field: String,
@@ -81,12 +83,11 @@ impl GroupBy {
     pub fn groups<R: Record>(&self, records: &[R]) -> Vec<Group<R>> {
         let mut groups: Vec<Group<R>> = Vec::new();
         for &record in records {
-            let keys = Vec::from_iter(
-                self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket, self.time_zone)),
-            );
-            match groups.iter_mut().find(|group| compare_keys(&group.keys, &keys).is_eq()) {
-                Some(group) => group.records.push(record),
-                None => groups.push(Group { keys, records: vec![record] }),
+            for keys in self.keys_of(record) {
+                match groups.iter_mut().find(|group| compare_keys(&group.keys, &keys).is_eq()) {
+                    Some(group) => group.records.push(record),
+                    None => groups.push(Group { keys, records: vec![record] }),
+                }
             }
         }
         groups.retain(|group| self.having.as_ref().is_none_or(|having| having.evaluate(&group.records) == Some(true)));
@@ -96,6 +97,30 @@ impl GroupBy {
             first_difference(orderings).then_with(|| compare_keys(&one.keys, &other.keys))
         });
         groups.into_iter().skip(self.offset.unwrap_or(0)).take(self.first.unwrap_or(PAGE_SIZE)).collect()
+    }
+
+    /// The keys of each group of a record.
+    fn keys_of<R: Record>(&self, record: R) -> Vec<Vec<GroupKey>> {
+        let mut all: Vec<Vec<GroupKey>> = vec![Vec::new()];
+        for (field, bucket) in &self.by {
+            let mut values = match record.field(field) {
+                FieldValue::List(elements) => elements,
+                FieldValue::ToMany(targets) => targets.into_iter().map(FieldValue::Object).collect(),
+                one => vec![one],
+            };
+            if values.is_empty() {
+                values.push(FieldValue::Null);
+            }
+            let mut longer = Vec::new();
+            for value in values {
+                let key = GroupKey::new(record, field, value, *bucket, self.time_zone);
+                longer.extend(all.iter().map(|keys| [keys.as_slice(), std::slice::from_ref(&key)].concat()));
+            }
+            longer.sort_by(|one, other| compare_keys(one, other));
+            longer.dedup_by(|one, other| compare_keys(one, other).is_eq());
+            all = longer;
+        }
+        all
     }
 }
 
@@ -124,8 +149,14 @@ impl Having {
 }
 
 impl GroupKey {
-    fn new(record: impl Record, field: &str, bucket: Option<&str>, zone: Option<&str>) -> GroupKey {
-        let (json, comparable) = match (record.field(field), bucket) {
+    fn new<R: Record>(
+        record: R,
+        field: &str,
+        value: FieldValue<R>,
+        bucket: Option<&str>,
+        zone: Option<&str>,
+    ) -> GroupKey {
+        let (json, comparable) = match (value, bucket) {
             (FieldValue::Null, _) => (Json::Null, None),
             (FieldValue::Scalar(time), Some(bucket)) => {
                 let Comparable::Text(text) = &time.comparable else { panic!("{field} is not a date or time") };
@@ -139,7 +170,7 @@ impl GroupKey {
                 (canonical(&value, record.scale(field)), Some(value.comparable.clone()))
             }
             (FieldValue::Object(target), _) => (json!(target.id()), Some(Comparable::Bytes(target.id_sort_key()))),
-            (FieldValue::List(_) | FieldValue::ToMany(_), _) => panic!("{field} cannot be a key"),
+            (FieldValue::List(_) | FieldValue::ToMany(_), _) => panic!("{field} has a list as an element"),
         };
         GroupKey { field: field.to_owned(), json, comparable }
     }

@@ -189,21 +189,25 @@ impl Field {
         }
     }
 
-    /// How records are grouped by the field, if they can be.
+    /// How records are grouped by the field, or by each of its elements, if they can be.
     pub fn key_form(&self) -> Option<KeyForm> {
-        if !self.is_queryable() || self.list.is_some() || self.computed_relation().is_some() {
+        if !self.is_queryable() {
             return None;
         }
         match self.kind {
             FieldKind::Scalar(scalar) => KeyForm::of(scalar),
-            FieldKind::Enum(_) | FieldKind::ToOne { .. } => Some(KeyForm::Same),
-            _ => None,
+            FieldKind::Enum(_)
+            | FieldKind::ToOne { .. }
+            | FieldKind::OneToMany { .. }
+            | FieldKind::ManyToMany { .. } => Some(KeyForm::Same),
+            // The Python client takes a stored relation to one record that is a key for one that the record holds.
+            FieldKind::OneToOne { .. } | FieldKind::Embedded(_) => None,
         }
     }
 
-    /// Whether groups can be sorted by this key: not by references, nor by a field with a reserved name.
+    /// Whether groups can be sorted by this key: not by relations, nor by a field with a reserved name.
     pub fn orders_groups(&self) -> bool {
-        self.key_form().is_some() && !matches!(self.kind, FieldKind::ToOne { .. }) && self.name != COUNT
+        self.key_form().is_some() && self.relation().is_none() && self.name != COUNT
     }
 
     /// `totalSum`, `placedAtMax`: the sort keys for the statistics that the field has.

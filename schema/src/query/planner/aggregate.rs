@@ -63,8 +63,8 @@ impl AggregatePlan {
         let is_masked = |id: &FieldId| {
             collection.field(*id).and_then(Field::relation).is_some_and(|(target, _)| planner.may_dangle(target, None))
         };
-        let covering =
-            AccessPath::covering(planner, collection, requirements, &fields).filter(|_| !fields.iter().any(is_masked));
+        let may_cover = keys.iter().all(GroupKey::is_one_value) && !fields.iter().any(is_masked);
+        let covering = AccessPath::covering(planner, collection, requirements, &fields).filter(|_| may_cover);
         let fetching = Paths::new(planner, collection, requirements);
         let covering = covering.filter(|covering| covering.cost <= fetching.first.cost && !has_nodes);
         let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
@@ -86,6 +86,11 @@ impl AggregatePlan {
     /// The selections of each group's records. They need a pass over the records.
     pub(crate) fn nodes(&self) -> &[GroupNodes] {
         self.groups.as_ref().map_or(&[], |groups| &groups.nodes)
+    }
+
+    /// Whether each record is in exactly one group, which its own values tell.
+    pub(crate) fn has_plain_keys(&self) -> bool {
+        self.keys.iter().all(GroupKey::is_one_value)
     }
 
     /// Whether it needs no pass over the records.

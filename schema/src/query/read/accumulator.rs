@@ -31,13 +31,32 @@ pub(super) struct AggregateBudget {
     group_bytes: usize,
     /// A copy of the operation's budget, in which the keys of the groups count too.
     memory: MemoryBudget,
+    /// What records that are in several groups have cost, and the view has not been told yet.
+    pub(super) owed: Owed,
+    /// The memory of their groups that the view has been told.
+    pub(super) held_bytes: usize,
+}
+
+/// Work and memory that have been used, but not yet charged and claimed.
+#[derive(Debug, Default)]
+pub(super) struct Owed {
+    pub(super) steps: usize,
+    pub(super) bytes: usize,
 }
 
 impl AggregateBudget {
     /// The budget for as many groups as the caller has reserved memory for. Default: those of a GraphQL operation.
     pub(super) fn new(groups_max: Option<usize>, memory: MemoryBudget) -> AggregateBudget {
         let groups = groups_max.unwrap_or(GROUPS_MAX);
-        AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes: GROUP_BYTES_MAX * groups / GROUPS_MAX, memory }
+        let group_bytes = GROUP_BYTES_MAX * groups / GROUPS_MAX;
+        AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes, memory, owed: Owed::default(), held_bytes: 0 }
+    }
+
+    /// Counts what one more group of a record has cost.
+    pub(super) fn owe(&mut self, more: Owed) -> Result<(), TransactionError> {
+        self.owed.steps += more.steps;
+        self.owed.bytes += more.bytes;
+        Ok(self.memory.keep_bytes(more.bytes)?)
     }
 
     fn take_distinct(&mut self) -> Result<(), TransactionError> {
@@ -157,6 +176,16 @@ impl Accumulator {
             self.compare(encoded);
         }
         self.count_distinct(encoded, budget)
+    }
+
+    /// The memory of the values that it has copied, approximately.
+    pub(super) fn copied_bytes(&self) -> usize {
+        let extremes = self.extremes.as_ref().map_or(0, |(least, greatest)| least.capacity() + greatest.capacity());
+        let distinct = match &self.distinct {
+            Distinct::Kept { last, seen } => last.capacity() + seen.len() * 2 * DISTINCT_BYTES_MAX,
+            Distinct::Unused | Distinct::Sorted { .. } => 0,
+        };
+        extremes + distinct
     }
 
     /// Compares a value by its encoding, which is not null.

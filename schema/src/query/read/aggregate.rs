@@ -1,13 +1,14 @@
 //! Feeds a select's aggregators: from a covering index, from columns, or else from the records.
 
-use super::accumulator::AggregateBudget;
+use super::accumulator::{AggregateBudget, Owed};
 use super::fetch::Fetch;
 use super::groups::Aggregator;
 use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
 use super::{BATCH, Reader};
 use crate::TransactionError;
-use crate::filter::Derivation;
+use crate::filter::{Derivation, Route};
+use crate::query::aggregate::KeySource;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
@@ -22,6 +23,8 @@ use vivarium_storage::{DocumentId, FieldId, KeyRange, key};
 const ENTRIES: usize = 5_000;
 /// Maximum entries per read, over all parents.
 const ENTRIES_AT_ONCE: usize = 1_000_000;
+/// The steps that records in several groups may take before they are charged: those of about a thousand groups.
+const OWED_STEPS_MAX: usize = 100_000;
 
 /// The records of a pass, and what the aggregators read of them.
 #[derive(Clone, Copy)]
@@ -31,6 +34,8 @@ struct Pass<'p> {
     fields: &'p [FieldId],
     /// Those of the fields that are derived.
     derivations: &'p [Derivation],
+    /// The relations that are keys of groups, and that the records do not hold.
+    relations: &'p [(FieldId, Route)],
 }
 
 impl Reader<'_> {
@@ -75,11 +80,13 @@ impl Reader<'_> {
             let fields: Vec<FieldId> =
                 plans.iter().flat_map(|plan| fields_to_read(&plan.keys, &plan.aggregations)).collect();
             let derivations = self.view.derivations(first.access_path.collection, &fields)?;
+            let relations = self.key_relations(plans)?;
             let pass = Pass {
                 access_path: &first.access_path,
                 alternatives: &first.alternatives,
                 fields: &fields,
                 derivations: &derivations,
+                relations: &relations,
             };
             match hits {
                 Some(hits) => Box::pin(self.aggregate_hits(pass, hits, &mut aggregators, &mut budget)).await?,
@@ -99,6 +106,36 @@ impl Reader<'_> {
             Ok(AggregateRows { of: of.clone(), aggregated, totals })
         };
         self.view.compute(|| aggregators.into_iter().map(finish).collect())?
+    }
+
+    /// Compiles the relations that the keys of groups follow.
+    fn key_relations(&mut self, plans: &[AggregatePlan]) -> Result<Vec<(FieldId, Route)>, TransactionError> {
+        let catalog = self.view.catalog();
+        let mut relations: Vec<(FieldId, Route)> = Vec::new();
+        for plan in plans {
+            for key in plan.keys.iter().filter(|key| key.source == KeySource::Relatives) {
+                let collection = self.view.collection(plan.access_path.collection);
+                let field = collection.any_field(key.field).expect("a plan is used with its own catalog");
+                if relations.iter().all(|(known, _)| *known != key.field) {
+                    relations.push((key.field, self.view.compute(|| Route::of_field(catalog, collection, field))??));
+                }
+            }
+        }
+        Ok(relations)
+    }
+
+    /// Charges what the records that were fed since the last call owe, and ranks them among the nodes of their groups.
+    async fn settle(
+        &mut self,
+        aggregates: &mut [Vec<Aggregator<'_>>],
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        let Owed { steps, bytes } = std::mem::take(&mut budget.owed);
+        if steps > 0 {
+            self.view.hold_bytes(&mut budget.held_bytes, bytes).await?;
+            self.view.charge(steps).await?;
+        }
+        self.rank_nodes(aggregates).await
     }
 
     /// Feeds the one record of a select to the aggregator of each parent.
@@ -240,15 +277,19 @@ impl Reader<'_> {
     }
 
     /// The matching records of the next batch; `None` after the last batch. Of the fields of the pass, they have the
-    /// derived ones, and null in references to hidden records.
+    /// derived ones, their relatives, and null in references to hidden records.
     async fn aggregate_inputs(
         &mut self,
-        Pass { access_path, fields, derivations, .. }: Pass<'_>,
+        Pass { access_path, fields, derivations, relations, .. }: Pass<'_>,
         fetch: &mut Fetch<'_>,
     ) -> Result<Option<Vec<Record>>, TransactionError> {
         let Some(mut records) = self.fetch_matching(fetch).await? else { return Ok(None) };
         if !derivations.is_empty() {
             Box::pin(self.view.fill_derived(derivations, &mut records)).await?;
+        }
+        let mut held = 0;
+        for (field, route) in relations {
+            Box::pin(self.view.fill_relatives(*field, route, &mut records, &mut held)).await?;
         }
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
@@ -268,8 +309,11 @@ impl Reader<'_> {
             while let Some(records) = self.aggregate_inputs(pass, &mut fetch).await? {
                 for record in records {
                     aggregates.iter_mut().try_for_each(|each| each[parent].record(&record, budget))?;
+                    if budget.owed.steps > OWED_STEPS_MAX {
+                        self.settle(aggregates, budget).await?;
+                    }
                 }
-                self.rank_nodes(aggregates).await?;
+                self.settle(aggregates, budget).await?;
             }
         }
         Ok(())
@@ -305,8 +349,11 @@ impl Reader<'_> {
                         if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
                             add(aggregates, *parent, &matched[at], budget)?;
                         }
+                        if budget.owed.steps > OWED_STEPS_MAX {
+                            self.settle(aggregates, budget).await?;
+                        }
                     }
-                    self.rank_nodes(aggregates).await?;
+                    self.settle(aggregates, budget).await?;
                 }
             }
             return Ok(());
@@ -316,7 +363,7 @@ impl Reader<'_> {
         let mut fetch = loop {
             if let Access::Documents { .. } = path.access {
                 let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
-                if uncovered.iter().all(|each| each.bound.nodes().is_empty())
+                if uncovered.iter().all(|each| each.bound.nodes().is_empty() && each.bound.has_plain_keys())
                     && Box::pin(self.aggregate_columns((path, fields), &mut uncovered, budget)).await?
                 {
                     return Ok(());
@@ -331,8 +378,11 @@ impl Reader<'_> {
         while let Some(records) = self.aggregate_inputs(pass, &mut fetch).await? {
             for record in records {
                 add(aggregates, 0, &record, budget)?;
+                if budget.owed.steps > OWED_STEPS_MAX {
+                    self.settle(aggregates, budget).await?;
+                }
             }
-            self.rank_nodes(aggregates).await?;
+            self.settle(aggregates, budget).await?;
         }
         Ok(())
     }

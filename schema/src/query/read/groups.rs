@@ -1,6 +1,6 @@
 //! The aggregator: assigns records to groups, accumulates them, then filters, sorts and pages the groups.
 
-use super::accumulator::{Accumulator, AggregateBudget, typed};
+use super::accumulator::{Accumulator, AggregateBudget, Owed, typed};
 use super::group_nodes::Leaders;
 use crate::TransactionError;
 use crate::catalog::Statistic;
@@ -20,6 +20,8 @@ use vivarium_storage::{DocumentId, Value, ValueRef};
 
 /// The length of the prefix of every index entry.
 const INDEX_BYTES: usize = 8;
+/// What the meter is charged for one element of a key, and for adding a record to one of its groups, without the bytes.
+const ELEMENT_STEPS: usize = 100;
 
 /// The aggregates of all matching records, or of one group.
 #[derive(Debug)]
@@ -191,7 +193,74 @@ impl<'b> Aggregator<'b> {
     /// Adds a record.
     pub(super) fn record(&mut self, record: &Record, budget: &mut AggregateBudget) -> Result<(), TransactionError> {
         let (bound, document) = (self.bound, record.document());
+        if !bound.has_plain_keys() {
+            return self.record_by_elements(record, budget);
+        }
         let place = self.place_of(bound.keys.iter().map(|key| document.field(key.field)), budget)?;
+        self.add_to_group(place, record, budget)
+    }
+
+    /// Adds a record to the group of each combination of the elements of its keys. They all differ, so the limit on
+    /// groups bounds them.
+    fn record_by_elements(&mut self, record: &Record, budget: &mut AggregateBudget) -> Result<(), TransactionError> {
+        let bound = self.bound;
+        let document = record.document();
+        let mut elements = Vec::with_capacity(bound.keys.len());
+        for (at, key) in bound.keys.iter().enumerate() {
+            elements.push(self.distinct_elements(at, document.field(key.field), budget));
+        }
+        let read = bound.aggregations.iter().filter_map(FieldAggregate::field_to_read);
+        let steps = ELEMENT_STEPS + read.map(|field| ELEMENT_STEPS + document.field(field).size()).sum::<usize>();
+        let mut chosen = vec![0; elements.len()];
+        loop {
+            self.key.clear();
+            elements.iter().zip(&chosen).for_each(|(all, at)| self.key.extend_from_slice(&all[*at]));
+            let known = self.groups.len();
+            let place = self.assign_group(budget)?;
+            let before = if place < known { self.groups[place].bytes() } else { 0 };
+            self.add_to_group(place, record, budget)?;
+            budget.owe(Owed {
+                steps: steps + self.key.len(),
+                bytes: self.groups[place].bytes().saturating_sub(before),
+            })?;
+            let Some(key) = (0..chosen.len()).rfind(|key| chosen[*key] + 1 < elements[*key].len()) else {
+                return Ok(());
+            };
+            chosen[key] += 1;
+            chosen[key + 1..].fill(0);
+        }
+    }
+
+    /// The distinct encodings of the elements of a key's value. An empty list has that of null.
+    fn distinct_elements(&mut self, at: usize, value: ValueRef<'_>, budget: &mut AggregateBudget) -> Vec<Vec<u8>> {
+        let bound = self.bound;
+        let mut values = if let ValueRef::List(items) = value { Vec::from_iter(items.iter()) } else { vec![value] };
+        if values.is_empty() {
+            values.push(ValueRef::Null);
+        }
+        let mut elements = Vec::with_capacity(values.len());
+        for value in values {
+            self.key.clear();
+            self.push_key(at, &bound.keys[at], value);
+            budget.owed.steps += ELEMENT_STEPS + self.key.len();
+            elements.push(self.key.clone());
+        }
+        elements.sort_unstable();
+        if !mutant("repeated-element-counts-twice") {
+            elements.dedup();
+        }
+        elements
+    }
+
+    #[inline]
+    fn add_to_group(
+        &mut self,
+        place: usize,
+        record: &Record,
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        let bound = self.bound;
+        let document = record.document();
         self.groups[place].count += 1;
         if !bound.nodes().is_empty() {
             self.unranked.push((place, record.clone()));
@@ -319,6 +388,14 @@ impl<'b> Aggregator<'b> {
             Some(groups) if groups.is_paged => (page(groups, rows), total),
             _ => (rows, total),
         })
+    }
+}
+
+impl Group {
+    /// Its memory, approximately. The aggregator has a second copy of the key.
+    fn bytes(&self) -> usize {
+        let copied: usize = self.accumulators.iter().map(Accumulator::copied_bytes).sum();
+        size_of::<Group>() + 2 * self.key.len() + size_of_val(self.accumulators.as_slice()) + copied
     }
 }
 

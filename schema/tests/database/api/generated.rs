@@ -32,7 +32,7 @@ fn the_api_keeps_everything_that_an_existing_client_knows() {
 #[test]
 fn the_api_of_the_shop_stays_small() {
     let bytes = generate(include_str!("../../../../examples/shop/schema.graphql")).len();
-    assert!(bytes <= 95_000, "{bytes} bytes");
+    assert!(bytes <= 96_000, "{bytes} bytes");
 }
 
 #[test]

@@ -298,9 +298,7 @@ fn bad_arguments_are_refused_with_their_path() {
                 "{arguments}"
             );
         }
-        for invalid in
-            ["by: { day: HOUR }", "by: { words: true }", "by: { secret: true }", "by: { land: true, at: DAY }"]
-        {
+        for invalid in ["by: { day: HOUR }", "by: { secret: true }", "by: { land: true, at: DAY }"] {
             let query = format!("{{ sales {{ groups({invalid}) {{ aggregate {{ count }} }} }} }}");
             let error = server.error(&query, json!({})).await;
             assert_eq!(error["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED", "{invalid}");

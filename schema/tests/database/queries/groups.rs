@@ -1,7 +1,7 @@
-//! Groups in a time zone, their nodes, and standard deviations.
+//! Groups in a time zone and by the elements of lists, their nodes, and standard deviations.
 
 use crate::access::fixture::{App, INVALID};
-use crate::live::fixture::{Host, Session, TASKS, ask, create, subscribe, update, values};
+use crate::live::fixture::{Host, Session, TASKS, ask, create, delete, subscribe, update, values, write};
 
 const EVENTS: &str =
     "type Event @collection { id: ID! at: DateTime @index on: Date whole: BigInt exact: Decimal real: Float @index }";
@@ -154,10 +154,85 @@ async fn nodes_are_live_and_have_a_past() {
     assert_eq!(values(&past), "a");
 }
 
+const WARES: &str = r#"
+    enum Size { S M L }
+    type Ware @collection @history(retain: "P1D") {
+      id: ID! name: String! @unique @search price: Int colours: [String] @index sizes: [Size!] days: [Date!]
+      shops: [Shop!]! @relation(inverse: "wares")
+    }
+    type Shop @collection @history(retain: "P1D") { id: ID! name: String! @unique wares: [Ware!]! @relation(inverse: "shops") }"#;
+const WARES_DATA: &str = r#"createWares(data: [
+    { name: "wool hat", price: 5, colours: ["red", "blue", "red"], sizes: [L, S], days: ["2026-01-01", "2026-01-02"]
+      shops: { create: { name: "north" } } }
+    { name: "wool sock", price: 2, colours: ["red", null], sizes: [S] }
+    { name: "silk tie", price: 9, colours: [] }
+])"#;
+
+#[test]
+fn a_record_is_once_in_the_group_of_each_element() {
+    let app = App::open(WARES);
+    let admin = app.admin();
+    admin.write(WARES_DATA);
+    let colours = "groups(by: { colours: true }) { key { colours } aggregate { count price { sum } } }";
+    for (arguments, selection, expected) in [
+        ("first: 1", colours, "null 2 11 blue 1 5 red 2 7"),
+        (r#"where: { colours: { has: "blue" } }"#, colours, "blue 1 5 red 1 5"),
+        (r#"search: { text: "wool" }"#, colours, "null 1 2 blue 1 5 red 2 7"),
+        ("first: 1", "groups(by: { days: MONTH }) { key { days } aggregate { count } }", "null 2 2026-01-01 1"),
+        ("first: 1", "groupCount(by: [{ colours: true }, { sizes: true }]) aggregate { count }", "6 3"),
+        (
+            "first: 1",
+            "groups(by: { sizes: true }, orderBy: { sizes: DESC }) { key { sizes } nodes(orderBy: { price: ASC }) { name } }",
+            "L wool hat S wool sock null silk tie",
+        ),
+    ] {
+        assert_eq!(
+            admin.values(&format!("{{ wares({arguments}) {{ {selection} }} }}")),
+            expected,
+            "{arguments} {selection}"
+        );
+    }
+    assert_eq!(admin.values(&format!("{{ shops {{ nodes {{ wares {{ {colours} }} }} }} }}")), "blue 1 5 red 1 5");
+}
+
+#[test]
+fn the_combinations_of_long_lists_end_at_the_limit_on_groups() {
+    let app = App::open("type Row @collection { id: ID! a: [Int!] b: [Int!] c: [Int!] }");
+    let list = Vec::from_iter(0..1_000);
+    app.admin().write(&format!("createRow(data: {{ a: {list:?}, b: {list:?}, c: {list:?} }})"));
+    assert_eq!(
+        app.admin().codes("{ rows { groupCount(by: [{ a: true }, { b: true }, { c: true }]) } }"),
+        "QUERY_TOO_COMPLEX"
+    );
+}
+
+#[test]
+fn a_hidden_relative_has_no_group() {
+    let app = App::blog();
+    let query = "{ posts { groups(by: { tags: true }) { key { tags { name } } aggregate { count } } } }";
+    assert_eq!(app.admin().values(query), "null 2 rust 2 flagged 1");
+    assert_eq!(app.public().values(query), "null 1 rust 1");
+}
+
+#[tokio::test]
+async fn groups_by_relatives_are_live_and_have_a_past() {
+    let Host { main: db, .. } = &Host::open(WARES).await;
+    let then = write(db, WARES_DATA).await;
+    let field = r#"wares(search: { text: "wool" }) { groups(by: { shops: true }) { key { shops { name } } aggregate { count } } }"#;
+    let mut facet = subscribe(db, field, "null 1 north 1").await;
+    update(db, "Shop", "north", r#"wares: { connect: { name: "wool sock" } }"#).await;
+    assert_eq!(facet.next().await, "north 2");
+    delete(db, "Shop", "north").await;
+    assert_eq!(facet.next().await, "null 2");
+    let past = ask(db, &Session::admin(), &format!(r#"query @asOf(version: "{then}") {{ {field} }}"#)).await;
+    assert_eq!(values(&past), "null 1 north 1");
+}
+
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "queries::groups::";
         day_always_has_24_hours: "a_bucket_begins_at_its_first_instant_in_the_zone",
+        repeated_element_counts_twice: "a_record_is_once_in_the_group_of_each_element",
         group_nodes_ignore_where: "nodes_are_the_first_visible_records_of_each_group",
     }
 }

@@ -148,6 +148,9 @@ impl Listed {
         let [parent, text] = self.parent;
         match (self.field(rng), rng.below(4)) {
             (Some(Computed { name, kind: Kind::Records, .. }), 0) => format!("nodes {{ {name} {{ totalCount }} }}"),
+            (Some(Computed { name, kind: Kind::Records, .. }), 1) => {
+                format!("groups(by: [{{ {name}: true }}, {{ likes: true }}]) {{ aggregate {{ count }} }}")
+            }
             (Some(Computed { name, kind: Kind::Records, .. }), _) => {
                 format!("nodes {{ {name}(first: 1) {{ nodes {{ number }} }} }}")
             }

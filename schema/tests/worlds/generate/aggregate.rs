@@ -207,14 +207,14 @@ fn numbers(object: &Object) -> Vec<String> {
 fn buckets(object: &Object, name: &str) -> Option<&'static [&'static str]> {
     const ALL: [&str; 6] = ["HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"];
     let declared = object.field(name);
-    if declared.list || declared.of == "JSON" {
+    if declared.of == "JSON" {
         return None;
     }
     match declared.kind {
         Kind::Scalar if declared.of == "DateTime" => Some(&ALL),
         Kind::Scalar if declared.of == "Date" => Some(&ALL[1..]),
-        Kind::Scalar | Kind::Enum | Kind::Reference { .. } => Some(&[]),
-        _ => None,
+        Kind::Embedded | Kind::InverseToOne { .. } => None,
+        _ => Some(&[]),
     }
 }
 
