@@ -13,7 +13,7 @@ use super::{Limits, cardinality, order_by, paging};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
 use crate::catalog::{Catalog, Collection};
 use crate::error::{bad_argument, bad_input};
-use crate::filter::Filter;
+use crate::filter::{Filter, ListOrder};
 use crate::input_path::InputPath;
 use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
@@ -227,10 +227,12 @@ impl Binder<'_> {
         let order = slot.order.as_ref().and_then(|order| order.bind(self.variables));
         let collection = self.collection(slot.collection);
         let is_given = |order: &Input| !matches!(order, Input::Null) && *order != Input::List(Vec::new());
-        match slot.declared.as_ref().filter(|_| !order.as_deref().is_some_and(is_given)) {
-            Some(declared) if declared.has_depths && declared.order.is_none() => Ok(Order::by_depth(collection)),
-            Some(declared) => order_by::compile(self.catalog, collection, declared.order.as_ref()),
-            None => order_by::compile(self.catalog, collection, order.as_deref()),
+        let declared = slot.declared.as_ref().filter(|_| !order.as_deref().is_some_and(is_given));
+        match declared.map(|declared| &declared.order) {
+            Some(ListOrder::Keys(keys)) => order_by::compile(self.catalog, collection, Some(keys)),
+            Some(ListOrder::Depths) => Ok(Order::by_depth(collection)),
+            Some(ListOrder::Places(_)) => Ok(Order::by_place(collection)),
+            Some(ListOrder::Ids) | None => order_by::compile(self.catalog, collection, order.as_deref()),
         }
     }
 

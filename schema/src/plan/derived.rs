@@ -6,7 +6,7 @@ use super::selection::push;
 use super::tree::{ChildPlan, Declared, ListSlot, RecordField};
 use crate::ApiError;
 use crate::catalog::{Collection, Field};
-use crate::filter::{Derivation, Hop, Leg, Route, Way};
+use crate::filter::{Derivation, Hop, Leg, ListOrder, Route, Way};
 use crate::query::RelationPath;
 use crate::query::read::merge::Combination;
 
@@ -69,8 +69,7 @@ impl<'d> Builder<'d> {
             }
             _ => (RelationPath::Computed { collection: holder.id, field: known.id, branch }, None),
         };
-        let declared =
-            Declared { filter: filter.cloned(), order: relation.order.clone(), has_depths: holder.has_depths(known) };
+        let declared = Declared { filter: filter.cloned(), order: ListOrder::of(self.catalog, holder, relation)? };
         Ok(ListSlot { declared: Some(Box::new(declared)), ..self.list_slot(field, target, Some(via)) })
     }
 }

@@ -455,6 +455,7 @@ impl SelectExplainer<'_> {
                 OrderLeaf::Score => "score",
                 OrderLeaf::Derived(ref derived) => &derived.name,
                 OrderLeaf::Depth => "depth",
+                OrderLeaf::Place => "place on the path",
             });
             let measure = if let OrderLeaf::Distance(..) = key.leaf { "distance of " } else { "" };
             keys.push(format!("{measure}{} {}", names.join("."), direction(key.direction)));

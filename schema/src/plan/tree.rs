@@ -6,9 +6,8 @@ use super::call::{CallPlan, CallSlot};
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
 use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
-use crate::Input;
 use crate::catalog::Scalar;
-use crate::filter::{Derivation, Filter};
+use crate::filter::{Derivation, Filter, ListOrder};
 use crate::query::read::merge::Combination;
 use crate::query::{Outputs, RelationPath};
 use std::ops::Range;
@@ -166,9 +165,7 @@ pub(crate) struct Declared {
     /// Its `where`, unless a route applies that.
     pub(crate) filter: Option<Filter>,
     /// The default order.
-    pub(crate) order: Option<Input>,
-    /// Without that, the default order is by depth.
-    pub(crate) has_depths: bool,
+    pub(crate) order: ListOrder,
 }
 
 /// The targets of a bulk write.

@@ -93,6 +93,8 @@ pub(crate) enum OrderLeaf {
     Derived(Arc<DerivedKey>),
     /// The distance in a `reach`. It is the only key of its order, and only the reader of routes knows it.
     Depth,
+    /// The place in a route that has an order. The same holds of it as of a depth.
+    Place,
 }
 
 /// A sort key that is computed from related records.
@@ -195,22 +197,35 @@ impl Order {
 
     /// The default order of a `reach`: nearest first, and then by id.
     pub(crate) fn by_depth(collection: &Collection) -> Order {
-        let (leaf, direction) = (OrderLeaf::Depth, Direction::Ascending);
+        Order::of_route(collection, OrderLeaf::Depth)
+    }
+
+    /// The default order of any other route that has an order.
+    pub(crate) fn by_place(collection: &Collection) -> Order {
+        Order::of_route(collection, OrderLeaf::Place)
+    }
+
+    pub(crate) fn is_by_place(&self) -> bool {
+        self.keys.first().is_some_and(|key| key.leaf == OrderLeaf::Place)
+    }
+
+    fn of_route(collection: &Collection, leaf: OrderLeaf) -> Order {
+        let direction = Direction::Ascending;
         Order::new(
             collection,
             vec![OrderKey { steps: Vec::new(), leaf, direction, natural_nulls: true, reordered: None }],
         )
     }
 
-    /// Whether an id and its depth tell a sort key.
+    /// Whether an id and its depth or place tell a sort key.
     pub(crate) fn needs_no_record(&self) -> bool {
-        self.keys.iter().all(|key| key.leaf == OrderLeaf::Depth)
+        self.keys.iter().all(|key| matches!(key.leaf, OrderLeaf::Depth | OrderLeaf::Place))
     }
 
     /// The sort key in an order that [needs no record](Order::needs_no_record).
-    pub(crate) fn depth_key(&self, id: DocumentId, depth: u32) -> Vec<u8> {
+    pub(crate) fn route_key(&self, id: DocumentId, depth_or_place: ValueRef<'_>) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(2 * size_of::<DocumentId>());
-        self.keys.iter().for_each(|key| key.encode(ValueRef::Int(depth.into()), &mut bytes));
+        self.keys.iter().for_each(|key| key.encode(depth_or_place, &mut bytes));
         self.push_id(id, &mut bytes);
         bytes
     }
@@ -424,6 +439,7 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: Enum
                 hasher.update(Sha256::digest(&key.identity));
             }
             OrderLeaf::Depth => hasher.update([11]),
+            OrderLeaf::Place => hasher.update([13]),
             OrderLeaf::Count(index) => {
                 hasher.update([6]);
                 hasher.update(index.id.0.to_be_bytes());

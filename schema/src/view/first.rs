@@ -28,9 +28,9 @@ struct Choice {
 
 /// What a record sorts by. A value that cannot be computed sorts as null.
 #[derive(Clone, Default)]
-struct Position {
-    bytes: Vec<u8>,
-    is_uncertain: bool,
+pub(super) struct Position {
+    pub(super) bytes: Vec<u8>,
+    pub(super) is_uncertain: bool,
 }
 
 impl Remembered for Choice {}
@@ -42,6 +42,9 @@ impl View<'_> {
         keys: &[SortKey],
         starts: Starts<'_>,
     ) -> Result<Ends, TransactionError> {
+        if keys.is_empty() {
+            return Ok(self.follow_in_order(&among.legs, starts).await?.into_first(starts));
+        }
         let choices = self.choices(Ranking { target: among.target, keys }, &among.legs, starts).await?;
         Ok(Ends {
             lists: choices.iter().map(|choice| Vec::from_iter(choice.id)).collect(),
@@ -108,7 +111,11 @@ impl View<'_> {
     }
 
     /// The position of each of the records, which ascend.
-    async fn positions(&mut self, keys: &[SortKey], records: &[Record]) -> Result<Vec<Position>, TransactionError> {
+    pub(super) async fn positions(
+        &mut self,
+        keys: &[SortKey],
+        records: &[Record],
+    ) -> Result<Vec<Position>, TransactionError> {
         let ids = Vec::from_iter(records.iter().map(|record| record.id));
         let records = Vec::from_iter(records);
         let starts = Starts { ids: &ids, records: &records };

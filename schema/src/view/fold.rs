@@ -3,7 +3,7 @@
 //! For a large part of a collection's parents, one pass over the children's columns replaces the index.
 //! Parents that a step leads to the same record share the summary of what lies beyond it.
 
-use super::follow::{Lists, Starts, batches, pairs};
+use super::follow::{Lists, Starts, batches, pairs, pairs_in_order};
 use super::gate::{BATCH, Evaluation};
 use super::held::ID_STEPS;
 use super::memo::{Remembered, Subject};
@@ -180,8 +180,15 @@ impl<'a> View<'a> {
         held: &mut usize,
     ) -> Result<(), TransactionError> {
         let (_, filter) = route.split_filter();
+        let is_ordered = folding.measures.iter().any(|it| it.wants.texts)
+            && route.has_order(self.catalog)
+            && !mutant("join-forgets-the-order");
         for from in (0..starts.ids.len()).step_by(BATCH) {
-            let ends = self.follow_legs(legs, starts.batch(from)).await?;
+            let ends = if is_ordered {
+                self.follow_in_order(legs, starts.batch(from)).await?.into_ends()
+            } else {
+                self.follow_legs(legs, starts.batch(from)).await?
+            };
             let unwritten = ends.unwritten(starts);
             let summaries = &mut folding.summaries[from..];
             summaries.iter_mut().zip(ends.is_uncertain).for_each(|(it, is_uncertain)| it.is_uncertain = is_uncertain);
@@ -189,7 +196,7 @@ impl<'a> View<'a> {
                 summaries.iter_mut().zip(ends.lists).for_each(|(it, ids)| it.count = ids.len() as u64);
                 continue;
             }
-            let mut pairs = pairs(ends.lists);
+            let mut pairs = if is_ordered { pairs_in_order(ends.lists) } else { pairs(ends.lists) };
             pairs.iter_mut().for_each(|(_, parent)| *parent += from);
             for pairs in batches(&pairs, unwritten) {
                 let mut records = self.records_of_batch(route.target, pairs, unwritten).await?;

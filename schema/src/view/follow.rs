@@ -13,7 +13,7 @@ use crate::filter::{Filter, Hop, Leg, Route, Way};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
-/// For each start, the ids that it leads to: ascending and distinct.
+/// For each start, the ids that it leads to: distinct, and ascending unless the route was followed in order.
 pub(super) type Lists = Vec<Vec<DocumentId>>;
 
 /// The records where a route begins.
@@ -276,6 +276,7 @@ impl View<'_> {
                 Ok(ends)
             }
             Leg::First(among, keys) => self.first(among, keys, starts).await,
+            Leg::Sorted(among, ..) => self.follow_legs(&among.legs, starts).await,
         }
     }
 
@@ -322,12 +323,18 @@ impl View<'_> {
 
 /// Each id with the position of a list that has it, by id.
 pub(super) fn pairs(lists: Lists) -> Vec<(DocumentId, usize)> {
+    let mut pairs = pairs_in_order(lists);
+    // The stable sort merges runs.
+    pairs.sort();
+    pairs
+}
+
+/// As [`pairs`], in the order of the lists.
+pub(super) fn pairs_in_order(lists: Lists) -> Vec<(DocumentId, usize)> {
     let mut pairs = Vec::with_capacity(lists.iter().map(Vec::len).sum());
     for (at, ids) in lists.into_iter().enumerate() {
         pairs.extend(ids.into_iter().map(|id| (id, at)));
     }
-    // The stable sort merges runs.
-    pairs.sort();
     pairs
 }
 

@@ -55,6 +55,9 @@ pub struct ComputedRelation {
     /// `orderBy`: chooses the record of a to-one field, and is the default order of a list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<Input>,
+    /// A to-one field without `orderBy` has the first record of a path that has an order of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_first: bool,
 }
 
 /// The records of one collection in a computed relation.

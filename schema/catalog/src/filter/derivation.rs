@@ -62,7 +62,7 @@ pub struct Wants {
     pub sum: bool,
     /// The least and the greatest value.
     pub extremes: bool,
-    /// All texts, in the order of their records' ids.
+    /// All texts, in the order of the route.
     pub texts: bool,
 }
 
@@ -81,11 +81,16 @@ impl Derivation {
         });
         let mut folds: Vec<Fold> = Vec::new();
         let mut operands: Vec<(Related, usize, Option<usize>)> = Vec::new();
-        for related in all {
+        for related in all.iter().copied() {
             let at = match operands.iter().find(|(known, ..)| known.path == related.path) {
                 Some((_, at, _)) => *at,
                 None => {
-                    folds.push(Fold::new(Route::of_path(catalog, collection, &related.path)?, Vec::new()));
+                    let joins =
+                        |other: &&Related| other.path == related.path && Wants::of(other.aggregate.as_ref()).texts;
+                    let ordered =
+                        if all.iter().any(joins) { Route::in_order(catalog, collection, &related.path)? } else { None };
+                    let route = ordered.map_or_else(|| Route::of_path(catalog, collection, &related.path), Ok)?;
+                    folds.push(Fold::new(route, Vec::new()));
                     folds.len() - 1
                 }
             };

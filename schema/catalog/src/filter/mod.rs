@@ -16,6 +16,7 @@ mod json;
 mod predicate;
 mod reads;
 mod route;
+mod route_order;
 mod rule;
 mod serial;
 mod size;
@@ -39,6 +40,7 @@ pub use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Reso
 pub(crate) use reads::Extent;
 pub use reads::Read;
 pub use route::{Hop, Leg, Reach, Route, Way};
+pub use route_order::ListOrder;
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
 pub use serial::Serial;
 pub use sort_key::{SortKey, parse_direction};

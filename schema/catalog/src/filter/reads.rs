@@ -53,7 +53,7 @@ impl Route {
                 Leg::Keep(filter) => reads.push(Read::Filter(filter)),
                 Leg::Reach(reach) => reach.step.add_reads(reads),
                 Leg::Union(routes) | Leg::Coalesce(routes) => routes.iter().for_each(|it| it.add_reads(reads)),
-                Leg::First(among, keys) => {
+                Leg::First(among, keys) | Leg::Sorted(among, keys, _) => {
                     among.add_reads(reads);
                     keys.iter().for_each(|key| key.fold.add_reads(reads));
                 }
@@ -67,7 +67,7 @@ impl Route {
             Leg::Keep(_) => 0,
             Leg::Reach(reach) => reach.step.length(),
             Leg::Union(routes) | Leg::Coalesce(routes) => routes.iter().map(Route::length).max().unwrap_or(0),
-            Leg::First(among, _) => among.length(),
+            Leg::First(among, _) | Leg::Sorted(among, ..) => among.length(),
         };
         self.legs.iter().map(of_leg).sum()
     }

@@ -1,8 +1,8 @@
 //! Routes: the compiled way from a record to a set of records, through stored relations only.
 
 use super::{Filter, SortKey};
-use crate::ApiError;
 use crate::catalog::{Branch, Catalog, Collection, ComputedRelation, Field, FieldKind, Path};
+use crate::{ApiError, Input};
 use vivarium_storage::{CollectionId, FieldId, IndexId, meter};
 
 /// Leads from each record of one collection to a set of records.
@@ -27,8 +27,11 @@ pub enum Leg {
     Union(Vec<Route>),
     /// Along the first that leads anywhere.
     Coalesce(Vec<Route>),
-    /// To the first record of a route, in this order.
+    /// To the first record of a route, in this order. Without keys, in the order of the route itself.
     First(Route, Vec<SortKey>),
+    /// To the records of a route, which are listed in the order of an `orderBy`: compiled, and as it is written. Only
+    /// [`Route::in_order`] has this leg.
+    Sorted(Route, Vec<SortKey>, Input),
 }
 
 /// See [`Path::Reach`].
@@ -83,7 +86,7 @@ impl Route {
         Ok(Route { target: route.target, legs: vec![Leg::First(route, keys)] })
     }
 
-    /// The route to all records of a branch that pass the relation's `where`.
+    /// The route to the records of a branch that pass the relation's `where`: all, unless it takes the first of them.
     ///
     /// # Errors
     /// As [`Route::of_field`].
@@ -93,9 +96,10 @@ impl Route {
         relation: &ComputedRelation,
         branch: &Branch,
     ) -> Result<Route, ApiError> {
-        let target = collection_of(catalog, branch.target);
-        let filter = relation.filter.as_ref().map(|it| Filter::of_computed(catalog, target, it)).transpose()?;
-        meter::keep(filter.as_ref().map_or(0, Filter::bytes));
+        if relation.takes_first {
+            return Route::to_first(catalog, collection, relation);
+        }
+        let filter = filter_of(catalog, relation, branch)?;
         Ok(Route::of_path(catalog, collection, &branch.path)?.keeping(filter))
     }
 
@@ -181,7 +185,7 @@ impl Route {
                 Leg::Union(routes) | Leg::Coalesce(routes) => {
                     Leg::Union(routes.iter().map(|it| it.inverse(at)).collect())
                 }
-                Leg::First(among, _) => Leg::Union(vec![among.inverse(at)]),
+                Leg::First(among, _) | Leg::Sorted(among, ..) => Leg::Union(vec![among.inverse(at)]),
             });
             at = leg.target();
         }
@@ -202,6 +206,7 @@ impl Leg {
             Leg::Hop(_) | Leg::Keep(_) => true,
             Leg::Reach(reach) => reach.least <= 1 && reach.step.has_exact_inverse(),
             Leg::Union(routes) => routes.iter().all(Route::has_exact_inverse),
+            Leg::Sorted(route, ..) => route.has_exact_inverse(),
             Leg::Coalesce(_) | Leg::First(..) => false,
         }
     }
@@ -217,7 +222,7 @@ impl Leg {
             }
             Leg::Keep(_) | Leg::First(..) => true,
             Leg::Coalesce(routes) => routes.iter().flat_map(|route| &route.legs).all(|leg| leg.is_to_one(catalog)),
-            Leg::Hop(_) | Leg::Reach(_) | Leg::Union(_) => false,
+            Leg::Hop(_) | Leg::Reach(_) | Leg::Union(_) | Leg::Sorted(..) => false,
         }
     }
 
@@ -226,7 +231,7 @@ impl Leg {
         match self {
             Leg::Hop(hop) => hop.target,
             Leg::Keep(filter) => filter.collection,
-            Leg::Reach(Reach { step: route, .. }) | Leg::First(route, _) => route.target,
+            Leg::Reach(Reach { step: route, .. }) | Leg::First(route, _) | Leg::Sorted(route, ..) => route.target,
             Leg::Union(routes) | Leg::Coalesce(routes) => routes[0].target,
         }
     }
@@ -267,6 +272,18 @@ impl Hop {
         let Way::Forward { index, .. } = self.way else { return true };
         catalog.collection(self.from).and_then(|from| from.index(index)).is_some_and(|index| index.ready)
     }
+}
+
+/// The `where` of a computed relation, compiled for one of its branches.
+pub(super) fn filter_of(
+    catalog: &Catalog,
+    relation: &ComputedRelation,
+    branch: &Branch,
+) -> Result<Option<Filter>, ApiError> {
+    let target = collection_of(catalog, branch.target);
+    let filter = relation.filter.as_ref().map(|it| Filter::of_computed(catalog, target, it)).transpose()?;
+    meter::keep(filter.as_ref().map_or(0, Filter::bytes));
+    Ok(filter)
 }
 
 pub(super) fn collection_of(catalog: &Catalog, id: CollectionId) -> &Collection {

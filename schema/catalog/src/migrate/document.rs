@@ -72,7 +72,7 @@ impl<'a> DocumentMigrator<'a> {
         self.lost.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The migrated document; `None` if it is unchanged. `references` come from converted relations.
+    /// The migrated document; `None` if it is unchanged. `references` come from converted relations and derived fields.
     ///
     /// # Errors
     /// The kind of its problem, and a message that names the record.
@@ -261,27 +261,52 @@ impl<'a> DocumentMigrator<'a> {
                 values.push((*to, self.copied(new, held(*from))?));
                 continue;
             }
-            let value = match convert::value((self.previous, old), (self.catalog, new), held(*from)) {
-                Ok(value) => {
-                    runtime::sometimes("a value is converted to another type");
-                    value
-                }
-                Err(problem) => {
-                    let forced =
-                        self.lossy.then(|| convert::forced((self.previous, old), (self.catalog, new), held(*from)));
-                    let Some(forced) =
-                        forced.filter(|forced| self.nulls_required || !(new.required && forced.is_null()))
-                    else {
-                        return Err(format!("holds a value in {} that does not fit: {problem}", old.name));
-                    };
-                    runtime::sometimes("a value that does not fit another type becomes null");
-                    *self.lost.lock().unwrap_or_else(PoisonError::into_inner).entry((owner, old.id)).or_default() += 1;
-                    forced
-                }
-            };
-            values.push((*to, value));
+            values.push((*to, self.retyped(owner, old, new, held(*from))?));
         }
         Ok(values)
+    }
+
+    /// The value that a record keeps when the derived field `old` becomes the plain field `new`. `derived` is the value
+    /// of `old`, or a message fragment that names its overflow.
+    ///
+    /// # Errors
+    /// As [`DocumentMigrator::document`].
+    pub fn kept(
+        &self,
+        collection: &Collection,
+        id: DocumentId,
+        old: &Field,
+        new: &Field,
+        derived: &Result<Value, String>,
+    ) -> Result<Value, (Violation, String)> {
+        let kept = match derived.as_ref().map(|value| value.scalar().expect("derived values are scalars")) {
+            Ok(value) => self.retyped(Owner::Collection(collection.id), old, new, value),
+            Err(fragment) => Err(format!("has no {} to keep, because that cannot be computed: {fragment}.", old.name)),
+        };
+        kept.map_err(|problem| {
+            let problem = self.without_sealed_values(collection, Violation::Unconvertible, problem);
+            (Violation::Unconvertible, format!("{} {problem}", record_name(collection, id)))
+        })
+    }
+
+    /// A value of the old field in the type of the new one.
+    fn retyped(&self, owner: Owner, old: &Field, new: &Field, held: ValueRef<'_>) -> Result<Value, String> {
+        Ok(match convert::value((self.previous, old), (self.catalog, new), held) {
+            Ok(value) => {
+                runtime::sometimes("a value is converted to another type");
+                value
+            }
+            Err(problem) => {
+                let forced = self.lossy.then(|| convert::forced((self.previous, old), (self.catalog, new), held));
+                let Some(forced) = forced.filter(|forced| self.nulls_required || !(new.required && forced.is_null()))
+                else {
+                    return Err(format!("holds a value in {} that does not fit: {problem}", old.name));
+                };
+                runtime::sometimes("a value that does not fit another type becomes null");
+                *self.lost.lock().unwrap_or_else(PoisonError::into_inner).entry((owner, old.id)).or_default() += 1;
+                forced
+            }
+        })
     }
 
     /// A value whose type is unchanged. [`DocumentMigrator::field`] validates and fills it afterwards.

@@ -4,7 +4,6 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shape, Shapes};
 use crate::catalog::{Catalog, Conversion, Owner};
-use crate::reinstate::field_of;
 use apollo_compiler::ast::{self, Definition};
 use vivarium_storage::key::{FILE_COLLECTION_MAX, FILE_FIELD_MAX};
 
@@ -65,12 +64,12 @@ pub(super) fn check(
         };
         let source = catalog.conversions.iter().find_map(|conversion| match conversion {
             Conversion::Values { owner: of, from, to } if (*of, *to) == (owner, ids.field(at)) => {
-                field_of(previous?, (owner, *from))
+                previous?.find_field(owner, |field| field.id == *from)
             }
             _ => None,
         });
         let problem = match source {
-            Some((_, old)) if old.is_file() != is_file => Some(
+            Some(old) if old.is_file() != is_file => Some(
                 "would change between a File and another type, and no value can be converted: add a field with \
                  another name, and remove this one",
             ),

@@ -175,6 +175,8 @@ fn assign_fields(
 ) {
     let shape = &shapes.objects[at];
     let (known, mut next) = known_fields(shapes, at, numbers, previous);
+    let collection = shape.collection.as_ref().and_then(|_| previous.collection(numbers.collection(at)));
+    let derived = collection.map_or(&[][..], |collection| collection.derived.as_slice());
     let mut fields = Vec::new();
     for (place, field) in shape.fields.iter().enumerate() {
         if field.uses.one("computed").is_some() {
@@ -187,7 +189,8 @@ fn assign_fields(
         let moves = matches!(relation, Some(Relation::Reference { .. }))
             && shape.collection.is_some()
             && !carry.keeps_references((at, place));
-        let known = carried(field.name, field.uses, find);
+        let find_derived = |name: &str| derived.iter().find(|known| known.name == name && known.relation().is_none());
+        let known = carried(field.name, field.uses, |name| find(name).or_else(|| find_derived(name)));
         let kept = known.filter(|known| !moves && known.computed.is_none());
         let kept = kept.filter(|known| relation.is_some() || !is_rewritten(field, known));
         if let Some(known) = kept.filter(|known| has_same_storage(field, relation, known, numbers, previous)) {

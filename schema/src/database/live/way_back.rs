@@ -142,7 +142,7 @@ impl WayBack<'_> {
                     found.extend(self.along(route, at_end.clone(), changes).await?);
                 }
             }
-            Leg::First(among, keys) => {
+            Leg::First(among, keys) | Leg::Sorted(among, keys, _) => {
                 for key in keys {
                     let at_end = self.of_measures(key.fold.route.target, &key.fold.measures, changes).await?;
                     found.extend(self.along(&key.fold.route, at_end, changes).await?);

@@ -19,9 +19,9 @@ use crate::write::Sequences;
 use crate::{ApiError, Catalog, Code, blind_keys, meta};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet, Transaction};
+use vivarium_consensus::{Error as NodeError, FeatureLevel, Node, RangeCursor, ReadSet, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{Runtime, mutant, sometimes};
+use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
 
 /// Rows that are migrated between two checks of the transaction's size.
@@ -158,12 +158,8 @@ impl BufferedChange {
         let migration = Migration { previous: &previous, target: &target, lossy: false };
         let to_migrate = transition::tightened(&previous, &target);
         self.sequences.store_uncommitted(transaction).await;
-        let migrator = Migrator {
-            database: id,
-            migration,
-            to_migrate: &to_migrate,
-            clock: (database.node().runtime(), now_micros),
-        };
+        let migrator =
+            Migrator { database: id, migration, to_migrate: &to_migrate, clock: (database.node(), now_micros) };
         self.migrate(database, transaction, &migrator, records_max).await?;
         catalog_store::carry_sequences(transaction, id, &target).await?;
         self.sequences = self.sequences.with_uncommitted(transaction, self.base.catalog.version, created).await?;
@@ -322,8 +318,8 @@ struct Migrator<'a> {
     database: DatabaseId,
     migration: Migration<'a>,
     to_migrate: &'a [CollectionId],
-    /// What defaults are made of: random numbers, and the transaction's time.
-    clock: (&'a Runtime, i64),
+    /// What defaults are made of: the node's random numbers, and the transaction's time.
+    clock: (&'a Node, i64),
 }
 
 impl Migrator<'_> {

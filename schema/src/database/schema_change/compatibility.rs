@@ -4,9 +4,11 @@
 //! A backfill therefore uses their protocol, which serves the target catalog with its unfinished parts hidden, and changes
 //! that this protocol cannot make safely are refused.
 
+use super::kept_values::KeptField;
 use super::{Error, transition};
 use crate::api;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
+use crate::migrate::Migration;
 use crate::suggest::upgrade_advice;
 use vivarium_consensus::{FeatureLevel, Node};
 
@@ -19,12 +21,28 @@ pub(super) async fn legacy_transitional(
     previous: &Catalog,
     target: &Catalog,
 ) -> Result<Option<Catalog>, Error> {
+    check_kept_values(node, Migration { previous, target, lossy: false }).await?;
     let outdated = node.outdated_members().await?;
     if outdated.is_empty() {
         return Ok(None);
     }
     let advice = |reason| format!("Nothing was applied. {reason} {}", upgrade_advice(&outdated));
     plan(previous, target).map(Some).map_err(|reason| Error::Refused(advice(reason)))
+}
+
+/// Refuses to make a derived field plain while a member would write records without its values.
+async fn check_kept_values(node: &Node, migration: Migration<'_>) -> Result<(), Error> {
+    let Some(kept) = KeptField::all(migration).next() else { return Ok(()) };
+    let outdated = node.members_below(FeatureLevel::FINER_ACCESS).await?;
+    if outdated.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "Nothing was applied. Older releases cannot keep the values of {}.{}. {}",
+        kept.holder.name,
+        kept.old.name,
+        upgrade_advice(&outdated)
+    )))
 }
 
 /// Gives a collection's first `@search` the first analyzer while a member of any older level lacks the second.

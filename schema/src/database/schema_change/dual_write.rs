@@ -2,16 +2,18 @@
 //!
 //! Invariant: a record that the backfill has migrated stays migrated, whatever is written later.
 
+use super::kept_values::{KeptField, Writes};
 use super::keys;
 use super::pairs::{self, LinkState};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use crate::catalog::{Catalog, Conversion, PendingCatalog};
 use crate::database::Database;
 use crate::migrate::Migration;
+use crate::view::View;
 use crate::{ApiError, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::{BoxFuture, Runtime, mutant, sometimes};
+use vivarium_consensus::{Node, Transaction};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 
 /// Migrates a transaction's writes to the pending catalog, if there is one. Must be the last step before commit.
@@ -30,7 +32,7 @@ pub(in crate::database) async fn dual_write(
     }
     sometimes("a write is followed while the schema changes");
     let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
-    let clock = (database.node().runtime(), now_micros);
+    let clock = (database.node(), now_micros);
     migrate_writes(transaction, database.id(), (catalog, pending), clock).await.map_err(|invalid| match invalid {
         InvalidDocument::Consensus(error) => error.into(),
         InvalidDocument::Data(violation, sentence) => {
@@ -44,7 +46,7 @@ fn migrate_writes<'f>(
     transaction: &'f mut Transaction,
     database: DatabaseId,
     (previous, pending): (&'f Catalog, &'f PendingCatalog),
-    clock: (&'f Runtime, i64),
+    clock: (&'f Node, i64),
 ) -> BoxFuture<'f, Result<(), InvalidDocument>> {
     Box::pin(async move {
         let target = &pending.target;
@@ -73,6 +75,13 @@ fn migrate_writes<'f>(
             }
         }
         let migration = Migration { previous, target, lossy: pending.lossy };
+        for kept in KeptField::all(migration).filter(|_| !mutant("kept-value-misses-a-relative")) {
+            let writes = Writes::read(transaction, database, previous, kept).await?;
+            let view = View::new(clock.0, database, previous, transaction);
+            let holders = kept.holders(view.including_expired(), &writes).await?;
+            related.extend(holders.iter().map(|id| (kept.holder.id, *id)));
+            records.entry(kept.holder.id).or_default().extend(holders);
+        }
         let migrator = RecordMigrator::new(database, migration, clock, |id| records.contains_key(&id));
         for (id, ids) in &records {
             let Some(collection) = target.collection(*id) else { continue };

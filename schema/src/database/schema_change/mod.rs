@@ -15,6 +15,7 @@ mod diff;
 mod dual_write;
 mod gate;
 mod held;
+mod kept_values;
 mod keys;
 mod migrated;
 mod module_change;

@@ -1,20 +1,21 @@
 //! Migrates records and their index entries to the target catalog, for the backfill and for dual writes. Idempotent.
 
 use super::checks::Checks;
+use super::kept_values::KeptField;
 use super::{keys, pairs, transition};
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::login::normalize_login;
 use crate::migrate::{DocumentMigrator, LostValues, Migration, Violation, record_name};
-use crate::view::KeyReader;
+use crate::view::{KeyReader, View};
 use crate::write::{entries, sequence_key};
-use crate::{ApiError, Code, GlobalId, blind_keys, compute};
+use crate::{ApiError, Code, GlobalId, TransactionError, blind_keys, compute};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::runtime::{Runtime, mutant};
+use vivarium_consensus::{Error, Node, Transaction};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{
-    Cell, CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, Key, Space, ValueRef, key,
+    Cell, CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, Key, Space, Value, ValueRef, key,
 };
 
 /// Why a record cannot be migrated.
@@ -50,6 +51,15 @@ impl From<ApiError> for InvalidDocument {
     }
 }
 
+impl From<TransactionError> for InvalidDocument {
+    fn from(error: TransactionError) -> InvalidDocument {
+        match error {
+            TransactionError::Failed(failure) => (*failure).into(),
+            TransactionError::Consensus(error) => error.into(),
+        }
+    }
+}
+
 /// A record before and after a transaction's writes.
 pub(super) struct Record {
     pub(super) id: DocumentId,
@@ -67,6 +77,7 @@ impl Record {
 
 /// Migrates records from one catalog to the next.
 pub(super) struct RecordMigrator<'a> {
+    node: &'a Node,
     pub(super) database: DatabaseId,
     migration: Migration<'a>,
     documents: DocumentMigrator<'a>,
@@ -97,13 +108,14 @@ impl<'a> RecordMigrator<'a> {
     pub(super) fn new(
         database: DatabaseId,
         migration: Migration<'a>,
-        (runtime, now_micros): (&Runtime, i64),
+        (node, now_micros): (&'a Node, i64),
         wanted: impl Fn(CollectionId) -> bool,
     ) -> RecordMigrator<'a> {
         RecordMigrator {
+            node,
             database,
             migration,
-            documents: DocumentMigrator::new(migration, now_micros).drawing(runtime),
+            documents: DocumentMigrator::new(migration, now_micros).drawing(node.runtime()),
             checks: Checks::new(migration.target, wanted),
         }
     }
@@ -203,6 +215,7 @@ impl<'a> RecordMigrator<'a> {
             Conversion::Values { .. } | Conversion::Links { .. } => false,
         };
         !target.conversions.iter().any(is_related)
+            && KeptField::all(self.migration).all(|kept| kept.holder.id != collection.id)
             && collection.checked_references().is_empty()
             && transition::gaining_sequences(previous, target, collection).next().is_none()
     }
@@ -277,6 +290,10 @@ impl<'a> RecordMigrator<'a> {
         let target = self.migration.target;
         let mut references = pairs::references(transaction, self.database, target, collection, &documents).await?;
         keys::convert(transaction, (self.database, self.migration), collection, &documents, &mut references).await?;
+        for kept in KeptField::all(self.migration).filter(|kept| kept.holder.id == collection.id) {
+            let ids = Vec::from_iter(cells.iter().map(|(id, _)| *id));
+            Box::pin(self.add_kept_values(transaction, kept, &ids, &mut references)).await?;
+        }
         let mut migrated = cells.iter().zip(references);
         let mut all = Vec::with_capacity(records.len());
         let checked = collection.checked_references();
@@ -300,6 +317,24 @@ impl<'a> RecordMigrator<'a> {
             all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)
+    }
+
+    /// Adds the value of a derived field that becomes plain to the new values of each record.
+    async fn add_kept_values(
+        &self,
+        transaction: &mut Transaction,
+        kept: KeptField<'_>,
+        ids: &[DocumentId],
+        values: &mut [Vec<(FieldId, Value)>],
+    ) -> Result<(), InvalidDocument> {
+        let view = View::new(self.node, self.database, self.migration.previous, transaction);
+        let derived = kept.values(&mut view.including_expired(), ids).await?;
+        for ((id, derived), values) in ids.iter().zip(derived).zip(values) {
+            let Some(derived) = derived else { continue };
+            let value = self.documents.kept(kept.holder, *id, kept.old, kept.new, &derived);
+            values.push((kept.new.id, value.map_err(|(kind, sentence)| InvalidDocument::Data(kind, sentence))?));
+        }
+        Ok(())
     }
 
     /// Refreshes the previous catalog's computed fields, which a rollback needs.

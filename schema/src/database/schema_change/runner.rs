@@ -180,8 +180,7 @@ async fn run_backfill(
         if !conforms && collection.indexes.iter().all(|index| index.ready) {
             continue;
         }
-        let migrator =
-            RecordMigrator::new(database, build.migration(), (node.runtime(), now_micros), |id| id == collection.id);
+        let migrator = RecordMigrator::new(database, build.migration(), (node, now_micros), |id| id == collection.id);
         // Under the legacy protocol, concurrent writes were not migrated.
         let fit = if conforms || !build.dual_writes { Task::Migrate } else { Task::Index };
         backfill.run_task(number, fit(&migrator, collection), key::documents(database, collection.id)).await?;

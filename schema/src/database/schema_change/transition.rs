@@ -52,7 +52,7 @@ pub(super) fn gaining_sequences<'c>(
     let known = previous.collection(collection.id);
     let had_none = move |field: &&Field| {
         let from = target.converted_from(Owner::Collection(collection.id), field.id).unwrap_or(field.id);
-        known.and_then(|known| known.field(from)).is_some_and(|known| known.auto_increment.is_none())
+        known.and_then(|known| known.any_field(from)).is_some_and(|known| known.auto_increment.is_none())
     };
     collection.fields.iter().filter(|field| field.auto_increment.is_some()).filter(had_none)
 }

@@ -112,7 +112,7 @@ impl Validator<'_> {
 
     fn migrator(&self, collection: &Collection) -> RecordMigrator<'_> {
         let now_micros = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
-        RecordMigrator::new(self.database, self.migration, (self.node.runtime(), now_micros), |id| id == collection.id)
+        RecordMigrator::new(self.database, self.migration, (self.node, now_micros), |id| id == collection.id)
     }
 }
 

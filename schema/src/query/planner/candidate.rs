@@ -8,7 +8,9 @@ use super::index_order::OrderMatch;
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, SubqueryPlanner};
 use crate::catalog::{Collection, Index, IndexElement};
-use crate::filter::{CONDITION_STEPS, Condition, Filter, Operator, Predicate, Quantifier, Read, RelationKind, Route};
+use crate::filter::{
+    CONDITION_STEPS, Condition, Filter, ListOrder, Operator, Predicate, Quantifier, Read, RelationKind, Route,
+};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
 use std::sync::Arc;
@@ -160,7 +162,10 @@ impl<'a> PathEnumerator<'a> {
             let catalog = self.planner.catalog;
             let holder = catalog.collection(collection).expect("a select is planned with its own catalog");
             let relation = holder.derived_field(field).and_then(|it| it.computed_relation()).expect("it is computed");
-            let route = Route::of_branch(catalog, holder, relation, &relation.branches[branch]);
+            let route = match requirements.order.is_by_place().then(|| ListOrder::of(catalog, holder, relation)) {
+                Some(Ok(ListOrder::Places(route))) => Ok(route),
+                _ => Route::of_branch(catalog, holder, relation, &relation.branches[branch]),
+            };
             let access = Access::Route(Arc::new(route.expect("it was compiled when it was declared")));
             return self.with_costs(vec![Candidate::new(
                 access,

@@ -226,7 +226,9 @@ fn own_steps(key: &OrderKey) -> Option<(Vec<FieldId>, FieldId)> {
             Some((key.steps.iter().map(embedded).collect::<Option<_>>()?, field))
         }
         OrderLeaf::Id | OrderLeaf::Random(_) | OrderLeaf::Count(_) | OrderLeaf::Derived(_) => None,
-        OrderLeaf::Score | OrderLeaf::Depth => unreachable!("a record has neither its score nor its depth"),
+        OrderLeaf::Score | OrderLeaf::Depth | OrderLeaf::Place => {
+            unreachable!("a record lacks its score, depth and place")
+        }
     }
 }
 

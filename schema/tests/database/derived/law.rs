@@ -8,7 +8,7 @@ use crate::live::fixture::*;
 use std::collections::BTreeSet;
 use vivarium_oracle::derived::{Statistic, Way};
 use vivarium_oracle::filter::{Predicate, Quantifier, Where};
-use vivarium_oracle::group::Having;
+use vivarium_oracle::group::{GroupBy, Having};
 use vivarium_oracle::operator::Operator;
 use vivarium_oracle::order::{self, Direction};
 use vivarium_oracle::{Record, scalar};
@@ -22,6 +22,10 @@ const FOLDER_LISTS: [&str; 7] = ["children", "links", "ancestors", "subtree", "n
 const NOTE_LISTS: [&str; 3] = ["notes", "bigNotes", "deepNotes"];
 const SINGLES: [&str; 4] = ["parent", "topNote", "firstLink", "exit"];
 const REACHES: [&str; 3] = ["ancestors", "subtree", "suggested"];
+
+/// The fields that keep the order of a relation.
+const ORDERS: &str =
+    "{ folders(orderBy: { name: ASC }) { nodes { highAncestor { name } path trail linkParents { nodes { name } } } } }";
 
 /// A part of a request, and what the oracle makes of it.
 type Drawn<T> = (String, T);
@@ -62,6 +66,20 @@ async fn answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_record
         }
         delete(db, "Folder", MARKER).await;
 
+        for (caller, session) in [(Caller::Admin, admin), (Caller::Guest, guest)] {
+            assert_eq!(values(&ask(db, session, ORDERS).await), orders(&model, caller), "seed {seed}, {caller:?}");
+            for relation in ["links", "notes", "bigNotes", "suggested", "exit"] {
+                let groups = format!("groups(by: [{{ {relation}: true }}, {{ rank: true }}], first: 1000)");
+                let query = format!(
+                    "{{ folders {{ {groups} {{ key {{ {relation} {{ name }} rank }} aggregate {{ count }} }} }} }}"
+                );
+                let answer = values(&ask(db, session, &query).await);
+                let mut found =
+                    Vec::from_iter(Vec::from_iter(answer.split_whitespace()).chunks(3).map(|it| it.join(" ")));
+                found.sort();
+                assert_eq!(found, groups_by(relation, &model, caller), "seed {seed}, {caller:?}: {query}");
+            }
+        }
         let mut answers = Vec::new();
         for question in &questions {
             let query = question.query();
@@ -80,6 +98,45 @@ async fn answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_record
         }
         host.node().close().await.unwrap();
     }
+}
+
+/// The oracle's answer to [`ORDERS`].
+fn orders(model: &Model, caller: Caller) -> String {
+    let names = |rows: Vec<Row<'_>>| Vec::from_iter(rows.iter().map(|row| row.id().to_owned()));
+    let mut leaves = Vec::new();
+    for row in model.folders(caller) {
+        let ancestors = way("ancestors").follow(row);
+        let high = ancestors.iter().find(|it| it.number("rank").is_some_and(|rank| rank >= 5));
+        leaves.push(high.map_or("null", Record::id).to_owned());
+        leaves.push(names(ancestors).join("/"));
+        let of_parent = Way::path("parent").follow(row).pop();
+        leaves.push(names(of_parent.map(link_parents).unwrap_or_default()).join("/"));
+        leaves.extend(names(link_parents(row)));
+    }
+    leaves.join(" ")
+}
+
+/// The parents of a folder's links, in the order of those links.
+fn link_parents(row: Row<'_>) -> Vec<Row<'_>> {
+    let links =
+        order::sort(Way::path("links").follow(row), &[key("rank", Direction::Desc), key("name", Direction::Asc)]);
+    let mut parents = Vec::from_iter(links.into_iter().flat_map(|(_, link)| Way::path("parent").follow(link)));
+    let mut met = BTreeSet::new();
+    parents.retain(|parent| met.insert(parent.id().to_owned()));
+    parents
+}
+
+/// The keys and the count of each group of folders by a relation and their rank, sorted as texts.
+fn groups_by(relation: &str, model: &Model, caller: Caller) -> Vec<String> {
+    let by = vec![(relation.to_owned(), None), ("rank".to_owned(), None)];
+    let group_by = GroupBy { by, time_zone: None, having: None, order: Vec::new(), first: Some(1_000), offset: None };
+    let mut shown = Vec::new();
+    for group in group_by.groups(&model.folders(caller)) {
+        let name = group.keys[0].json.as_str().unwrap_or("null");
+        shown.push(format!("{name} {} {}", group.keys[1].json, group.records.len()));
+    }
+    shown.sort();
+    shown
 }
 
 impl Question {

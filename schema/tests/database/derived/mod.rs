@@ -1,9 +1,11 @@
 //! Aggregates of relatives in filters and orders, and computed fields that read other records.
 
 mod cost;
+mod kept;
 mod law;
 mod live;
 mod model;
+mod order;
 mod overflow;
 mod relations;
 mod rules;
@@ -57,6 +59,9 @@ mod planted_bugs {
         reach_passes_hidden_record: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
         every_ignores_inner_where: "values::relatives_are_narrowed_counted_and_aggregated",
         cursor_ignores_inner_where: "values::relatives_are_narrowed_counted_and_aggregated",
+        join_forgets_the_order: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        groups_show_hidden_relatives: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        kept_value_misses_a_relative: "kept::writes_during_the_change_reach_the_kept_values",
         diamond_counts_twice: "relations::computed_relations_filter_choose_chain_and_recur",
         filter_precedes_choice_of_first: "relations::computed_relations_filter_choose_chain_and_recur",
         response_has_value_of_rule: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",

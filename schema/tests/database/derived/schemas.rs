@@ -96,7 +96,7 @@ fn derived_fields_follow_renames_and_change_without_a_rewrite() {
 
     let stored = changed.replace(r#"farCount: Int! @computed(expr: "count(links.links)")"#, "farCount: Int");
     app.apply(&stored.replace(r#"surplus: Int @computed(expr: "total - exit.rank")"#, ""));
-    assert_eq!(admin.values(&of("a", "farCount")), "null");
+    assert_eq!(admin.values(&of("a", "farCount")), "1");
     assert_eq!(admin.codes(&of("a", "surplus")), INVALID);
     assert_eq!(app.runtime.block_on(app.server.database.verify()).unwrap().problems, Vec::<String>::new());
 }

@@ -175,7 +175,7 @@ structs! {
     Spelling @ 9 { folded, written }
     VectorSpace @ 8 { dimensions, metric, approximate @ 9 }
     Related @ 9 { path, value, aggregate }
-    ComputedRelation @ 9 { branches, abstract_type, filter, order }
+    ComputedRelation @ 9 { branches, abstract_type, filter, order, takes_first @ 10 }
     Branch @ 9 { target, path }
 }
 

@@ -221,6 +221,14 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::FINER_ACCESS,
         reason: "Older releases would answer what @strict refuses.",
     },
+    Feature {
+        is_used: |catalog| {
+            let derived = catalog.collections.iter().flat_map(|each| &each.derived);
+            derived.filter_map(Field::computed_relation).any(|relation| relation.takes_first)
+        },
+        level: FeatureLevel::FINER_ACCESS,
+        reason: "Older releases choose the first record of a computed relation only by an orderBy.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,

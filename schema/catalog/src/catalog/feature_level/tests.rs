@@ -88,6 +88,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),
     ("the `length` of `Bytes`", r#"{ a: Bytes b: Int @computed(expr: "length(a) + 1") }"#),
     (DERIVED, r#"{ a: Int up: T b: Int @computed(expr: "up.a") c: [T!]! @computed(expr: "reach(up)") }"#),
+    ("the first of a path without `orderBy`", r#"{ up: T a: T @computed(expr: "reach(up)") }"#),
     (OPERANDS, r#"{ a: Int b: Int @computed(expr: "a") c: Int @computed(expr: "b") }"#),
     (OPERANDS, r#"{ a: DateTime b: Duration @computed(expr: "a - a") }"#),
     (OPERANDS, r#"{ a: JSON b: String @computed(expr: "text(a.b)") c: Float @computed(expr: "number(a.c)") }"#),

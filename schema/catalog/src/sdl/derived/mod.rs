@@ -213,13 +213,17 @@ impl<'a, 'b> Resolver<'a, 'b> {
                 None => branches.push(Branch { target: part.target, path: part.path }),
             }
         }
+        let order = argument(shape, "orderBy");
+        let lacks_order = is_list && shape.list.is_none() && order.is_none() && abstract_type.is_none();
+        let takes_first = lacks_order && paths.has_order(&branches[0].path);
         let relation = ComputedRelation {
             branches,
             abstract_type: abstract_type.map(|each| each.name.clone()),
             filter: argument(shape, "where"),
-            order: argument(shape, "orderBy"),
+            order,
+            takes_first,
         };
-        match (shape.list.is_some(), is_list, relation.order.is_some()) {
+        match (shape.list.is_some(), is_list, relation.order.is_some() || takes_first) {
             (true, false, _) => return Err(format!("it leads to one record: give the field the type {type_name}")),
             (false, true, false) => {
                 return Err(format!(

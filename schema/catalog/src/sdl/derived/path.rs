@@ -5,6 +5,7 @@ use super::shape::compares_references;
 use crate::catalog::{Catalog, FILE_TYPE, Field, FieldKind, FileMember, Owner, Path, Scalar, owner_below};
 use crate::compute::parse::Syntax;
 use crate::compute::{Origin, PathTarget, ResolvedPath};
+use crate::filter::Route;
 use crate::sdl::computed::{scalar_target, unknown_field};
 use vivarium_storage::CollectionId;
 
@@ -106,6 +107,12 @@ impl<'a> Paths<'a> {
         }
         let nullable = parts.iter().all(|part| part.nullable || part.is_list);
         Ok((parts, function == "union", nullable))
+    }
+
+    /// Whether the records at the end of a path have an order other than that of their ids.
+    pub(super) fn has_order(self, path: &Path) -> bool {
+        let collection = self.catalog.collection(self.collection).expect("the catalog has what was declared");
+        matches!(Route::in_order(self.catalog, collection, path), Ok(Some(_)))
     }
 
     pub(super) fn name(self, collection: CollectionId) -> &'a str {

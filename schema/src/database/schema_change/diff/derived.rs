@@ -1,14 +1,24 @@
-//! Differences of derived fields. They store nothing, so none has an effect on the data.
+//! Differences of derived fields. They store nothing, so only one that becomes plain has an effect on the data.
 
-use super::Differ;
 use super::fields::sdl_type;
-use crate::catalog::{Catalog, Collection, Field, Rule};
+use super::{Differ, Owner};
+use crate::catalog::{self, Catalog, Collection, Field, Rule};
 use crate::database::schema_change::Safety;
 
-impl Differ<'_> {
+impl<'a> Differ<'a> {
     pub(super) fn derived_fields(&mut self, known: &Collection, collection: &Collection) {
         for old in known.derived.iter().filter(|old| counterpart(old, collection).is_none()) {
-            self.add(format!("{}.{}", collection.name, old.name), Safety::Breaking, "Removes the computed field.");
+            let owner = catalog::Owner::Collection(collection.id);
+            if collection.fields.iter().any(|field| self.next.converted_from(owner, field.id) == Some(old.id)) {
+                continue;
+            }
+            let what = match collection.field_named(&old.name) {
+                Some(new) if new.computed.is_none() && (old.relation().is_some() || new.relation().is_some()) => {
+                    "Removes the computed field. The new field of this name does not get its records or values."
+                }
+                _ => "Removes the computed field.",
+            };
+            self.add(format!("{}.{}", collection.name, old.name), Safety::Breaking, what);
         }
         for field in &collection.derived {
             let coordinate = format!("{}.{}", collection.name, field.name);
@@ -16,6 +26,21 @@ impl Differ<'_> {
                 Some(old) => self.derived_field(&coordinate, old, field),
                 None => self.add(coordinate, Safety::Safe, "Adds the field, which is computed from other records."),
             }
+        }
+    }
+
+    /// The derived field whose values a plain field keeps.
+    pub(super) fn derived_source(&self, before: Owner<'_>, field: &Field) -> Option<&'a Field> {
+        let collection = self.previous.collection(before.records?)?;
+        collection.derived_field(self.next.converted_from(catalog::Owner::Collection(collection.id), field.id)?)
+    }
+
+    /// A derived value obeyed the rules of all that it read, and the value that is kept obeys only its own.
+    pub(super) fn unruled_values(&mut self, coordinate: &str) {
+        if self.next.has_rules() {
+            let what =
+                "The values are computed from all records and fields, also from those that rules hide from a reader.";
+            self.add(coordinate, Safety::Breaking, what);
         }
     }
 

@@ -51,6 +51,9 @@ impl Differ<'_> {
             {
                 let what = "Recomputes the field.";
                 self.add_with(coordinate, Safety::NeedsBackfill, what, reads(before));
+            } else if let Some(old) = self.derived_source(before, field) {
+                self.uncomputed(&coordinate, before, old, field);
+                self.unruled_values(&coordinate);
             } else if let Some(old) = self.converted(before, field).filter(|old| old.computed.is_some()) {
                 self.uncomputed(&coordinate, before, old, field);
             } else if let Some(old) = self.converted(before, field) {
@@ -110,7 +113,11 @@ impl Differ<'_> {
         if from != to {
             what = format!("Changes the type from {from} to {to}.{} {what}", missing(old, field));
             safety = Safety::Breaking;
-            effect = before.records.map_or(Effect::None, |id| Effect::ConvertsValues(id, old.id));
+            if old.is_derived() {
+                what += " Refused if a value does not fit.";
+            } else {
+                effect = before.records.map_or(Effect::None, |id| Effect::ConvertsValues(id, old.id));
+            }
         }
         if field.required && !field.can_be_filled() {
             what += " Creates must set it.";
