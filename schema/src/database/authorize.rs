@@ -11,7 +11,7 @@ use crate::migrate::Upgrades;
 use crate::plan::Limits;
 use crate::plan::variables::UserIdText;
 use crate::query::Signature;
-use crate::view::{Policy, Record, View};
+use crate::view::{Policy, Record, Sharing, View};
 use crate::{Catalog, GlobalId, Session, TransactionError, auth};
 use hmac::{Hmac, Mac};
 use serde_json::json;
@@ -301,7 +301,7 @@ impl Authorization {
 
     /// An authorization for a live query that callers with these roles may share; `None` for an admin. It has neither
     /// the caller's identity nor its values, so that no result can depend on them unnoticed.
-    pub(super) fn shared(&self) -> Option<Authorization> {
+    pub(super) fn shared(&self, sharing: Sharing) -> Option<Authorization> {
         let own = self.restriction.as_ref()?;
         let roles = BTreeSet::from_iter((!self.principal.is_public()).then(|| USER.to_owned()));
         let principal = Arc::new(Principal { roles, ..Principal::default() });
@@ -309,7 +309,7 @@ impl Authorization {
             principal: principal.clone(),
             user_version: None,
             api: own.api.clone(),
-            policy: Arc::new(own.policy.shared()),
+            policy: Arc::new(own.policy.shared(sharing)),
             fingerprint: own.roles_fingerprint(),
             policy_fingerprint: own.roles_fingerprint(),
             roles: own.roles.clone(),

@@ -161,6 +161,13 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
     let mut relations = Vec::with_capacity(filter.relations.len());
     let mut held = 0;
     for (number, relation) in filter.relations.iter().enumerate() {
+        if let Some(question) = &relation.question {
+            let ids = records.iter().map(|record| record.id).collect();
+            let answers = view.ask(filter.collection, question, ids).await?;
+            let truths = answers.into_iter().map(|(id, holds)| (id, Some(Truth::of(holds))));
+            relations.push(RelationTruth::Records(truths.collect()));
+            continue;
+        }
         let leaks = if matches!(relation.condition, Condition::Count(_)) {
             mutant("relation-count-includes-hidden")
         } else {

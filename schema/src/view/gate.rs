@@ -20,7 +20,7 @@ pub(super) type Evaluation<'f, T> = BoxFuture<'f, Result<T, TransactionError>>;
 impl<'a> View<'a> {
     /// The same view for a caller with this policy.
     pub fn restricted(self, policy: Option<&'a Policy>) -> View<'a> {
-        View { policy, ..self }
+        View { policy, stand_in: policy.and_then(Policy::stand_in), ..self }
     }
 
     /// The same view without rules: for rules themselves.
@@ -91,7 +91,12 @@ impl<'a> View<'a> {
                 self.compute(|| records.retain(|record| rule.matches_locally(record.document(), record.id)))?
             }
             Some(rule) => {
-                let mut visible = self.evaluate(rule, &records).await?.into_iter();
+                let visible = self.evaluate(rule, &records).await?;
+                // The caller's own plan may avoid hidden records, whose writes would wake the live query.
+                if policy.asks && visible.contains(&false) {
+                    return Err(self.stop_sharing());
+                }
+                let mut visible = visible.into_iter();
                 records.retain(|_| visible.next() == Some(true));
             }
         }

@@ -33,6 +33,7 @@ mod pairs;
 mod past;
 mod policy;
 mod postings;
+mod question;
 mod reach;
 mod record;
 mod referenced;
@@ -79,7 +80,7 @@ pub(crate) use reach::Reached;
 pub use record::Record;
 pub(crate) use referenced::document_keys;
 pub(crate) use scan::{RangeScan, ScanSource};
-pub(crate) use stand_in::{Basis, BasisDigest, StandIn};
+pub(crate) use stand_in::{Basis, BasisDigest, Sharing, StandIn};
 pub use statistics::Statistics;
 pub(crate) use statistics::{EntryCount, Sample};
 pub(crate) use vector_bounds::{Extent, VectorBounds};
@@ -101,6 +102,8 @@ pub struct View<'a> {
     transaction: &'a mut Transaction,
     /// `None` if no rules apply.
     policy: Option<&'a Policy>,
+    /// That of the policy. It stays in a view without rules, where the rules themselves are evaluated.
+    stand_in: Option<&'a StandIn>,
     /// In a view of the past, the state whose records must be visible too.
     newest: Option<&'a mut Transaction>,
     upgrades: Option<&'a Upgrades>,
@@ -123,6 +126,7 @@ impl<'a> View<'a> {
             catalog,
             transaction,
             policy: None,
+            stand_in: None,
             newest: None,
             upgrades: None,
             vectors: None,

@@ -2,8 +2,8 @@
 //!
 //! Invariant: a rule that cannot be compiled with these values is skipped, and so allows nothing.
 
-use super::StandIn;
 use super::outline::{Outline, Outlines};
+use super::{Sharing, StandIn};
 use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
@@ -45,6 +45,8 @@ pub(crate) struct CollectionPolicy {
     is_closed: bool,
     /// The visible records; `None` for all.
     pub(super) read: Option<Filter>,
+    /// `read` has questions.
+    pub(super) asks: bool,
     update: Option<Filter>,
     delete: Option<Filter>,
     subscribe: Option<Filter>,
@@ -91,9 +93,13 @@ impl Policy {
     }
 
     /// A policy that reads like this one, and notes what its results depend on.
-    pub(crate) fn shared(self: &Arc<Policy>) -> Policy {
+    pub(crate) fn shared(self: &Arc<Policy>, sharing: Sharing) -> Policy {
         let policy = Policy::new(self.catalog.clone(), self.roles.clone(), Arguments::default());
-        Policy { diagnostics: self.diagnostics, stand_in: Some(Box::new(StandIn::new(self.clone()))), ..policy }
+        Policy {
+            diagnostics: self.diagnostics,
+            stand_in: Some(Box::new(StandIn::new(self.clone(), sharing))),
+            ..policy
+        }
     }
 
     /// The notes of a policy that came from [`Policy::shared`].
@@ -116,6 +122,10 @@ impl Policy {
     /// Whether the caller has a role that the rule is for.
     pub(crate) fn applies(&self, rule: &Rule) -> bool {
         self.roles.applies(rule)
+    }
+
+    pub(super) fn catalog(&self) -> &Catalog {
+        &self.catalog
     }
 
     pub(crate) fn arguments(&self) -> &Arguments {
@@ -222,6 +232,7 @@ impl Policy {
             fields: Vec::new(),
             is_closed: outlines.is_closed,
             read: outlines.read.as_ref().map(compile),
+            asks: outlines.read.as_ref().is_some_and(Outline::asks),
             update: None,
             delete: None,
             subscribe: None,
@@ -247,7 +258,7 @@ impl Policy {
             read = read.into_iter().chain(union(collection, &rules, AccessOperation::History)).reduce(Filter::and);
         }
         let is_closed = !rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Read));
-        CollectionPolicy { rules, fields, is_closed, read, update, delete, subscribe, masks }
+        CollectionPolicy { rules, fields, is_closed, read, asks: false, update, delete, subscribe, masks }
     }
 
     /// The rules of a field, or else those of the type.

@@ -2,6 +2,7 @@
 
 use super::comparison::Test;
 use super::{Derivation, Filter, Having, Measure, Route, Serial, json};
+use crate::Input;
 use crate::catalog::{Field, FieldKind};
 use crate::search::{AnalysedTexts, TextMatch, words};
 use std::sync::Arc;
@@ -147,11 +148,21 @@ pub struct Relation {
     pub condition: Condition,
     /// Identifies its results.
     pub serial: Serial,
+    /// See [`Relation::asking`].
+    pub question: Option<Arc<Input>>,
 }
 
 impl Relation {
-    pub(super) fn new(kind: RelationKind, target: CollectionId, condition: Condition) -> Relation {
-        Relation { kind, target, condition, serial: Serial::default() }
+    /// A condition on the records of `target` that `kind` leads to.
+    pub fn new(kind: RelationKind, target: CollectionId, condition: Condition) -> Relation {
+        Relation { kind, target, condition, serial: Serial::default(), question: None }
+    }
+
+    /// For the rules of a shared live query: a `where` on the record itself, whose parameters are not filled in. The view
+    /// knows its answers. For code that does not know questions, it holds for no record.
+    pub fn asking(collection: CollectionId, question: Input) -> Relation {
+        let itself = RelationKind::Route(Arc::new(Route::itself(collection)));
+        Relation { question: Some(Arc::new(question)), ..Relation::new(itself, collection, Condition::Exists(false)) }
     }
 }
 

@@ -7,7 +7,7 @@
 use super::change_batch::changed_kind;
 use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
-use super::own_basis::OwnBasis;
+use super::own_basis::{BasisCheck, OwnBasis};
 use super::race::race;
 use super::shared_live_query::{LiveQueryState, LiveResult, SharedLiveQuery, pause_after};
 use super::subscriber::{Subscriber, retrying};
@@ -66,7 +66,7 @@ impl LiveQuery {
     /// Waits for a result that differs from the last one.
     pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>, party: &Party) -> Result<Message, Interruption> {
         loop {
-            let at_least = match self.wait(subscriber).await? {
+            let at_least = match self.wait(subscriber, party).await? {
                 Event::Changed(message) => return Ok(message),
                 Event::Detached(version) => version,
             };
@@ -86,7 +86,7 @@ impl LiveQuery {
         }
     }
 
-    async fn wait(&mut self, subscriber: &Subscriber) -> Result<Event, Interruption> {
+    async fn wait(&mut self, subscriber: &Arc<Subscriber>, party: &Party) -> Result<Event, Interruption> {
         let Some(source) = &self.source else { return Ok(Event::Detached(self.version)) };
         let mut states = source.state.subscribe();
         loop {
@@ -100,7 +100,7 @@ impl LiveQuery {
                 return Ok(Event::Detached(checked.version));
             }
             if let LiveQueryState::Running { answer, .. } = &state
-                && !self.shares(answer, subscriber).await?
+                && !self.shares(answer, subscriber, party).await?
             {
                 return Ok(Event::Detached(checked.version));
             }
@@ -122,18 +122,27 @@ impl LiveQuery {
                 LiveQueryState::Running { answer, .. } => drop(answer),
             }
             let published = async { states.changed().await.expect("the source holds the sender") };
-            race(pin!(published), pin!(rights_changed)).await;
+            let caller_changed = async { race(pin!(rights_changed), pin!(self.own_basis.changed())).await };
+            race(pin!(published), pin!(caller_changed)).await;
         }
     }
 
     /// Whether the source's latest result is the subscriber's too.
-    async fn shares(&mut self, answer: &LiveResult, subscriber: &Subscriber) -> Result<bool, Interruption> {
+    async fn shares(
+        &mut self,
+        answer: &LiveResult,
+        subscriber: &Arc<Subscriber>,
+        party: &Party,
+    ) -> Result<bool, Interruption> {
         let Some(basis) = &answer.basis else { return Ok(true) };
+        let differs = answer.digest != self.digest;
         // Only under the same basis is the source sure to catch up with a result that the subscriber got by itself.
-        if answer.digest != self.digest && !self.precedes(answer) && self.basis != Some(basis.digest) {
+        if differs && !self.precedes(answer) && self.basis != Some(basis.digest) {
             return Ok(false);
         }
-        self.own_basis.is(basis, subscriber, &self.rights).await
+        let at = (differs && self.precedes(answer)).then_some(answer.message.version);
+        let at_least = self.version.max(answer.message.version);
+        self.own_basis.holds(&BasisCheck { basis, at, rights: &self.rights, at_least }, subscriber, party).await
     }
 
     fn precedes(&self, answer: &LiveResult) -> bool {

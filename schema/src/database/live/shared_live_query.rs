@@ -13,8 +13,10 @@ use crate::database::authorize::{Authorization, Rights};
 use crate::database::request::fingerprint::{self, Fingerprint, hash};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::{operation, response};
+use crate::plan::bound::BoundSlot;
+use crate::query::SelectPlan;
 use crate::shared_pool::Portion;
-use crate::view::{Basis, BasisDigest, StandIn};
+use crate::view::{Basis, BasisDigest, Sharing, StandIn};
 use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -110,8 +112,14 @@ impl SharedLiveQuery {
     ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
         let sources = &database.inner.shared.subscriptions.sources;
         let private = LiveQueryKey::new(database, request, &ready);
-        let shared = may_share(&ready).then(|| LiveQueryKey { rights: ready.caller.shared_rights(), ..private });
-        let likely = shared.and_then(|shared| sources.likely_key(shared, &ready.caller)).unwrap_or(private);
+        let sharings = sharings(&ready);
+        let shared = LiveQueryKey { rights: ready.caller.shared_rights(), ..private };
+        let mut likely = private;
+        if let Some(other) = sources.first_result(shared).filter(|_| !sharings.is_empty())
+            && let Some(digest) = other.basis_for(database, request, &ready.caller, transaction.duplicate()).await
+        {
+            likely = LiveQueryKey { basis: Some(digest), ..shared };
+        }
         let known = sources.lock().get(&likely).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
@@ -119,6 +127,7 @@ impl SharedLiveQuery {
         if let Some((answer, source)) = current
             && answer.basis_digest() == likely.basis
             && usable.contains(&answer.message.version)
+            && answer.can_be_checked_at(transaction.version())
             && answer.step.is_none_or(|step| step.is_present(database))
         {
             sometimes("a subscriber takes the current result of a live query");
@@ -129,16 +138,15 @@ impl SharedLiveQuery {
         let request = Request { request_id, ..request.clone() };
         let party = ready.caller.party(database.id());
         let mut query = Query { database: database.clone(), caller: ready.caller.clone(), party, request };
-        if let Some(shared) = shared
-            && let Some(caller) = ready.caller.shared()
-        {
-            query.caller = caller;
-            if let Some((answer, reads)) = Box::pin(query.evaluate_first(transaction.duplicate())).await? {
+        for sharing in sharings {
+            query.caller = ready.caller.shared(*sharing).expect("an admin has no rules to share");
+            let evaluating = query.evaluate_first(&ready.bound.warnings, transaction.duplicate());
+            if let Some((answer, reads)) = Box::pin(evaluating).await? {
                 let key = LiveQueryKey { basis: answer.basis_digest(), ..shared };
                 return Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer));
             }
-            query.caller = ready.caller.clone();
         }
+        query.caller = ready.caller.clone();
         let evaluated = query.evaluate(ready, transaction).await?;
         let (answer, reads) = evaluated.expect("only a stand-in gives up");
         Ok((sources.get_or_start(private, query, answer.clone(), reads)?, answer))
@@ -198,6 +206,27 @@ impl LiveResult {
     pub(super) fn basis_digest(&self) -> Option<BasisDigest> {
         self.basis.as_ref().map(|basis| basis.digest)
     }
+
+    /// Whether a caller's basis in a snapshot tells if this result is its own. Answers hold only for their version.
+    fn can_be_checked_at(&self, version: Version) -> bool {
+        self.message.version == version || !self.basis.as_deref().is_some_and(Basis::has_questions)
+    }
+
+    /// The basis that another caller has, if its evaluation reaches the same rules and asks the same questions.
+    async fn basis_for(
+        &self,
+        database: &Database,
+        request: &Request,
+        caller: &Authorization,
+        mut transaction: OpenTransaction,
+    ) -> Option<BasisDigest> {
+        let basis = self.basis.as_ref().filter(|_| self.can_be_checked_at(transaction.version()))?;
+        let limits = &database.inner.limits;
+        transaction.limit_reads(limits.read_limit(operation::deadline(limits, request)));
+        // After a failure the caller evaluates the query, which reports it.
+        let found = caller.view(database, &mut transaction).digest_of(basis).await;
+        found.ok().flatten()
+    }
 }
 
 impl LiveQueryKey {
@@ -223,12 +252,11 @@ impl LiveQueryKey {
 }
 
 impl SharedLiveQueries {
-    /// The key that a caller has if its evaluation reaches the same rules as that of some other source of the query.
-    fn likely_key(&self, shared: LiveQueryKey, caller: &Authorization) -> Option<LiveQueryKey> {
+    /// The result of some source of a query that a stand-in evaluates.
+    fn first_result(&self, shared: LiveQueryKey) -> Option<LiveResult> {
         let is_of_query = |key: &LiveQueryKey| LiveQueryKey { basis: None, ..*key } == shared;
-        let other = self.lock().range(shared..).next().filter(|(key, _)| is_of_query(key))?.1.upgrade()?;
-        let digest = other.answer()?.basis?.digest_for(caller.policy()?);
-        Some(LiveQueryKey { basis: Some(digest), ..shared })
+        let source = self.lock().range(shared..).next().filter(|(key, _)| is_of_query(key))?.1.upgrade()?;
+        source.answer()
     }
 
     /// Lists a source under its latest basis. False if it should end, because a larger one has the same results.
@@ -342,30 +370,38 @@ impl Query {
         if schema.version != self.caller.schema.version {
             return Ok(None);
         }
-        match self.prepare_and_evaluate(transaction).await {
+        let evaluated = match PreparedOperation::new(&self.database, self.caller.clone(), &self.request) {
+            Ok(ready) => self.evaluate(ready, transaction).await,
+            Err(failures) => Err(failures.into()),
+        };
+        match evaluated {
             // A failure has no basis, so it may be that of only some subscribers.
-            Err(failure) if self.stand_in().is_some() && !failure.is_transient() => Ok(None),
+            Err(failure) if self.stand_in().is_some_and(|it| it.has_given_up() || !failure.is_transient()) => Ok(None),
             evaluated => evaluated,
         }
     }
 
-    /// The first result of a stand-in, which is that of its own caller; `None` if it gives up.
+    /// The first result of a stand-in, which is that of its own caller; `None` if it gives up. `warnings` are those of
+    /// the caller's own plan.
     async fn evaluate_first(
         &self,
+        warnings: &[String],
         transaction: OpenTransaction,
     ) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
-        match self.prepare_and_evaluate(transaction).await {
-            Err(_) if self.stand_in().is_some_and(StandIn::has_given_up) => Ok(None),
+        let Ok(ready) = PreparedOperation::new(&self.database, self.caller.clone(), &self.request) else {
+            return Ok(None);
+        };
+        // It would scan a collection in which the caller's own plan finds the records by a rule.
+        if ready.bound.warnings != warnings {
+            return Ok(None);
+        }
+        let may_not_be_own = |failure: &Interruption| {
+            self.stand_in().is_some_and(|it| it.has_given_up() || it.asks() && !failure.is_transient())
+        };
+        match self.evaluate(ready, transaction).await {
+            Err(failure) if may_not_be_own(&failure) => Ok(None),
             evaluated => evaluated,
         }
-    }
-
-    async fn prepare_and_evaluate(
-        &self,
-        transaction: OpenTransaction,
-    ) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
-        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request)?;
-        self.evaluate(ready, transaction).await
     }
 
     /// `None` if its stand-in gives up.
@@ -383,6 +419,10 @@ impl Query {
         let data = operation::query(database, (&self.request, &ready), &mut transaction, deadline).await?;
         let messages = data.failures.iter().map(|failure| failure.message.as_bytes());
         let digest = hash([data.data.as_slice()].into_iter().chain(messages));
+        // Under the caller's own plan, other values may fail.
+        if !data.failures.is_empty() && self.stand_in().is_some_and(StandIn::asks) {
+            return Ok(None);
+        }
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
@@ -405,11 +445,32 @@ impl Query {
     }
 }
 
-/// Whether a stand-in can evaluate the operation, and could serve more callers than those with equal rights.
-fn may_share(ready: &PreparedOperation) -> bool {
+/// The ways in which a stand-in tries to evaluate an operation, the widest first. With none, or if all give up, only
+/// callers with equal rights share a result.
+fn sharings(ready: &PreparedOperation) -> &'static [Sharing] {
     let uses_caller = ready.names_user() || ready.plan.calls_function() || ready.plan.reads_past;
     let has_values = ready.caller.policy().is_some_and(|policy| !policy.arguments().is_empty());
-    has_values && !uses_caller && !mutant("live-result-shared-across-rights")
+    if uses_caller || !has_values || mutant("live-result-shared-across-rights") {
+        return &[];
+    }
+    // Questions change the plan, on which warnings depend.
+    if !ready.has_diagnostics() && ready.bound.slots.iter().all(is_same_under_any_plan) {
+        return &[Sharing::Answers, Sharing::Values];
+    }
+    &[Sharing::Values]
+}
+
+fn is_same_under_any_plan(slot: &BoundSlot) -> bool {
+    let is_plain = |select: &SelectPlan| select.search.is_none() && !select.order.has_distance();
+    match slot {
+        BoundSlot::List(select) => is_plain(select),
+        BoundSlot::AbstractType(members) => members.lists.iter().all(is_plain),
+        BoundSlot::Order(order) => !order.has_distance(),
+        BoundSlot::Aggregate { .. } | BoundSlot::Key(_) | BoundSlot::Ids(_) | BoundSlot::Path(_) | BoundSlot::Null => {
+            true
+        }
+        _ => false,
+    }
 }
 
 /// The least time between an evaluation that took this long and the next.

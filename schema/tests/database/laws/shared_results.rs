@@ -115,6 +115,18 @@ fn the_planted_bug_of_a_skipped_collection_is_found() {
     assert_killed("shared-result-skips-a-collection", LAW);
 }
 
+#[test]
+#[ignore = "make planted"]
+fn the_planted_bug_of_a_skipped_question_is_found() {
+    assert_killed("shared-result-skips-a-question", LAW);
+}
+
+#[test]
+#[ignore = "make planted"]
+fn the_planted_bug_of_a_stale_answer_is_found() {
+    assert_killed("shared-result-keeps-a-stale-answer", LAW);
+}
+
 /// A schema whose rules for a room are drawn from `conditions`.
 fn draw_schema(conditions: &[&str], rng: &mut Rng) -> String {
     let room = *rng.pick(conditions);
@@ -205,6 +217,7 @@ impl Chat {
             self.write(&[updating("Message", "0", &format!("rank: {rank}"))]).await;
             self.settle().await;
         }
+        assert!(self.have_shared(1, 2, "messages"), "two members share the page of their room: {}", self.story);
         self.write(&[updating("Notice", "board", &format!("message: {}", link("0")))]).await;
         self.settle().await;
         self.join_or_leave("bob", "hall").await;

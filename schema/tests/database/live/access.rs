@@ -45,6 +45,49 @@ async fn rules_that_a_query_does_not_reach_do_not_part_its_subscribers() {
 }
 
 #[tokio::test]
+async fn the_members_of_a_room_share_one_evaluation() {
+    let rooms = r#"
+        type User @collection @account(login: "name") {
+          id: ID! name: String! @unique team: String rooms: [Room!]! @relation(inverse: "members")
+        }
+        type Room @collection @access(to: [READ], where: { members: { some: { id: { eq: "$user.id" } } } }) {
+          id: ID! name: String! @unique topic: String members: [User!]! @relation(inverse: "rooms")
+        }"#;
+    let Host { main: db, .. } = &Host::open(rooms).await;
+    let users = [user(db, "ann", "red").await, user(db, "bob", "red").await, user(db, "cat", "red").await];
+    create(
+        db,
+        "Room",
+        "hall",
+        r#"topic: "a", members: { connect: [{ name: "ann" }, { name: "bob" }, { name: "cat" }] }"#,
+    )
+    .await;
+    let mut all = Vec::new();
+    for session in &users {
+        all.push(subscribe_as(db, session, r#"room(by: { name: "hall" }) { topic }"#, "a").await);
+    }
+    update(db, "Room", "hall", r#"topic: "b""#).await;
+    for each in &mut all {
+        assert_eq!(each.next().await, "b");
+    }
+    assert_eq!([db.live_metrics().sources, db.live_metrics().evaluations], [1, 2]);
+    // The others keep the evaluation that began with the member who leaves.
+    update(db, "Room", "hall", r#"topic: "c", members: { disconnect: { name: "ann" } }"#).await;
+    for (each, next) in all.iter_mut().zip(["null", "c", "c"]) {
+        assert_eq!(each.next().await, next);
+    }
+    assert_eq!(db.live_metrics().sources, 2);
+
+    // A list that the rule selects is found by the caller's own memberships, so other rooms do not wake it.
+    drop(all);
+    let mut lists = Vec::new();
+    for session in &users[1..] {
+        lists.push(subscribe_as(db, session, "rooms { nodes { name } }", "hall").await);
+    }
+    assert_eq!(db.live_metrics().sources, 2);
+}
+
+#[tokio::test]
 async fn a_subscriber_loses_what_its_rights_no_longer_cover() {
     let Host { main: db, .. } = &Host::open(FILES).await;
     let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
