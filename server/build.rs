@@ -1,3 +1,5 @@
+//! Lists the sources of the TypeScript client, which `vivarium init` writes.
+//!
 //! Links the functions of `hot_functions.txt` side by side, in optimised builds for Linux. A short request then runs
 //! code on half as many pages: see docs/decisions/0096-hot-functions-lie-together.md.
 //!
@@ -10,8 +12,33 @@ use std::{env, fs, io};
 
 /// Patterns of symbols, one on a line. Each comment begins a group, which is placed after the one before.
 const HOT_FUNCTIONS: &str = include_str!("hot_functions.txt");
+/// A link to the client's own folder.
+const CLIENT_SOURCES: &str = "template/client/src";
 
 fn main() -> io::Result<()> {
+    list_client_sources()?;
+    place_hot_functions()
+}
+
+/// Writes the value of `CLIENT_SOURCES` in `src/cli/init/template.rs`.
+fn list_client_sources() -> io::Result<()> {
+    println!("cargo::rerun-if-changed={CLIENT_SOURCES}");
+    let mut names = Vec::new();
+    for entry in fs::read_dir(CLIENT_SOURCES)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    // Editors leave other files there.
+    names.retain(|name| name.ends_with(".ts") && !name.starts_with('.'));
+    names.sort();
+    let mut list = String::from("&[\n");
+    for name in names {
+        let path = format!("concat!(env!(\"CARGO_MANIFEST_DIR\"), \"/{CLIENT_SOURCES}/{name}\")");
+        list += &format!("    File {{ path: {name:?}, text: include_str!({path}) }},\n");
+    }
+    fs::write(PathBuf::from(variable("OUT_DIR")).join("client_sources.rs"), list + "]\n")
+}
+
+fn place_hot_functions() -> io::Result<()> {
     println!("cargo::rerun-if-changed=hot_functions.txt");
     if variable("CARGO_CFG_TARGET_OS") != "linux" || variable("OPT_LEVEL") == "0" {
         return Ok(());

@@ -30,6 +30,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Serve a sample shop at http://127.0.0.1:4000", "demo"),
         ("Serve it from a cluster of three nodes", "demo --nodes 3"),
     ]),
+    ("init", [
+        ("Write a small app with sign-in and a live list", "init my-app"),
+        ("In the root of an app: add the folder vivarium/, or renew the client in it", "init ."),
+    ]),
     ("dev", [
         ("Serve vivarium/schema.graphql, with Vite beside it", "dev -- vite"),
         ("Delete the development data, and seed it again", "dev --reset"),

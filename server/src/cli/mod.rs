@@ -22,6 +22,7 @@ mod export;
 mod export_csv;
 mod import;
 mod infer;
+mod init;
 mod jobs;
 mod key;
 mod manual;
@@ -63,7 +64,8 @@ struct Cli {
 }
 
 const AFTER_HELP: &str = "\
-Start with `vivarium demo`. For options and examples, run `vivarium COMMAND --help`.
+Start with `vivarium demo`, or with `vivarium init FOLDER` for an app of your own.
+For options and examples, run `vivarium COMMAND --help`.
 
 Exit codes:
   0  success
@@ -82,6 +84,8 @@ enum Command {
     Serve(serve::Serve),
     /// Start a server with sample data, in its own data folder
     Demo(demo::Demo),
+    /// Write a new app, add Vivarium to an app, or renew its client
+    Init(init::Init),
     /// Develop an app: serve the folder vivarium/, and run the app's own command beside it
     Dev(dev::Dev),
     /// Create, inspect and change a cluster
@@ -171,6 +175,7 @@ pub fn run() -> ExitCode {
     let ended = match cli.command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),
+        Command::Init(init) => init.run(),
         Command::Dev(dev) => dev.run(),
         Command::Cluster(cluster) => cluster.run(),
         Command::Schema(schema) => schema.run(),

@@ -322,6 +322,7 @@ fn the_demo_is_ready_with_its_data_and_suggests_a_query_that_works() {
     for line in said.iter().filter(is_log) {
         assert!(line.contains("this build is unoptimised") || line.contains("this is a test build"), "{said:#?}");
     }
+    assert!(said.iter().any(|line| line.contains("vivarium init ~/my-app")), "{said:#?}");
     let body = said.iter().find_map(|line| line.trim().strip_prefix("-d '")?.strip_suffix('\'')).unwrap();
     let answer = server.post("/graphql", None, &serde_json::from_str(body).unwrap()).json();
     assert_eq!(answer["data"]["products"]["nodes"][0]["title"], "Bird of paradise", "{answer}");

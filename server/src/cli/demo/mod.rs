@@ -141,9 +141,13 @@ fn greeting(address: SocketAddr, data: &Path) -> String {
 
 /// How to go on, and how to stop and reset the demo.
 fn next_steps(address: SocketAddr, data: &Path) -> String {
+    // Under `cargo run`, the binary is not on the PATH.
+    let program = std::env::args_os().next().unwrap_or_else(|| "vivarium".into());
     format!(
-        "Next, open http://{address} in a browser for a tour of the shop.\n\n\
+        "Next, open http://{address} in a browser for a tour of the shop.\n\
+         For an app of your own, run `{} init ~/my-app`.\n\n\
          Ctrl-C stops the demo; its data stays in {}.\nTo start afresh, stop it and delete that folder.\n",
+        program.display(),
         data.display()
     )
 }

@@ -3,6 +3,7 @@
 mod app_operations;
 mod command;
 mod files;
+mod init;
 mod seeds;
 
 use crate::harness::{Server, TestDir, pause, vivarium};

@@ -1,0 +1,34 @@
+//! The files that `vivarium init` writes, from the folder `template/`.
+
+/// A file of the template, by its path in the folder that it is written to.
+pub struct File {
+    /// The path.
+    pub path: &'static str,
+    /// The contents.
+    pub text: &'static str,
+}
+
+macro_rules! files {
+    ($folder:literal: $($path:literal),+) => {
+        &[$(File { path: $path, text: include_str!(concat!("../../../template/", $folder, "/", $path)) }),+]
+    };
+}
+
+/// The pages of a new app. `package.json` is last, so that a folder which has it is complete.
+pub const APP: &[File] = files!("app": ".gitignore", "AGENTS.md", "index.html", "src/App.tsx", "src/SignIn.tsx",
+    "src/Tasks.tsx", "src/db.ts", "src/main.tsx", "src/style.css", "tsconfig.json", "vite.config.ts", "package.json");
+
+/// The first schema and its module.
+pub const DATABASE: &[File] = files!("app/vivarium": "functions.ts", "schema.graphql");
+
+/// The package that gives the app's scripts the command `vivarium`.
+pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh");
+
+/// The package of the TypeScript client, without its sources.
+pub const CLIENT: &[File] = files!("client": "package.json", "tsconfig.json");
+
+/// The client's sources, which the build script lists.
+pub const CLIENT_SOURCES: &[File] = include!(concat!(env!("OUT_DIR"), "/client_sources.rs"));
+
+/// The client's licence.
+pub const LICENSE: &str = include_str!("../../../LICENSE");

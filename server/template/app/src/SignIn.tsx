@@ -1,0 +1,49 @@
+// Signs a user in with a mailed code, or with the link in that mail. A new address signs up.
+
+import { type SubmitEvent, useState } from 'react';
+import { db } from './db';
+
+export function SignIn() {
+  const [token, setToken] = useState(location.pathname === '/sign-in' ? location.hash.slice(1) : '');
+  const [isMailed, setIsMailed] = useState(false);
+  const [error, setError] = useState<Error>();
+
+  async function enter(form: FormData) {
+    const email = String(form.get('email'));
+    if (token) {
+      // A link works once. It waits for a click, because mail scanners open links too.
+      history.replaceState(null, '', '/');
+      await db.auth.signIn({ token }).finally(() => setToken(''));
+    } else if (isMailed) {
+      await db.auth.signIn({ email, code: String(form.get('code')) });
+    } else {
+      await db.auth.sendCode({ email });
+      setIsMailed(true);
+    }
+  }
+
+  function submit(event: SubmitEvent<HTMLFormElement>) {
+    event.preventDefault();
+    setError(undefined);
+    enter(new FormData(event.currentTarget)).catch(setError);
+  }
+
+  return (
+    <form onSubmit={submit}>
+      <h1>Sign in</h1>
+      {!token && (
+        <label>
+          Email <input name="email" type="email" autoComplete="email" onChange={() => setIsMailed(false)} required />
+        </label>
+      )}
+      {isMailed && (
+        <label>
+          Code, from {import.meta.env.DEV ? 'the terminal' : 'your mail'}
+          <input name="code" inputMode="numeric" autoComplete="one-time-code" required />
+        </label>
+      )}
+      <button type="submit">{token || isMailed ? 'Sign in' : 'Send a code'}</button>
+      {error && <p role="alert">{error.message}</p>}
+    </form>
+  );
+}
