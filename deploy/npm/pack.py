@@ -17,8 +17,6 @@ ROOT = HERE.parents[1]
 CLI = "@vivarium-db/cli"
 # The platforms on which the tests have run: the machine in the ELF header, and npm's name for it.
 PROCESSORS = {"Advanced Micro Devices X86-64": "x64"}
-# What examples/chat has only for this repository.
-NOT_IN_TEMPLATE = {"test", "check.sh", "package-lock.json", ".npmrc"}
 C_LIBRARY_LICENSES = [Path("/usr/share/doc/libc6/copyright"), Path("/usr/share/common-licenses/LGPL-2.1")]
 C_LIBRARY_NOTICE = """The binary contains the GNU C Library, from the package libc6-dev {version}, under the GNU LGPL 2.1 or later.
 The distribution that is named below has its source. To link Vivarium with another version of it, run
@@ -123,26 +121,19 @@ def stage_client(package: Path) -> None:
     output("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", folder=package)
 
 
-def stage_creator(package: Path, version: str) -> None:
+def stage_creator(package: Path, binary: Path, version: str) -> None:
+    """The template is the app of `vivarium init`, with the published packages in place of those inside it."""
     copy_sources(HERE / "create", package)
     update_manifest(package, version=version)
-    example, template = ROOT / "examples/chat", package / "template"
-    copy_sources(example, template)
-    for path in [path for path in template.iterdir() if path.name in NOT_IN_TEMPLATE]:
-        if path.is_dir():
-            shutil.rmtree(path)
-        else:
-            path.unlink()
+    template = package / "template"
+    subprocess.run([binary, "init", template], capture_output=True, check=True)
     (template / ".gitignore").rename(template / "gitignore")
-
-    def published(wanted: str) -> str:
-        is_local = wanted.startswith("file:")
-        return str(manifest_of(example / wanted.removeprefix("file:"))["version"]) if is_local else wanted
-
-    manifest = manifest_of(template)
-    manifest["devDependencies"][CLI] = version
     for kind in ["dependencies", "devDependencies"]:
-        update_manifest(template, **{kind: {name: published(each) for name, each in sorted(manifest[kind].items())}})
+        wanted = manifest_of(template)[kind]
+        for name in [name for name, source in wanted.items() if source.startswith("file:")]:
+            shutil.rmtree(template / wanted[name].removeprefix("file:"))
+            wanted[name] = version
+        update_manifest(template, **{kind: wanted})
 
 
 def pack(package: Path, out: Path) -> Path:
@@ -172,7 +163,7 @@ def main() -> None:
         stage_binary(packages[0], binary, simulator, options.notices, version)
         stage_command(packages[1], manifest_of(packages[0])["name"], version)
         stage_client(packages[2])
-        stage_creator(packages[3], version)
+        stage_creator(packages[3], binary, version)
         # In the order in which they can be published.
         for package in packages:
             print(pack(package, out), flush=True)

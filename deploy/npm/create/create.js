@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 
 const USAGE = `Usage: npm create @vivarium-db@latest FOLDER [-- --no-install]
 
-Creates a chat with Vivarium, Vite and React in FOLDER, which must be new or empty, and installs its packages.`;
+Creates a small app with Vivarium, Vite and React in FOLDER, which must be new or empty, and installs its packages.`;
 
 /** @type {(message: string, code: number) => never} */
 function fail(message, code) {

@@ -15,7 +15,7 @@ const LAUNCHER = 'node_modules/.bin/vivarium';
 
 const machine = new Machine();
 /** @param {string} path */
-const inApp = path => join(machine.home, 'chat', path);
+const inApp = path => join(machine.home, 'app', path);
 /** @param {string} path */
 const read = path => readFileSync(inApp(path), 'utf8');
 const notices = join(machine.home, 'notices');
@@ -98,60 +98,53 @@ test('an empty folder becomes a live page', async t => {
   const port = String(await freePort());
 
   const began = Date.now();
-  await machine.run(0, '.', 'npm', 'create', '@vivarium-db@latest', 'chat');
+  await machine.run(0, '.', 'npm', 'create', '@vivarium-db@latest', 'app');
   const installed = Date.now();
-  const dev = machine.start('chat', 'npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', port);
+  const dev = machine.start('app', 'npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', port);
   await until('Vite answers', () => dev.assertRuns() && answers(`http://127.0.0.1:${port}`));
   await page.goto(`http://127.0.0.1:${port}`);
-  await page.getByRole('button', { name: 'Create an account' }).click();
-  await page.getByLabel('Name').fill('Ada');
   await page.getByLabel('Email').fill('ada@example.com');
-  await page.getByLabel('Password').fill('correct horse');
-  await page.getByRole('button', { name: 'Sign up', exact: true }).click();
-  const mailed = () => /auth\/verify: (\S+)\n/.exec(dev.printed)?.[1];
-  await until('the terminal shows a token', () => dev.assertRuns() && mailed());
-  await page.getByLabel('Token').fill(mailed() ?? assert.fail());
-  await page.getByRole('button', { name: 'Sign in', exact: true }).click();
-  await page.getByRole('textbox', { name: 'Message' }).waitFor();
-  const data = '{ channel: { connect: { name: "general" } }, text: "From the command line" }';
-  const send = `mutation { createMessage(data: ${data}) { message { id } } }`;
-  await machine.run(0, 'chat', LAUNCHER, 'query', '--as', 'user=ada@example.com', send);
+  await page.getByRole('button', { name: 'Send a code' }).click();
+  const mailed = () => /with the code (\d+),/.exec(dev.printed)?.[1];
+  await until('the terminal shows a code', () => dev.assertRuns() && mailed());
+  await page.getByLabel('Code').fill(mailed() ?? assert.fail());
+  await page.getByRole('button', { name: 'Sign in' }).click();
+  await page.getByLabel('New task').waitFor();
+  const send = 'mutation { addTask(text: "From the command line") { id } }';
+  await machine.run(0, 'app', LAUNCHER, 'query', '--as', 'user=ada@example.com', send);
   await page.getByText('From the command line').waitFor();
   t.diagnostic(`from the creator's command to the live page: ${(Date.now() - began) / 1000} s`);
   t.diagnostic(`of which creating and installing: ${(installed - began) / 1000} s`);
-  if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, 'npm-chat.png') });
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, 'npm-app.png') });
   assert.equal((await fetch(`http://127.0.0.1:${port}/vivarium/.dev/admin-key`)).status, 403);
 
-  await machine.run(0, 'chat', 'npm', 'run', 'check');
+  await machine.run(0, 'app', 'npm', 'run', 'check');
   await dev.stop('SIGTERM');
 });
 
-test('a removed field makes tsc fail where it is used', async () => {
+test('a renamed field makes the check fail where it is used', async () => {
   const types = read('vivarium/graphql.ts');
-  const dev = machine.start('chat', LAUNCHER, 'dev', '--accept', 'Message.text', '--accept', 'functions');
+  const dev = machine.start('app', LAUNCHER, 'dev');
   await until('it serves', () => dev.assertRuns() && dev.printed.includes('listening on'));
-  writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace(/^ {2}text: .*\n/m, ''));
+  const renamed = 'isDone: Boolean! @rename(from: "done")';
+  writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace('done: Boolean!', renamed));
   await until('the types change', () => dev.assertRuns() && read('vivarium/graphql.ts') !== types);
-  const line =
-    read('src/Messages.tsx')
-      .split('\n')
-      .findIndex(each => each.includes('<p>{text}</p>')) + 1;
-  assert.match(await machine.run(1, 'chat', 'npm', 'run', 'check'), new RegExp(`^src/Messages\\.tsx\\(${line},`, 'm'));
+  assert.match(await machine.run(4, 'app', 'npm', 'run', 'check'), /src\/Tasks\.tsx:\d+/);
   // This waits for the server too.
   await dev.stop('SIGKILL');
 });
 
 test('the types cover scalars, enums, unions, interfaces and inputs', async () => {
   cpSync(join(HERE, 'test/types'), inApp('types'), { recursive: true });
-  await machine.run(0, 'chat/types', inApp(LAUNCHER), 'dev', '--', inApp('node_modules/.bin/tsc'));
+  await machine.run(0, 'app/types', inApp(LAUNCHER), 'dev', '--', inApp('node_modules/.bin/tsc'));
 });
 
-test('the app has the template without its tests, and the manual', () => {
+test('the app has the published packages in place of its own, and the manual', () => {
   const manifest = JSON.parse(read('package.json'));
-  assert.equal(manifest.name, 'chat');
+  assert.equal(manifest.name, 'app');
   assert.doesNotMatch(read('package.json'), /file:/);
   assert.match(read('.gitignore'), /node_modules/);
-  assert.deepEqual(['AGENTS.md', 'test', 'check.sh'].map(inApp).map(existsSync), [true, false, false]);
+  assert.deepEqual(['AGENTS.md', 'vivarium/client', 'vivarium/cli'].map(inApp).map(existsSync), [true, false, false]);
   assert.match(read('node_modules/@vivarium-db/cli/docs/llms.txt'), /\]\(guide\/schema\.md\): /);
   assert.match(read('node_modules/@vivarium-db/cli/docs/guide/schema.md'), /@collection/);
   assert.match(read('node_modules/@vivarium-db/cli-linux-x64/third-party-notices.txt'), /^Third-party notices/);
@@ -169,11 +162,11 @@ test('the creator takes any name, and only an empty folder', async () => {
 });
 
 test('the command passes on exit codes, and explains a missing binary', async () => {
-  await machine.run(8, 'chat', LAUNCHER, 'schema', 'types', 'missing.graphql');
+  await machine.run(8, 'app', LAUNCHER, 'schema', 'types', 'missing.graphql');
   const onMac = "data:text/javascript,Object.defineProperty(process, 'platform', { value: 'darwin' })";
-  const unsupported = await machine.run(2, 'chat', 'node', '--import', onMac, LAUNCHER, 'dev');
+  const unsupported = await machine.run(2, 'app', 'node', '--import', onMac, LAUNCHER, 'dev');
   assert.match(unsupported, /no binary for darwin-\w+, only for linux-x64/);
   assert.ok(existsSync(unsupported.trim().split('\n').at(-1) ?? ''), unsupported);
   rmSync(inApp('node_modules/@vivarium-db/cli-linux-x64'), { recursive: true });
-  assert.match(await machine.run(2, 'chat', LAUNCHER, 'dev'), /npm install --include=optional/);
+  assert.match(await machine.run(2, 'app', LAUNCHER, 'dev'), /npm install --include=optional/);
 });
