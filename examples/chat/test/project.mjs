@@ -1,4 +1,4 @@
-// A copy of the template, and the commands that its user runs in it.
+// A copy of the chat, and the commands that its user runs in it.
 
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';

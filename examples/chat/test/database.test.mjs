@@ -1,4 +1,4 @@
-// The template under `npm run dev`: its generated files, its rules, and its types after a change of the schema.
+// The chat's database under `vivarium dev`: its generated files, its rules and its functions.
 
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
@@ -151,33 +151,10 @@ async function answers(t, project, dev, { token }) {
   ]);
 }
 
-async function agentsPage(project) {
-  const page = readFileSync(join(TEMPLATE, 'AGENTS.md'), 'utf8');
-  const blocks = language =>
-    [...page.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].map(match => match[1]);
-  project.write(SCHEMA, project.read(SCHEMA) + blocks('graphql').join(''));
-  await until('the types of the saved schema', () => project.read('vivarium/graphql.ts').includes('createNote'));
-  const output = await project.run('bash', '-ec', blocks('sh').join('').replaceAll('npx ', ''));
-  assert.match(output, /gecko@example\.com.*Note +user/s);
-}
-
-async function changeOfSchema(project) {
-  project.edit(SCHEMA, 'text: String!', 'body: String! @rename(from: "text")');
-  project.edit('vivarium/functions.js', 'nodes { text', 'nodes { text: body');
-  await project.run('vivarium', 'schema', 'apply', 'vivarium/', '--accept', 'Message.body');
-  await until('the new types', () => project.read('vivarium/graphql.ts').includes("'body'"));
-  const { message } = await project.run('tsc').then(assert.fail, error => error);
-  const lines = [...message.matchAll(/^(\S+)\((\d+),\d+\): error/gm)].map(
-    ([, file, line]) => `${file}: ${project.read(file).split('\n')[line - 1].trim()}`,
-  );
-  assert.deepEqual(lines, ['src/Messages.tsx: <p>{text}</p>']);
-}
-
-test('npm run dev', async t => {
+test('vivarium dev', async t => {
   const project = new Project(t);
   for (const name of GENERATED) rmSync(project.path(name));
-  const dev = await project.serve('npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', '0');
-  const site = await dev.printed(/Local: +(http:\S+)\/\n/);
+  const dev = await project.serve('vivarium', 'dev');
   const ada = await project.signUp('Ada');
   const [bob, eve] = [await project.signUp('Bob'), await project.signUp('Eve')];
   const rules = rulesFor(ada, bob, eve, await teamOf(project, bob, eve));
@@ -188,13 +165,8 @@ test('npm run dev', async t => {
       assert.ok(project.read(name) === readFileSync(join(TEMPLATE, name), 'utf8'), advice);
     }
   });
-  await t.test("Vite gives the app the database's URL, and nobody its admin key", async () => {
-    assert.ok((await (await fetch(`${site}/src/db.ts`)).text()).includes(project.url));
-    assert.equal((await fetch(`${site}/vivarium/.dev/admin-key`)).status, 403);
-  });
   for (const rule of rules) await t.test(rule.name, () => check(project, rule));
   await t.test('Gecko asks for a model, and then answers with it', () => answers(t, project, dev, ada));
-  await t.test('the examples of AGENTS.md work', () => agentsPage(project));
   if (process.env.LONG_TESTS) {
     for (const rule of rules) {
       await t.test(`planted bug: ${rule.name}`, async () => {
@@ -204,5 +176,4 @@ test('npm run dev', async t => {
       });
     }
   }
-  await t.test('after a field is renamed, tsc fails at the line that uses it', () => changeOfSchema(project));
 });

@@ -1,0 +1,188 @@
+// From `vivarium init` outside the checkout to an app behind Caddy. Each test builds on those before it.
+
+import assert from 'node:assert/strict';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { chromium } from 'playwright-core';
+import { Deployment, freePorts } from './deployment.js';
+import { Command, codeBlocks, stopAll, until, WAIT_MS_MAX } from './shell.js';
+
+/** @typedef {import('playwright-core').Page} Page */
+
+const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
+const SCHEMA = 'vivarium/schema.graphql';
+/** The chat has the same packages. Its lock file keeps their own dependencies from changing between runs. */
+const LOCK = new URL('../../../examples/chat/package-lock.json', import.meta.url);
+
+const folder = mkdtempSync(join(tmpdir(), 'vivarium-template-'));
+const app = join(folder, 'my app');
+// The tests must not reach a developer's own server, or take its settings.
+const inherited = Object.entries(process.env).filter(([name]) => !/^((VITE_)?VIVARIUM|NODE_TEST)_/.test(name));
+const env = { ...Object.fromEntries(inherited), VIVARIUM_LISTEN: '127.0.0.1:0', npm_config_update_notifier: 'false' };
+const ports = await freePorts();
+const deployment = new Deployment(join(folder, 'server'), BINARY, ports);
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM,
+  args: ['--no-proxy-server', `--host-resolver-rules=MAP *.test 127.0.0.1:${ports.caddy}`],
+});
+/** @type {Error[]} */
+const exceptions = [];
+
+after(async () => {
+  await browser.close();
+  await stopAll();
+  rmSync(folder, { recursive: true });
+  assert.deepEqual(exceptions, []);
+});
+
+const inApp = (/** @type {string} */ script) => new Command(script, { cwd: app, env });
+const read = (/** @type {string} */ path) => readFileSync(join(app, path), 'utf8');
+/** @type {(page: Page, name: string) => Promise<void>} */
+const click = (page, name) => page.getByRole('button', { name }).click();
+
+/** Opens a page in a browser of its own. The command line verifies Caddy's certificate, and the browser does not. */
+async function visit(/** @type {string} */ url) {
+  const context = await browser.newContext({ viewport: { width: 640, height: 400 }, ignoreHTTPSErrors: true });
+  context.setDefaultTimeout(WAIT_MS_MAX);
+  context.on('weberror', failure => exceptions.push(failure.error()));
+  const page = await context.newPage();
+  await page.goto(url);
+  return page;
+}
+
+/** @type {(page: Page, name: string) => Promise<unknown>} */
+async function screenshot(page, name) {
+  return process.env.SCREENSHOTS && page.screenshot({ path: join(process.env.SCREENSHOTS, `template-${name}.png`) });
+}
+
+/** @type {(page: Page, email: string) => Promise<void>} */
+async function askForMail(page, email) {
+  await page.getByLabel('Email').fill(email);
+  await click(page, 'Send a code');
+}
+
+/** @type {(page: Page, code: string) => Promise<void>} */
+async function enterCode(page, code) {
+  await page.getByLabel('Code').fill(code);
+  await click(page, 'Sign in');
+}
+
+/** @type {(page: Page, text: string) => Promise<void>} */
+async function add(page, text) {
+  await page.getByLabel('New task').fill(text);
+  await page.getByLabel('New task').press('Enter');
+}
+
+/** @type {(page: Page, texts: string[]) => Promise<unknown>} */
+function shows(page, texts) {
+  return until(
+    `the tasks ${texts}`,
+    async () => String(await page.locator('li label').allTextContents()) === `${texts}`,
+  );
+}
+
+/** @type {Command} */
+let dev;
+/** @type {Page} */
+let ada;
+
+test('three commands lead from nothing to a signed-in live page', async t => {
+  const began = Date.now();
+  await new Command(`"${BINARY}" init 'my app'`, { cwd: folder, env }).ends();
+  copyFileSync(LOCK, join(app, 'package-lock.json'));
+  assert.doesNotMatch(await inApp('npm install --prefer-offline --no-audit --no-fund').ends(), /ERESOLVE/);
+  dev = inApp('npm run dev -- --host 127.0.0.1 --port 0');
+  ada = await visit(await dev.prints(/Local: +(http:\S+)\n/));
+  await askForMail(ada, 'ada@example.com');
+  await enterCode(ada, '00000000');
+  await ada.getByRole('alert').waitFor();
+  await screenshot(ada, 'sign-in');
+  await enterCode(ada, await dev.prints(/"ada@example.com", with the code (\d+),/));
+  await add(ada, 'Water the fern');
+  await shows(ada, ['Water the fern']);
+  t.diagnostic(`from init to the live page: ${(Date.now() - began) / 1000} s`);
+  assert.equal((await fetch(`${ada.url()}vivarium/.dev/admin-key`)).status, 403);
+});
+
+/** @type {(name: string, operation: string) => Command} */
+const runAs = (name, operation) => inApp(`vivarium/cli/vivarium.sh query --as user=${name}@example.com '${operation}'`);
+const asAdmin = (/** @type {string} */ operation) => inApp(`vivarium/cli/vivarium.sh query '${operation}'`).ends();
+
+test("the list follows its owner's writes, and nobody else reaches it", async () => {
+  await asAdmin('mutation { createUser(data: { email: "bob@example.com" }) { user { id } } }');
+  await runAs('bob', 'mutation { addTask(text: "Of Bob") { id } }').ends();
+  await runAs('ada', 'mutation { addTask(text: "Buy moss") { id } }').ends();
+  await shows(ada, ['Buy moss', 'Water the fern']);
+  const deleteAll = 'mutation { deleteTasks(where: { done: { eq: false } }) { affectedCount } }';
+  assert.match(await runAs('bob', deleteAll).ends(), /"affectedCount": ?1\b/);
+  await ada.getByLabel('Water the fern').click();
+  await ada.getByRole('checkbox', { name: 'Water the fern', checked: true }).waitFor();
+  await add(ada, ' ');
+  await ada.getByText('A task has 1 to 200 characters.').waitFor();
+  await screenshot(ada, 'tasks');
+  await ada.getByRole('listitem').filter({ hasText: 'Buy moss' }).getByRole('button').click();
+  await shows(ada, ['Water the fern']);
+});
+
+test('the function enforces its limit', async () => {
+  const task = '{ text: "x", owner: { connect: { email: "bob@example.com" } } }';
+  await asAdmin(`mutation { createTasks(data: [${Array(99).fill(task)}]) { affectedCount } }`);
+  await runAs('bob', 'mutation { addTask(text: "The last") { id } }').ends();
+  assert.match(await runAs('bob', 'mutation { addTask(text: "One more") { id } }').ends(4), /You have 100 tasks/);
+});
+
+test('the examples of AGENTS.md work', async () => {
+  const [type, commands] = codeBlocks(read('AGENTS.md'));
+  writeFileSync(join(app, SCHEMA), read(SCHEMA) + type.text);
+  await until('the types of the saved schema', () => read('vivarium/graphql.ts').includes('createNote'));
+  assert.match(await inApp(commands.text).ends(), /Water the fern.*Note +user/s);
+});
+
+test('the build names the line of a wrong write, and tsc that of a wrong function', async () => {
+  await dev.stop();
+  await ada.close();
+  /** @type {(path: string, from: string, to: string, command: string, code: number) => Promise<string>} */
+  async function refusal(path, from, to, command, code) {
+    const text = read(path);
+    writeFileSync(join(app, path), text.replace(from, to));
+    const check = inApp(command);
+    return check.ends(code).finally(() => writeFileSync(join(app, path), text));
+  }
+  const line = read('src/Tasks.tsx').split('addTask(text:')[0].split('\n').length;
+  const ofWrite = await refusal('src/Tasks.tsx', 'addTask(text:', 'addTask(title:', 'npm run build', 4);
+  assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
+  const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 1);
+  assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
+});
+
+test('the steps of "Deploying an app" serve it, with mail and a backup', async () => {
+  const { deploying, backingUp } = Deployment.steps();
+  await deployment.startMailService();
+  assert.doesNotMatch(await deployment.follow(deploying, app), /warning/i);
+  const page = await visit('https://app.test');
+  await askForMail(page, 'cy@example.com');
+  const mail = await until('a mail', () => deployment.mails[0]);
+  assert.deepEqual([mail.from, mail.to], ['hello@example.com', 'cy@example.com']);
+  const [socket] = await Promise.all([
+    page.waitForEvent('websocket'),
+    page.goto(/https:\S+/.exec(mail.text)?.[0] ?? assert.fail(mail.text)).then(() => click(page, 'Sign in')),
+  ]);
+  await Promise.all([socket.waitForEvent('framereceived'), add(page, 'Before the restart')]);
+  await shows(page, ['Before the restart']);
+  assert.deepEqual([socket.url(), page.url()], ['wss://db.test/graphql', 'https://app.test/']);
+
+  await deployment.onServer('sudo systemctl restart vivarium');
+  await add(page, 'After the restart');
+  await shows(page, ['After the restart', 'Before the restart']);
+  assert.equal(await (await page.reload())?.headerValue('cache-control'), 'no-cache');
+  await click(page, 'Sign out');
+  await page.getByLabel('Email').waitFor();
+
+  await deployment.follow(backingUp, app);
+  const restored = deployment.onOwnMachine('exec vivarium serve --data ~/app-restored --listen 127.0.0.1:0', app);
+  const url = await restored.prints(/listening on (\S+)\n/);
+  const count = `vivarium query --url ${url} --key-file ~/app-admin.key '{ tasks { totalCount } }'`;
+  assert.match(await deployment.onOwnMachine(count, app).ends(), /"totalCount": ?2\b/);
+});

@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Follows a new app in a browser, from `vivarium init` outside the checkout to a server behind Caddy. The argument is the
+# server binary. Needs Node 20, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
+# SCREENSHOTS names a folder for pictures of the page.
+set -euo pipefail
+VIVARIUM_BINARY=$(realpath -e "${1:?usage: $0 BINARY}")
+CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
+command -v caddy > /dev/null || { echo "Caddy is missing: install it" >&2; exit 1; }
+export CHROMIUM VIVARIUM_BINARY
+cd "$(dirname "$0")"
+
+npm ci --silent --no-audit --no-fund --ignore-scripts
+node_modules/.bin/tsc
+node_modules/.bin/biome check --error-on-warnings .
+# The template has no configuration of its own, and takes the client's.
+(cd ../../template/app && ../../tests/template/node_modules/.bin/biome check --error-on-warnings \
+    --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)
+node --test --test-reporter spec app.test.js
