@@ -62,7 +62,7 @@ pub use running_node::{NodeStatus, Shortfall};
 pub use shard_rpc::ShardReport;
 pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{
-    ClusterSnapshot, CommitOptions, Consistency, LockMark, RangeCursor, ReadLimit, RetryTicket, Savepoint,
+    ClusterSnapshot, CommitOptions, Consistency, Lineage, LockMark, RangeCursor, ReadLimit, RetryTicket, Savepoint,
     Subtransaction, TombstoneId, Transaction, tombstone_marker, tombstones,
 };
 pub use transport::{LinkDelay, PeerTls};

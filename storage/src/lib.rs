@@ -21,7 +21,7 @@ pub mod wal;
 mod zeros;
 
 pub use activity::{DiskActivity, DiskWork, SyncTimes};
-pub use document::{Document, DocumentBuilder};
+pub use document::{Document, DocumentBuilder, FieldMask};
 pub use engine::{Cell, Mutation, Position, Snapshot, Space, Store, StoreOptions};
 pub use error::{Error, Result};
 pub use folder::{DataFolder, Epoch, Identity, Leftovers, Replacement, RestoreMarker};

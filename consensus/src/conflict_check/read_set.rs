@@ -3,8 +3,9 @@
 //! Invariant: it covers every read. Beyond its size bounds it over-approximates, which can only cause false conflicts.
 
 use serde::{Deserialize, Serialize};
-use vivarium_storage::key::{DOCUMENT_KEY_BYTES, successor};
-use vivarium_storage::{Key, KeyRange, Space};
+use std::collections::BTreeSet;
+use vivarium_storage::key::{DOCUMENT_KEY_BYTES, document_owner, successor};
+use vivarium_storage::{CollectionId, DatabaseId, FieldMask, Key, KeyRange, Space};
 
 /// Individual keys tracked per space. An import of 10,000 documents in one transaction stays exact.
 const KEYS_MAX: usize = 1 << 16;
@@ -37,6 +38,9 @@ pub(crate) fn space_index(space: Space) -> usize {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadSet {
     spaces: [SpaceReads; SPACES],
+    /// The collections of whose records a watch needs only some fields. Conflicts do not depend on it.
+    #[serde(skip)]
+    watched_fields: Vec<(DatabaseId, CollectionId, FieldMask)>,
 }
 
 /// The reads in one space.
@@ -92,6 +96,7 @@ impl ReadSet {
 
     /// Adds the reads of another set, at the cost of the smaller one.
     pub fn absorb(&mut self, other: ReadSet) {
+        self.watched_fields.clear();
         for (space, mut added) in SPACES_IN_ORDER.into_iter().zip(other.spaces) {
             let reads = &mut self.spaces[space_index(space)];
             if added.keys.len() + added.ranges.len() > reads.keys.len() + reads.ranges.len() {
@@ -100,6 +105,24 @@ impl ReadSet {
             added.keys.iter().for_each(|key| self.key(space, key));
             added.ranges.into_iter().for_each(|range| self.range(space, range));
         }
+    }
+
+    /// Lets a watch ignore the updates of a record that change none of the `fields` of its collection. It holds for all
+    /// reads of the set, so it comes after the last of them. [`ReadSet::absorb`] undoes it.
+    pub(crate) fn watch_only(&mut self, database: DatabaseId, fields: impl Fn(CollectionId) -> FieldMask) {
+        let (keys, ranges) = self.in_space(Space::Document);
+        let owners = keys.iter().chain(ranges.iter().map(|range| &range.start)).filter_map(|key| document_owner(key));
+        let collections = BTreeSet::from_iter(owners.filter(|it| it.database == database).map(|it| it.collection));
+        self.watched_fields = collections.into_iter().map(|id| (database, id, fields(id))).collect();
+    }
+
+    /// Whether a watch needs one of these fields of the document that has this key.
+    pub(crate) fn watches_any(&self, key: &[u8], fields: FieldMask) -> bool {
+        let Some(owner) = document_owner(key) else { return true };
+        let mut limits = self.watched_fields.iter();
+        let limit =
+            limits.find(|(database, collection, _)| *database == owner.database && *collection == owner.collection);
+        limit.is_none_or(|(.., watched)| watched.meets(fields))
     }
 
     /// Removes the point reads of the documents in a range, and returns their keys.

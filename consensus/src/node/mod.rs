@@ -300,12 +300,7 @@ impl Node {
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`.
     pub fn watch(&self, reads: ReadSet, since: Version) -> Result<BoxFuture<'static, ()>> {
-        let watch = self.running()?.watches.clone().watch(reads, since);
-        Ok(Box::pin(async move {
-            if let Some(watch) = watch {
-                watch.fired().await;
-            }
-        }))
+        Ok(Box::pin(self.running()?.watches.clone().watch(reads, since).fired()))
     }
 
     /// As [`Node::watch`], with a probe that tells how far the watch has seen no write.
@@ -313,9 +308,7 @@ impl Node {
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`.
     pub fn probed_watch(&self, reads: ReadSet, since: Version) -> Result<(WatchProbe, BoxFuture<'static, ()>)> {
-        let Some(watch) = self.running()?.watches.clone().watch(reads, since) else {
-            return Ok((WatchProbe::default(), Box::pin(async {})));
-        };
+        let watch = self.running()?.watches.clone().watch(reads, since);
         Ok((watch.probe(), Box::pin(watch.fired())))
     }
 

@@ -198,13 +198,14 @@ impl Applier {
         }
         self.config.progress.dequeue(bytes);
         let driver_waits = self.config.progress.advance(applied.position);
-        self.config.watches.publish(applied.written);
-        self.config.watches.reach(applied.position.version);
+        self.config.watches.publish(applied.written, applied.position.version);
         for pair in responders.into_iter().zip(applied.outcomes) {
             if let (Some(responder), Some(outcome)) = pair {
                 responder.respond(Ok(outcome));
             }
         }
+        // Only now, so that the writers are not queued behind the watchers.
+        self.config.watches.wake_matcher();
         if driver_waits {
             self.config.progress.wake_driver();
         }

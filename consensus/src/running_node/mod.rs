@@ -152,6 +152,8 @@ impl RunningNode {
         let watches = Arc::new(WatchTable::new(progress.version()));
         let log_holds = Arc::new(LogHolds::default());
         let shards = local_shards((&store, &wal), &progress, &log_holds, (identity.node, options, access))?;
+        // It ends when the applier closes the table.
+        runtime::spawn("watch matcher", watches.clone().run_matcher()).detach();
         let applier = Applier::new(ApplierConfig {
             shards: shards.clone(),
             watches: watches.clone(),

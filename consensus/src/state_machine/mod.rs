@@ -33,7 +33,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use vivarium_storage::engine::{Apply, Position};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
+use vivarium_storage::{Error, FieldMask, Mutation, Snapshot, Space, Store, Version};
 
 /// Applies entries to a store.
 pub(crate) struct StateMachine {
@@ -121,13 +121,18 @@ impl StateMachine {
         if applies.len() > 1 {
             sometimes("entries are applied together");
         }
-        self.store.apply(&applies)?;
+        let mut updates = self.store.apply_and_compare(&applies)?.into_iter().peekable();
         let membership_changed = prepared.iter().flat_map(|entry| &entry.mutations).any(changes_members);
         let mut written = Vec::with_capacity(prepared.iter().map(|entry| entry.mutations.len()).sum());
         let mut outcomes = Vec::with_capacity(prepared.len());
         for entry in prepared {
             written.extend(written_keys(entry.position.version, entry.mutations));
             outcomes.push(entry.outcome);
+        }
+        for write in written.iter_mut().filter(|write| write.space == Space::Document) {
+            if let Some(update) = updates.next_if(|next| next.version == write.version && next.key == *write.key) {
+                write.fields = update.fields;
+            }
         }
         Ok(AppliedBatch { position, outcomes, membership_changed, written })
     }
@@ -227,7 +232,8 @@ fn commit_mutations(
 }
 
 fn written_keys(version: Version, mutations: Vec<Mutation>) -> impl Iterator<Item = WrittenKey> {
-    mutations.into_iter().map(move |Mutation { space, key, .. }| WrittenKey { version, space, key })
+    let fields = FieldMask::ALL;
+    mutations.into_iter().map(move |Mutation { space, key, .. }| WrittenKey { version, space, key, fields })
 }
 
 /// Restricts a planted bug to document writes: without its schema a database would not open at all.

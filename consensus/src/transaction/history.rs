@@ -8,6 +8,15 @@ use vivarium_storage::engine::{AmbiguousTimes, ChangePage, CommitChanges, Retent
 use vivarium_storage::runtime::{BoxFuture, CLOCK_TOLERANCE_MICROS};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Space, Version, key};
 
+/// Names a sequence of commits. Two clusters with equal lineages mean the same commit by a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lineage {
+    /// The cluster's id. A restored copy has a new one.
+    pub cluster: [u8; 16],
+    /// The first commit after the last forced recovery or restore, or 0. The earlier commits are inherited.
+    pub since: Version,
+}
+
 impl Transaction {
     /// A read-only transaction at `version`, on the same snapshot and under the same read limit. It does not see this
     /// transaction's writes, and its metadata is the snapshot's newest. Below the watermark, a read of a collection
@@ -26,6 +35,20 @@ impl Transaction {
     /// True if its snapshot has commits after its version.
     pub fn is_historical(&self) -> bool {
         self.version < self.snapshot.version()
+    }
+
+    /// Whether the rows of the index or the collection of `key` are retained at its version.
+    pub fn retains(&self, space: Space, key: &[u8]) -> bool {
+        self.version >= self.snapshot.oldest_readable(space, key)
+    }
+
+    /// The history in which this cluster writes now.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn lineage(&self) -> Result<Lineage> {
+        let since = self.snapshot.last_recovery().map_err(|error| self.read_error(error))?;
+        Ok(Lineage { cluster: self.node.identity.cluster.into_bytes(), since })
     }
 
     /// The period that has `time`, if the version of that number is the state of another moment. Until the leader has

@@ -28,6 +28,7 @@ mod unlink;
 pub use begin::Consistency;
 pub use cluster_snapshot::ClusterSnapshot;
 pub use commit::{CommitOptions, RetryTicket};
+pub use history::Lineage;
 pub use locks::LockMark;
 pub use range_cursor::RangeCursor;
 pub use read_budget::ReadLimit;
@@ -47,7 +48,7 @@ use tombstone::Tombstones;
 use vivarium_storage::engine::{ShardSet, catalog_key};
 use vivarium_storage::meter::{Meter, TransactionClaim};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, IndexId, Key, Snapshot, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, FieldMask, IndexId, Key, Snapshot, Space, Version, key};
 
 /// A transaction. Dropping it without committing leaves nothing behind.
 pub struct Transaction {
@@ -251,6 +252,12 @@ impl Transaction {
     pub fn into_reads(mut self) -> ReadSet {
         self.read_set.coarsen();
         self.read_set
+    }
+
+    /// Lets a watch of its reads ignore the updates of a record that change none of the `fields` of its collection. It
+    /// comes after the last read.
+    pub fn watch_only(&mut self, database: DatabaseId, fields: impl Fn(CollectionId) -> FieldMask) {
+        self.read_set.watch_only(database, fields);
     }
 
     /// Limits the transaction's total reads. Reads beyond the limit fail.

@@ -3,11 +3,12 @@
 //! Hashes of keys and truncated bounds of ranges yield a superset of them; each read set then decides exactly.
 
 use super::WrittenKey;
+use super::signal::Signal;
 use crate::conflict_check::ReadSet;
 use iset::IntervalMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use tokio::sync::oneshot;
+use std::sync::Arc;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{KeyRange, Space, Version};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -23,11 +24,10 @@ type Point = [u64; 5];
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct WatchId(u64);
 
-/// Dropping it fires its watch.
 pub(super) struct Registration {
     reads: ReadSet,
     since: Version,
-    _fire: oneshot::Sender<()>,
+    signal: Arc<Signal>,
 }
 
 #[derive(Default)]
@@ -40,16 +40,15 @@ pub(super) struct WatchIndex {
 
 impl WatchIndex {
     /// Adds a normalized read set.
-    pub fn insert(&mut self, reads: ReadSet, since: Version) -> (WatchId, oneshot::Receiver<()>) {
+    pub fn insert(&mut self, reads: ReadSet, since: Version, signal: Arc<Signal>) -> WatchId {
         let id = WatchId(self.next_id);
         self.next_id += 1;
         self.keys.extend(hashes(&reads).map(|hash| (hash, id)));
         for interval in intervals(&reads).filter(|_| !mutant("ranges-not-watched")) {
             self.ranges.entry(interval).or_default().insert(id);
         }
-        let (fire, fired) = oneshot::channel();
-        self.registrations.insert(id, Registration { reads, since, _fire: fire });
-        (id, fired)
+        self.registrations.insert(id, Registration { reads, since, signal });
+        id
     }
 
     pub fn remove(&mut self, id: WatchId) -> Option<Registration> {
@@ -66,35 +65,40 @@ impl WatchIndex {
         Some(registration)
     }
 
-    /// Removes and returns the watches that read a key before it was written.
-    pub fn remove_matches(&mut self, written: &[WrittenKey]) -> Vec<Registration> {
-        let mut removed = Vec::new();
-        for write in written {
-            if self.registrations.is_empty() {
-                break;
-            }
-            removed.extend(self.matches(write).into_iter().filter_map(|id| self.remove(id)));
+    /// Fires the watches that read a key before it was written, and adds them to `fired`, for the caller to wake.
+    pub fn fire_matches(&self, written: &[WrittenKey], fired: &mut Vec<Arc<Signal>>) {
+        if self.registrations.is_empty() {
+            return;
         }
-        removed
+        for write in written {
+            let hash = hash(write.space, &write.key);
+            let by_key = self.keys.range((hash, WatchId(0))..).take_while(|(other, _)| *other == hash);
+            let by_range = self.ranges.values_overlap(point(write.space, &write.key)).flatten();
+            for id in by_key.map(|(_, id)| id).chain(by_range) {
+                let Registration { reads, since, signal } = &self.registrations[id];
+                if !signal.has_fired() && write.version > *since && write.concerns(reads) {
+                    signal.fire();
+                    fired.push(signal.clone());
+                }
+            }
+        }
     }
 
-    pub fn contains(&self, id: WatchId) -> bool {
-        self.registrations.contains_key(&id)
+    /// Fires all watches, and returns them for the caller to wake.
+    pub fn fire_all(&self) -> Vec<Arc<Signal>> {
+        let all = Vec::from_iter(self.registrations.values().map(|registration| registration.signal.clone()));
+        all.iter().for_each(|signal| signal.fire());
+        all
     }
 
+    /// The number of watches, including those that have fired and are not dropped yet.
     pub fn count(&self) -> usize {
         self.registrations.len()
     }
 
-    fn matches(&self, WrittenKey { version, space, key }: &WrittenKey) -> Vec<WatchId> {
-        let hash = hash(*space, key);
-        let by_key = self.keys.range((hash, WatchId(0))..).take_while(|(other, _)| *other == hash).map(|(_, id)| id);
-        let by_range = self.ranges.values_overlap(point(*space, key)).flatten();
-        let is_concerned = |id: &WatchId| {
-            let Registration { reads, since, .. } = &self.registrations[id];
-            version > since && reads.covers(*space, key)
-        };
-        by_key.chain(by_range).copied().filter(is_concerned).collect()
+    /// The number of watches that have not fired.
+    pub fn count_waiting(&self) -> usize {
+        self.registrations.values().filter(|registration| !registration.signal.has_fired()).count()
     }
 }
 

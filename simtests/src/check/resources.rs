@@ -7,7 +7,7 @@ use super::Violation;
 use vivarium_consensus::QueueDepths;
 
 /// Tasks of an idle member with only the database `main`, the harness's own included.
-const NODE_TASKS: usize = 24;
+const NODE_TASKS: usize = 25;
 /// The four background tasks of each further database, and the lane of its calls.
 const TASKS_PER_DATABASE: usize = 5;
 /// Tasks that end by themselves, such as the timer of a cache or the probe of an expiry.

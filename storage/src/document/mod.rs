@@ -6,6 +6,7 @@
 mod check;
 mod column;
 mod encode;
+mod field_mask;
 mod packed;
 mod patch;
 mod segment;
@@ -18,6 +19,7 @@ use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 
 pub use column::Column;
+pub use field_mask::FieldMask;
 pub(crate) use packed::Layout;
 pub use patch::SegmentPatch;
 pub use segment::{IdRange, Projection, Segment, SegmentBuilder};

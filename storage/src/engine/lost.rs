@@ -41,6 +41,16 @@ impl Snapshot {
         let (kept, resumed) = bounds.ok_or_else(|| Error::corrupt("recovery record", "its versions are malformed"))?;
         Ok((kept < version).then_some(LostVersions { kept, resumed }))
     }
+
+    /// The first commit after the last forced recovery or restore; 0 if there was none.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`].
+    pub fn last_recovery(&self) -> Result<Version> {
+        let all = self.engine.tables.range(&self.view, Table::Meta, &[LOST_PREFIX], &[LOST_PREFIX + 1]);
+        let Some((key, _)) = all.last().transpose()? else { return Ok(Version(0)) };
+        decode_version(&key[1..]).ok_or_else(|| Error::corrupt("recovery record", "its version is malformed"))
+    }
 }
 
 fn key(resumed: u64) -> Vec<u8> {

@@ -59,6 +59,7 @@ pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;
+pub use pending::Update;
 pub use retention::{HistoryHold, RETENTION_PREFIX, Retention};
 pub use shards::{
     ChunkOutcome, ChunkRequest, ExportCursor, ExportPage, GatheringExport, Holdings, PinnedShards, ScanPage, Shard,

@@ -14,11 +14,22 @@ use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
 use super::{Apply, META_INTERNAL_END, Mutation, Space, catalog_database};
 use crate::runtime::mutant;
-use crate::{MetaKind, Result, Version, key};
+use crate::{FieldMask, MetaKind, Result, Version, key};
 use std::sync::Arc;
 
 /// The cells that are read ahead of their writes. Each may pin a block of a table.
 const LOOKUPS_AT_ONCE: usize = 256;
+
+/// A write that has replaced a record which this store held.
+#[derive(Clone, Copy, Debug)]
+pub struct Update {
+    /// Its commit.
+    pub version: Version,
+    /// The record's key.
+    pub key: [u8; key::DOCUMENT_KEY_BYTES],
+    /// The fields that it has changed.
+    pub fields: FieldMask,
+}
 
 /// The effects of entries that are being applied on top of a snapshot.
 pub(super) struct PendingWrites<'a> {
@@ -33,6 +44,8 @@ pub(super) struct PendingWrites<'a> {
     pub erasures: Erasures,
     pub format: u32,
     pub replaced_pairs: Vec<ReplacedPair>,
+    /// In the order of the writes.
+    pub updates: Vec<Update>,
 }
 
 impl<'a> PendingWrites<'a> {
@@ -48,6 +61,7 @@ impl<'a> PendingWrites<'a> {
             erasures: before.erasures.clone(),
             format: before.header.format,
             replaced_pairs: Vec::new(),
+            updates: Vec::new(),
         }
     }
 
@@ -138,6 +152,11 @@ impl<'a> PendingWrites<'a> {
             Space::Document => {
                 self.count_deltas.record(key, old.is_some(), new.is_some());
                 self.change_rows.record(key, old.as_ref(), new.as_ref());
+                if let (Some(old), Some(new), Ok(key)) = (&old, &mutation.value, key.try_into())
+                    && self.before.holdings.holds(space, &mutation.key)
+                {
+                    self.updates.push(Update { version, key, fields: FieldMask::between(&old.value, new) });
+                }
             }
             Space::Meta if key == REQUIRED_LEVEL_KEY => self.format = format_for(new.as_ref()),
             Space::Meta => match catalog_database(key) {

@@ -19,7 +19,7 @@ use super::gaps::{Committed, GapFinder, Gaps};
 use super::header::{Header, put_position, write_format};
 use super::live_rows::ScanSamples;
 use super::new_records::TombstonesSeen;
-use super::pending::PendingWrites;
+use super::pending::{PendingWrites, Update};
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
@@ -167,13 +167,20 @@ impl Store {
     /// # Panics
     /// If a commit is not newer than a cell that it overwrites, or a key of [`Space::Meta`] begins with 0.
     pub fn apply(&self, entries: &[Apply<'_>]) -> Result<()> {
+        self.apply_and_compare(entries).map(drop)
+    }
+    /// As [`Store::apply`], and returns the writes that have replaced a record, in their order.
+    ///
+    /// # Errors
+    /// As [`Store::apply`].
+    pub fn apply_and_compare(&self, entries: &[Apply<'_>]) -> Result<Vec<Update>> {
         let mut applier = self.applier();
         if let Some(reason) = &applier.stopped {
             return Err(Error::Stopped(reason.clone()));
         }
         let before = self.snapshot();
         let fresh: Vec<_> = entries.iter().filter(|entry| entry.position.index > before.position().index).collect();
-        let Some(last) = fresh.last() else { return Ok(()) };
+        let Some(last) = fresh.last() else { return Ok(Vec::new()) };
         applier.skipped.record(&before.holdings, &fresh);
         let outcome = self.apply_fresh(&mut applier, &before, &fresh, last.position);
         outcome.inspect_err(|error| applier.stopped = Some(error.to_string()))
@@ -184,7 +191,7 @@ impl Store {
         before: &Snapshot,
         entries: &[&Apply<'_>],
         position: Position,
-    ) -> Result<()> {
+    ) -> Result<Vec<Update>> {
         let engine = &self.inner.engine;
         let mut pending = PendingWrites::new(before, entries);
         for entry in entries {
@@ -192,6 +199,7 @@ impl Store {
             self.inner.commits.add(entry.mutations);
         }
         let newest = pending.finish(position.version);
+        let updates = std::mem::take(&mut pending.updates);
         let PendingWrites { mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, .. } =
             pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
@@ -233,7 +241,7 @@ impl Store {
             gaps,
         };
         *self.published() = Arc::new(snapshot);
-        Ok(())
+        Ok(updates)
     }
     /// Runs `prepare` between two applies. If it succeeds and changes the holdings, commits its batch and publishes a
     /// snapshot. Every rewrite that writes rows moves a cursor of the holdings.
