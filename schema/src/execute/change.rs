@@ -44,7 +44,6 @@ struct CommitLevel {
     before: State,
     after: State,
     relinked: Relinked,
-    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -93,7 +92,6 @@ pub(crate) async fn write_changes(
     let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
     resolver.bound.reset_count();
     let level = resolver.commit(plan, writes, purpose).await?;
-    level.warnings.iter().for_each(|warning| out.answer.warn(warning.clone()));
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
@@ -137,6 +135,13 @@ impl Resolver<'_> {
             let Some(oldest) = oldest else { break };
             through = preceding(oldest);
         }
+        if level.commits.iter().any(|commit| commit.leaves_links_unnamed(plan)) {
+            level.warnings.push(
+                "A commit changed both fields and links of the record, and changedFields names only the fields: select \
+                 changedLinks too."
+                    .to_owned(),
+            );
+        }
         if level.commits.is_empty() {
             // The record may be hidden.
             level.warnings.clear();
@@ -158,7 +163,7 @@ impl Resolver<'_> {
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (writes.commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let (relinked, warnings) = Box::pin(self.relinked(writes.links, version, purpose)).await?;
+        let relinked = Box::pin(self.relinked(writes.links, version, purpose)).await?;
         let writes = writes.records(&relinked);
         let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
@@ -204,7 +209,7 @@ impl Resolver<'_> {
         let differing = differing_fields(plan, &changes, [&before, &after]);
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose, changes.len()).await?;
         self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose, changes.len()).await?;
-        Ok(CommitLevel { version, changes, before, after, relinked, warnings })
+        Ok(CommitLevel { version, changes, before, after, relinked })
     }
 
     /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.
@@ -303,6 +308,17 @@ impl CommitWrites<'_> {
 }
 
 impl CommitLevel {
+    /// Whether the plan selects only `changedFields` for a record whose fields and links have both changed.
+    fn leaves_links_unnamed(&self, plan: &ChangePlan) -> bool {
+        let states = [&self.before, &self.after];
+        let has_both = |change: &Change| {
+            !self.changed_links(plan, change).is_empty()
+                && !differing_fields(plan, std::slice::from_ref(change), states).is_empty()
+        };
+        !plan.fields.iter().any(|field| matches!(field.kind, ChangeField::ChangedLinks))
+            && self.changes.iter().any(has_both)
+    }
+
     /// The names of the relations in which the two states of a record differ, as JSON.
     fn changed_links<'p>(&self, plan: &'p ChangePlan, change: &Change) -> Vec<&'p [u8]> {
         let fields = self.relinked.get(&change.id).filter(|_| change.before.is_some() && change.after.is_some());

@@ -4,9 +4,10 @@
 
 use super::change::{Purpose, preceding};
 use super::level::Resolver;
-use crate::TransactionError;
+use crate::catalog::ChangeKind;
 use crate::plan::change::ChangePlan;
 use crate::view::{FOLLOWED_LINKS_MAX, LinkIndexes, LinkWrites};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Error;
 use vivarium_storage::runtime::mutant;
@@ -53,20 +54,26 @@ impl Resolver<'_> {
         Ok(commits)
     }
 
-    /// The records whose links the commit `version` changed, and the warnings for those that are missing.
+    /// The records whose links the commit `version` changed.
+    ///
+    /// # Errors
+    /// `INVALID_CURSOR` for a stream that reports updates, if some of these records cannot be found.
     pub(super) async fn relinked(
         &mut self,
         relations: &[RelationWrites],
         version: Version,
         purpose: Purpose<'_>,
-    ) -> Result<(Relinked, Vec<String>), TransactionError> {
-        let (mut relinked, mut warnings) = (Relinked::new(), Vec::new());
+    ) -> Result<Relinked, TransactionError> {
+        let mut relinked = Relinked::new();
+        let reports_updates = matches!(purpose, Purpose::Stream { kinds, .. } if kinds.contains(&ChangeKind::Updated));
         for RelationWrites { field, indexes, writes } in relations {
             let view = &mut self.reader.view;
             let (mut before, mut after) = (view.fork(preceding(version))?, view.fork(version)?);
             let mut changes = view.through(&mut after).links_changed_since(&mut before, *indexes, writes).await?;
             self.retain_visible(*indexes, &mut changes.removed, (preceding(version), purpose)).await?;
             self.retain_visible(*indexes, &mut changes.added, (version, purpose)).await?;
+            // The links of a hidden record are no change, however many they were.
+            changes.lacks_holders &= !changes.removed.is_empty();
             let mut holders = Vec::from_iter(changes.added.iter().chain(&changes.removed).map(|(holder, _)| *holder));
             if mutant("changes-omit-removed-links") {
                 holders.truncate(changes.added.len());
@@ -82,17 +89,20 @@ impl Resolver<'_> {
                 let fields = relinked.entry(holder).or_default();
                 fields.extend((!fields.contains(field)).then_some(*field));
             }
-            if changes.lacks_holders {
+            if changes.lacks_holders && reports_updates {
                 let collection = self.reader.view.collection(indexes.inverse.target);
                 let name = &collection.field(*field).expect("a plan is used with its own catalog").name;
-                warnings.push(format!(
-                    "The commit {version} removed too many links of {}.{name} to report every record: if you keep a \
-                     copy of them, read it again.",
+                let message = format!(
+                    "The commit {version} removed too many links of {}.{name} to report every record. Query the data \
+                     again, and stream from that query's version.",
                     collection.name
-                ));
+                );
+                return Err(ApiError::new(Code::InvalidCursor, message)
+                    .with("oldest", format!("{:016}", version.0))
+                    .into());
             }
         }
-        Ok((relinked, warnings))
+        Ok(relinked)
     }
 
     /// Whether the commit `version` has erased one of the targets.

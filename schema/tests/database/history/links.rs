@@ -33,7 +33,10 @@ async fn a_link_is_a_change_of_both_records_and_a_version_of_one() {
     let changes = "UPDATED tags tags UPDATED tags tags UPDATED text tags CREATED";
     assert_eq!(values(&ask(db, admin, HISTORY).await), changes);
     let page = format!(r#"{{ postHistory(by: {{ name: "p" }}, first: 2, before: "{end}") {{ changedFields }} }}"#);
-    assert_eq!(values(&ask(db, admin, &page).await), "tags text");
+    let page = ask(db, admin, &page).await;
+    assert_eq!(values(&page), "tags text");
+    assert!(page["extensions"]["warnings"].to_string().contains("select changedLinks too"), "{page}");
+    assert_eq!(ask(db, admin, HISTORY).await["extensions"].get("warnings"), None);
     assert_eq!(replay(db, admin, "postChanges { changedFields }", start, end).await.join(" "), "text tags tags");
     assert_eq!(replay(db, admin, "postChanges { kind }", start, end).await, ["UPDATED"]);
 }
@@ -73,6 +76,14 @@ async fn a_tombstone_and_an_erasure_change_the_records_at_the_other_end() {
     let id = values(&ask(db, admin, r#"{ tag(by: { name: "e" }) { id } }"#).await);
     let end = write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
     assert_eq!(replay(db, admin, posts, start, end).await, ["tags p"]);
+
+    // Nothing tells which records were linked to an erased one that got a tombstone.
+    let start = update(db, "Tag", "t", &format!(r#"posts: {{ connect: [{{ name: "p" }}{others}] }}"#)).await;
+    let id = values(&ask(db, admin, r#"{ tag(by: { name: "t" }) { id } }"#).await);
+    let end = write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
+    let refused = refusal(db, admin, &format!(r#"postChanges(after: "{start}") {{ changedLinks }}"#)).await;
+    assert_eq!(assert_error(&refused, "INVALID_CURSOR", "too many links of Post.tags")["oldest"], end.to_string());
+    assert!(replay(db, admin, "postChanges(kinds: [CREATED]) { changedLinks }", start, end).await.is_empty());
 }
 
 #[tokio::test]
