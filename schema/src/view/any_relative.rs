@@ -75,22 +75,19 @@ impl View<'_> {
     }
 
     /// The records of which a matching link leads to one, or a matching relative refers to one.
-    fn named(&self, AnyRelative { collection, relation, filter }: AnyRelative<'_>) -> Option<Named> {
+    fn named(&mut self, AnyRelative { collection, relation, filter }: AnyRelative<'_>) -> Option<Named> {
         if let RelationKind::Links { inverse, .. } = relation.kind {
             return Some(Named { ids: named_ids(filter)?.to_vec(), index: IndexRef::new(inverse, collection) });
         }
-        // The past may lack an index that the plan's own relation does not need.
-        if self.is_historical() {
-            return None;
-        }
         let target = self.collection(relation.target);
-        find_conjunct(&filter.root, &|conjunct| {
+        let named = find_conjunct(&filter.root, &|conjunct| {
             let (field, ids) = named_targets(filter, conjunct)?;
             let FieldKind::ToOne { index, .. } = target.field(field)?.kind else { return None };
             let index = target.index(index?)?;
             let is_usable = index.ready && index.elements[0].direction == Direction::Ascending;
             is_usable.then_some(Named { ids, index: IndexRef::new(index.id, target.id) })
-        })
+        })?;
+        self.has_all_entries(named.index.id).then_some(named)
     }
 
     /// Those relatives of each parent that may match, hidden ones included; `None` if that needs `most` entries or more.

@@ -7,7 +7,7 @@ use crate::migrate::Upgrades;
 use std::collections::BTreeSet;
 use vivarium_consensus::{CommitChanges, Transaction};
 use vivarium_storage::engine::Bytes;
-use vivarium_storage::{Cell, CollectionId, DocumentBuilder, DocumentId, Version};
+use vivarium_storage::{Cell, CollectionId, DocumentBuilder, DocumentId, IndexId, Space, Version, key};
 
 /// An older version of a view's snapshot. Only a view can read it.
 pub(crate) struct Fork(Transaction);
@@ -35,6 +35,19 @@ impl<'a> View<'a> {
     /// Whether it reads an older version than its snapshot's newest.
     pub(crate) fn is_historical(&self) -> bool {
         self.transaction.is_historical()
+    }
+
+    /// Whether an index that is ready in its catalog has all entries of its version. In the past the index may have
+    /// been incomplete, or its history may be gone.
+    pub(super) fn has_all_entries(&mut self, index: IndexId) -> bool {
+        if !self.is_historical() {
+            return true;
+        }
+        let version = self.version();
+        let was_complete = |past: &Upgrades| past.check(version).is_ok() && !past.incomplete_indexes.contains(&index);
+        (version >= self.transaction.catalog_version(self.database) || self.upgrades.is_some_and(was_complete))
+            && version >= self.transaction.last_erasure()
+            && self.transaction.retains(Space::Index, &key::index(self.database, index))
     }
 
     /// The targets of stored references, without their fields and without reading them, so that their past need not be

@@ -4,7 +4,7 @@ use super::DocumentMigrator;
 use crate::{ApiError, Catalog, Code};
 use std::sync::Arc;
 use vivarium_storage::engine::Bytes;
-use vivarium_storage::{Cell, CollectionId, Version, runtime};
+use vivarium_storage::{Cell, CollectionId, IndexId, Version, runtime};
 
 /// A completed backfill.
 #[derive(Debug)]
@@ -26,6 +26,8 @@ pub struct Upgrades {
     pub steps: Vec<Arc<Upgrade>>,
     /// The version below which documents cannot be upgraded, and the error for a read there.
     pub floor: Option<(Version, ApiError)>,
+    /// Those of today's indexes that were incomplete at some time since that version.
+    pub incomplete_indexes: Vec<IndexId>,
 }
 
 impl Upgrades {

@@ -86,8 +86,8 @@ impl Database {
         let timeline = self.timeline(&today, transaction).await?;
         let is_restored = |name: &str| restored.iter().any(|collection| collection.field_named(name).is_some());
         let upgrades = timeline.upgrades(since, |name| is_restored(name) || may_use(&caller, request, name));
+        let incomplete = upgrades.incomplete_indexes.clone();
         caller.upgrades = Some(Arc::new(upgrades));
-        let incomplete = timeline.incomplete_indexes(since);
         if !incomplete.is_empty() {
             caller.schema = today.past.without_indexes.get_or_compile(incomplete, |incomplete| {
                 let mut catalog = Catalog::clone(&today.catalog);

@@ -84,14 +84,15 @@ impl Timeline {
                 format!("The schema change at {} {cause}: ask for that version or a later one.", describe(version));
             (version, too_old(message, version))
         });
-        Upgrades { steps: self.backfills.iter().filter(|step| step.version > since).cloned().collect(), floor }
+        let steps = self.backfills.iter().filter(|step| step.version > since).cloned().collect();
+        Upgrades { steps, floor, incomplete_indexes: self.incomplete_indexes(since) }
     }
 
     pub(super) fn replaced_at(&self, collection: CollectionId) -> Option<Version> {
         self.replaced_at.get(&collection).copied()
     }
 
-    pub(super) fn incomplete_indexes(&self, since: Version) -> Vec<IndexId> {
+    fn incomplete_indexes(&self, since: Version) -> Vec<IndexId> {
         self.complete_since.iter().filter(|(_, complete)| **complete > since).map(|(index, _)| *index).collect()
     }
 
