@@ -1,4 +1,5 @@
-//! The position of a change stream: a version, and a digest of the rights under which the changes up to it were read.
+//! The position of a change stream: a version, and a digest of the cluster, the database and the rights under which
+//! the changes up to it were read.
 
 use std::fmt;
 use vivarium_storage::Version;

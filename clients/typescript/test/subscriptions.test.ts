@@ -63,7 +63,7 @@ test('a reconnect sends the token of the last message, which is refused under ot
   const controller = new AbortController();
   const stream = db.subscribe(Changes, {}, { signal: controller.signal });
   const first = (await stream.next()).value;
-  assert.equal(first?.token, `${first?.version}-0000000000000000`);
+  assert.match(first?.token ?? '', new RegExp(`^${first?.version}-[0-9a-f]{16}$`));
   const pending = stream.next();
   await until('a reconnect', () => sent.includes(first?.token ?? ''));
   controller.abort();

@@ -2,6 +2,7 @@
 
 use super::authorize::Restriction;
 use super::compiled_api::CompiledApi;
+use super::live::ImplicitReads;
 use super::past::PastSchemas;
 use crate::access::{Roles, role_catalog};
 use crate::cache::{BoundedCache, bounded_cache};
@@ -9,7 +10,7 @@ use crate::plan::Limits;
 use crate::view::VectorCache;
 use crate::{Catalog, blind_keys};
 use quick_cache::UnitWeighter;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use vivarium_storage::Version;
 
 /// Only roles that appear in the schema count, so there are few distinct sets.
@@ -29,12 +30,14 @@ pub(crate) struct CompiledSchema {
     /// By the principal's name. An entry is checked against the principal and its record on every use.
     pub(super) callers: BoundedCache<String, Arc<Restriction>, UnitWeighter>,
     pub(super) past: PastSchemas,
+    /// Computed for the first live query.
+    pub(super) implicit_reads: OnceLock<ImplicitReads>,
     /// Only for the catalog that the database serves, not for a past or an uncommitted one.
     pub(super) vectors: Option<VectorCache>,
 }
 
 vivarium_storage::thread_safe! {
-    CompiledSchema: version, catalog, is_locked, admin_api, role_apis, callers, past, vectors,
+    CompiledSchema: version, catalog, is_locked, admin_api, role_apis, callers, past, implicit_reads, vectors,
 }
 
 impl CompiledSchema {
@@ -48,6 +51,7 @@ impl CompiledSchema {
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),
             callers: bounded_cache(CALLERS_MAX, UnitWeighter),
             past: PastSchemas::default(),
+            implicit_reads: OnceLock::new(),
             vectors: None,
         }
     }

@@ -95,7 +95,7 @@ impl View<'_> {
     }
 
     /// The visible records of the next batch of `rest`, which then lacks the ids of that batch.
-    pub(super) async fn take_visible(
+    pub(crate) async fn take_visible(
         &mut self,
         collection: CollectionId,
         rest: &mut &[DocumentId],

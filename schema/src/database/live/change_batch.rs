@@ -1,8 +1,11 @@
 //! One message of a change stream: the changes of whole commits after a version, as the subscriber may see them.
 
-use super::continuity::Continuity;
+use super::continuity::{Continuity, Position};
+use super::heartbeat::{Heartbeat, event_id};
 use super::message::{Interruption, Message};
 use super::related_changes::RelatedChanges;
+use super::stream_keys::StreamKeys;
+use super::stream_routes::Quiet;
 use super::subscriber::Subscriber;
 use crate::catalog::{AccessOperation, Collection};
 use crate::commit::OpenTransaction;
@@ -15,7 +18,8 @@ use crate::erasure::has_erased_since;
 use crate::execute::{CommitWrites, Resolver, ResponseData, write_changes};
 use crate::query::Reader;
 use crate::view::ErasedRecords;
-use crate::{ApiError, Code, ResumeToken, TransactionError};
+use crate::{ApiError, Code, TransactionError};
+use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadSet, Transaction};
 use vivarium_storage::runtime::{self, mutant, sometimes};
@@ -28,11 +32,13 @@ const TIME_MAX: Duration = Duration::from_millis(100);
 
 pub(super) struct Batch {
     pub(super) message: Message,
-    pub(super) token: ResumeToken,
+    pub(super) position: Position,
     pub(super) is_empty: bool,
-    /// The collection, what its filter and rules follow, the catalog and the credential; `None` if the snapshot
-    /// has more changes.
+    /// The collection, what its filter and rules follow, the catalog and the credential, without the collections that
+    /// have keys; `None` if the snapshot has more changes.
     pub(super) reads: Option<ReadSet>,
+    pub(super) keys: Arc<StreamKeys>,
+    pub(super) heartbeat: Option<Box<Heartbeat>>,
     pub(super) recheck_after: Option<Duration>,
     pub(super) took: Duration,
 }
@@ -47,13 +53,15 @@ struct Rendered {
 }
 
 impl Batch {
-    /// Reads the changes after a token of this caller, in the transaction in which `caller` was authorized.
+    /// Reads the changes after a position of this caller, in the transaction in which `caller` was authorized.
     pub(super) async fn read(
         subscriber: &Subscriber,
         (caller, mut transaction): (Authorization, OpenTransaction),
-        token: ResumeToken,
+        Position { token, origin }: Position,
+        quiet: Quiet,
     ) -> Result<Batch, Interruption> {
         let (Subscriber { database, request, .. }, began, after) = (subscriber, runtime::now(), token.version);
+        database.inner.shared.subscriptions.stream_batches.increment();
         check_reach(&caller, after, transaction.watermark())?;
         let today = caller.schema.clone();
         let caller = database.reach_back(caller, (request, &[]), after, &mut transaction).await?;
@@ -61,17 +69,20 @@ impl Batch {
         let Some((collection, _)) = ready.bound.change_stream() else { return Err(changed_kind().into()) };
         database.check_not_replaced(&today, collection, after, &mut transaction).await?;
         let limit = if runtime::buggify("one commit for each message") { 1 } else { CHANGES_MAX };
-        let mut page = transaction.changes(database.id(), collection, after, limit).await.map_err(expired_token)?;
+        let mut related = RelatedChanges::of(&ready, collection);
+        let quiet = quiet.under(related.keys(&ready, collection), after, &transaction);
+        let page = Box::pin(quiet.changes(&mut transaction, database.id(), collection, after, limit)).await;
+        let mut page = page.map_err(expired_token)?;
         if page.commits.len() > 1 && mutant("feed-skips-commit-after-token") {
             page.commits.remove(0);
         }
-        let mut related = RelatedChanges::of(&ready, collection);
-        let read = Box::pin(related.read((&mut *transaction, database.id()), &mut page, (after, limit))).await;
+        let read = Box::pin(related.read((&mut *transaction, database.id()), &mut page, &quiet, (after, limit))).await;
         read.map_err(|error| name_collection(&ready.caller.api.catalog, error.into()))?;
         // The selection's reads are not watched.
         transaction.read_only();
         let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
+        let idle_extensions = ready.extensions(request);
         let erased = erased_records((subscriber, &ready.caller), &transaction, collection, &related, after)?;
         let rendered = render(subscriber, &ready, &mut transaction, &page, &related, erased).await;
         let Rendered { data, changes, mut through, cost } =
@@ -83,15 +94,20 @@ impl Batch {
             through = database.node().store()?.position().version;
         }
         let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
+        let position = Position { token, origin: continuity.origin(origin, &transaction)? };
+        let token = position.issued();
         let extensions = Extensions { token: Some(token), cost: Some(cost), ..ready.extensions(request) };
         let is_empty = changes == 0 && data.warnings.is_empty();
         let body = response::executed(request, data, &extensions, through, false).body;
-        let event_id = if ready.caller.principal.claims.is_some() { token } else { through.into() };
+        let event_id = event_id(token, ready.caller.principal.claims.is_some());
+        let empty = [response::DATA, format!("{{\"{}\":[]}}", ready.plan.roots[0].key).as_bytes()].concat();
         let took = (runtime::now() - began).saturating_sub(transaction.remote_wait());
         Ok(Batch {
             message: Message { body: body.into(), version: through, event_id },
-            token,
+            position,
             is_empty,
+            keys: quiet.keys,
+            heartbeat: Heartbeat::new(&ready.caller, empty, idle_extensions),
             reads: (through == transaction.version()).then(|| transaction.into_reads()),
             recheck_after: subscriber.recheck_after(&ready.caller),
             took,

@@ -1,5 +1,6 @@
 //! Ends a change stream where records change for its subscriber without a write: at a schema change that alters a field
 //! or a rule that it reads, when the subscriber's own rights change, and when a caller with other rights resumes it.
+//! Refuses the token of another cluster or database.
 //!
 //! All are decided from the token alone, so a running stream and a resumed one end alike.
 
@@ -12,12 +13,31 @@ use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
 use crate::view::{Record, View};
 use crate::{ApiError, Catalog, ResumeToken, TransactionError, auth};
-use vivarium_consensus::{ChangePage, Error, FeatureLevel, Transaction};
+use vivarium_consensus::{ChangePage, Error, FeatureLevel, Lineage, Transaction};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Version};
 
 /// The schema changes that one message passes. Each is one catalog to decode.
 const SCHEMA_CHANGES_MAX: usize = 16;
+/// The bits of a token's digest into which its origin is mixed. The others depend only on the rights, so that these can
+/// be checked for an origin that is no longer known.
+const ORIGIN_BITS: u64 = u64::MAX << 32;
+
+/// Where a running stream is.
+#[derive(Clone, Copy)]
+pub(super) struct Position {
+    /// Its digest has only the rights.
+    pub(super) token: ResumeToken,
+    /// See [`Continuity::origin`].
+    pub(super) origin: Option<u64>,
+}
+
+impl Position {
+    /// The token for the subscriber.
+    pub(super) fn issued(self) -> ResumeToken {
+        ResumeToken { rights: self.token.rights.map(|rights| rights ^ self.origin.unwrap_or(0)), ..self.token }
+    }
+}
 
 /// A stream at a token, and its caller in the newest snapshot.
 pub(super) struct Continuity<'a> {
@@ -45,17 +65,39 @@ impl<'a> Continuity<'a> {
     /// Checks a token that a client presents.
     ///
     /// # Errors
-    /// `INVALID_CURSOR` if it was issued to a caller who saw other records or fields.
+    /// `INVALID_CURSOR` if it was issued to a caller who saw other records or fields, or by another cluster or database.
     pub(super) async fn check_caller(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
-        let Some(rights) = self.rights.filter(|_| !mutant("stream-resumes-under-other-claims")) else { return Ok(()) };
-        if rights == self.rights_at(self.token, transaction).await? {
+        let Some(digest) = self.rights.filter(|_| !mutant("stream-resumes-under-other-claims")) else { return Ok(()) };
+        let origin = digest ^ self.rights_at(self.token, transaction).await?;
+        if origin & !ORIGIN_BITS != 0 {
+            let cause = "The token was issued under other roles, $user or $jwt values, for a stream with other rules, \
+                         or by another cluster or database";
+            return Err(ending(cause, self.token).into());
+        }
+        let lineage = transaction.lineage()?;
+        // The tokens of earlier releases have no origin. Those from before a restore or a recovery have a former one.
+        if origin == 0 || origin == self.origin_of(lineage) || self.token < lineage.since {
             return Ok(());
         }
-        let cause = "The token was issued under other roles, $user or $jwt values, or for a stream with other rules";
-        Err(ending(cause, self.token).into())
+        Err(ending("The token was issued by another cluster or database", transaction.version()).into())
     }
 
-    /// The token of a message that is complete up to `version`.
+    /// What tells this cluster and database from others in a digest, unless it is `known`. `None` while a member runs a
+    /// release that would refuse such a token.
+    pub(super) fn origin(&self, known: Option<u64>, transaction: &Transaction) -> Result<Option<u64>, Error> {
+        if known.is_some() || !self.subscriber.database.node().all_members_run(FeatureLevel::FINER_ACCESS)? {
+            return Ok(known);
+        }
+        Ok(Some(self.origin_of(transaction.lineage()?)))
+    }
+
+    fn origin_of(&self, Lineage { cluster, since }: Lineage) -> u64 {
+        let database = self.subscriber.database.id().0.to_be_bytes();
+        let digest = hash([&cluster[..], &since.0.to_be_bytes()[..], &database[..]].into_iter());
+        u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")) & ORIGIN_BITS
+    }
+
+    /// The token of a message that is complete up to `version`, without its origin.
     pub(super) async fn token_at(
         &self,
         version: Version,

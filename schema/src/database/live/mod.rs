@@ -9,19 +9,25 @@ mod connected_session;
 mod continuity;
 mod dependency;
 mod footprint;
+mod heartbeat;
 mod live_query;
 mod message;
 mod monitor;
 mod own_basis;
 mod race;
+mod read_fields;
 mod related_changes;
 mod shared_live_query;
+mod stream_keys;
+mod stream_reader;
+mod stream_routes;
 mod subscriber;
 mod subscription_registry;
 mod way_back;
 
 pub use connected_session::ConnectedSession;
 pub use message::{EndReason, Message, SubscriptionEnd};
+pub(super) use read_fields::ImplicitReads;
 pub use subscription_registry::LiveMetrics;
 pub(super) use subscription_registry::SubscriptionRegistry;
 

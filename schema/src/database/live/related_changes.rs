@@ -5,6 +5,8 @@
 //! Invariant: every record whose visibility or match differs across a commit is written by it, or is found here.
 
 use super::dependency::{self, Dependency, Follower, HOLDERS_MAX, Ids};
+use super::stream_keys::{Conditions, StreamKeys};
+use super::stream_routes::Quiet;
 use super::way_back::RouteChanges;
 use crate::TransactionError;
 use crate::catalog::{AccessOperation, Catalog, OnDelete, foreign_keys};
@@ -71,6 +73,21 @@ impl<'a> RelatedChanges<'a> {
         RelatedChanges { dependencies, referenced, expiring, writes: BTreeMap::new(), selected, links: BTreeMap::new() }
     }
 
+    /// The keys of the stream whose relations these are.
+    pub(super) fn keys(&self, ready: &PreparedOperation, collection: CollectionId) -> StreamKeys {
+        let schema = &ready.caller.schema;
+        let rule = |operation| ready.caller.policy()?.filter(collection, operation);
+        let filter = ready.bound.changes(0).filter.as_ref();
+        let required = [filter, rule(AccessOperation::Read), rule(AccessOperation::Subscribe)];
+        let conditions = Conditions {
+            collection: schema.catalog.collection(collection).expect("a plan is used with its own catalog"),
+            required: required.into_iter().flatten().collect(),
+            dependencies: &self.dependencies,
+            whole: &self.expiring,
+        };
+        StreamKeys::of(&conditions, schema.version)
+    }
+
     /// The collections whose records the filter and the rules read through relations.
     fn collections(&self) -> BTreeSet<CollectionId> {
         self.dependencies.iter().flat_map(Dependency::targets).chain(self.expiring.iter().copied()).collect()
@@ -94,16 +111,18 @@ impl<'a> RelatedChanges<'a> {
         &mut self,
         (transaction, database): (&mut Transaction, DatabaseId),
         page: &mut ChangePage,
+        quiet: &Quiet,
         (after, limit): (Version, usize),
     ) -> Result<(), Error> {
         let mut pages = Vec::new();
         for collection in self.collections() {
-            let found = transaction.changes(database, collection, after, limit).await.map_err(|error| match error {
-                Error::VersionGone { version, oldest } => {
-                    Error::NotRetained { version, oldest, space: Space::Document, id: collection.0 }
-                }
-                other => other,
-            })?;
+            let found =
+                quiet.changes(transaction, database, collection, after, limit).await.map_err(|error| match error {
+                    Error::VersionGone { version, oldest } => {
+                        Error::NotRetained { version, oldest, space: Space::Document, id: collection.0 }
+                    }
+                    other => other,
+                })?;
             pages.push((Source::Records(collection), found));
         }
         for (source, range) in self.link_ranges(database) {

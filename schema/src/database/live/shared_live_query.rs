@@ -417,6 +417,7 @@ impl Query {
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
         let deadline = operation::deadline(database.limits(), &self.request);
         let data = operation::query(database, (&self.request, &ready), &mut transaction, deadline).await?;
+        super::read_fields::watch_only(&mut transaction, database, &ready, &self.request);
         let messages = data.failures.iter().map(|failure| failure.message.as_bytes());
         let digest = hash([data.data.as_slice()].into_iter().chain(messages));
         // Under the caller's own plan, other values may fail.

@@ -4,6 +4,7 @@ use super::message::Interruption;
 use super::monitor::Monitor;
 use super::race::race;
 use super::shared_live_query::SharedLiveQueries;
+use super::stream_reader::StreamReaders;
 use crate::database::request::operation::catch_panic;
 use crate::plan::Limits;
 use crate::shared_pool::{Portion, SharedPool};
@@ -53,6 +54,8 @@ pub struct LiveMetrics {
     pub memory_bytes: u64,
     /// Evaluations of live queries so far.
     pub evaluations: u64,
+    /// Batches that change streams have read so far, including empty ones.
+    pub stream_batches: u64,
     /// Messages so far.
     pub messages: u64,
     /// Subscriptions rejected or ended by a node limit.
@@ -64,6 +67,8 @@ pub struct LiveMetrics {
 pub(in crate::database) struct SubscriptionRegistry {
     pub(super) sources: SharedLiveQueries,
     pub(super) evaluations: Counter,
+    pub(super) stream_readers: StreamReaders,
+    pub(super) stream_batches: Counter,
     pub(super) messages: Counter,
     subscriptions: SharedPool,
     change_streams: SharedPool,
@@ -86,6 +91,8 @@ impl SubscriptionRegistry {
         SubscriptionRegistry {
             sources: SharedLiveQueries::default(),
             evaluations: Counter::default(),
+            stream_readers: StreamReaders::default(),
+            stream_batches: Counter::default(),
             messages: Counter::default(),
             subscriptions: SharedPool::default(),
             change_streams: SharedPool::default(),
@@ -107,6 +114,7 @@ impl SubscriptionRegistry {
             sources: self.source_count.total() as u64,
             memory_bytes: self.memory_bytes.total() as u64,
             evaluations: self.evaluations.get(),
+            stream_batches: self.stream_batches.get(),
             messages: self.messages.get(),
             refused: self.refused.get(),
             cut_offs: self.cut_offs.get(),

@@ -9,7 +9,7 @@ use vivarium_consensus::Error;
 use vivarium_storage::{Error as StorageError, Version, runtime};
 
 /// The prefix of the data buffer, so that a response without errors is completed in place.
-pub(super) const DATA: &[u8] = b"{\"data\":";
+pub(in crate::database) const DATA: &[u8] = b"{\"data\":";
 /// The retry hint while a node reopens: enough time to rename two folders and open them.
 const REOPENING_MS: u64 = 500;
 /// The code that finds a deadline exceeded does not know which setting it comes from. [`naming_timeout`] adds that.

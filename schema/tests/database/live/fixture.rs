@@ -38,7 +38,11 @@ pub struct Subscriber {
 impl Subscriber {
     /// The leaf values of the next message.
     pub async fn next(&mut self) -> String {
-        let message = runtime::timeout(PATIENCE, self.subscription.next()).await.expect("a message arrives");
+        self.next_within(PATIENCE).await
+    }
+
+    async fn next_within(&mut self, patience: Duration) -> String {
+        let message = runtime::timeout(patience, self.subscription.next()).await.expect("a message arrives");
         let message = message.unwrap_or_else(|end| panic!("{}", json(&end.response)));
         let body: Json = serde_json::from_slice(&message.body).unwrap();
         assert_eq!(body["extensions"]["version"], message.version.to_string());
@@ -92,7 +96,8 @@ pub async fn replay(
     let subscription = subscribed.unwrap_or_else(|refused| panic!("{}", json(&refused)));
     let (mut stream, mut messages) = (Subscriber { subscription, version: after }, Vec::new());
     while stream.version < through {
-        messages.push(stream.next().await);
+        // On a slow machine a message ends early. If no change is left, only the heartbeat passes the other commits.
+        messages.push(stream.next_within(3 * PATIENCE).await);
     }
     messages.retain(|message| !message.is_empty());
     messages

@@ -7,5 +7,6 @@ mod limits;
 mod missing_shard;
 mod planted_bugs;
 mod queries;
+mod readers;
 mod relations;
 mod streams;

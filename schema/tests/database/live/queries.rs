@@ -34,11 +34,54 @@ async fn other_writes_cost_no_evaluation_and_an_equal_result_is_not_sent() {
     create(db, "Project", "p", "").await;
     assert_eq!(projects.next().await, "1");
     assert_eq!(db.live_metrics().evaluations, 3);
-    update(db, "Task", "a", r#"note: "not selected""#).await;
+    update(db, "Task", "a", r#"project: { connect: { name: "p" } }"#).await;
     until("it is evaluated", || async { db.live_metrics().evaluations == 4 }).await;
     rank.poll_idle().await;
     update(db, "Task", "a", "rank: 2").await;
     assert_eq!(rank.next().await, "2");
+}
+
+#[tokio::test]
+async fn only_the_fields_that_a_query_can_read_wake_it() {
+    let schema = r#"
+        type Task @collection @access(to: [READ], role: "reader", where: { isOpen: { eq: true } }) {
+          id: ID! name: String! @unique isOpen: Boolean seenAt: Int note: String size: Int mass: Int rank: Int
+          twice: Int @computed(expr: "size * 2") project: Project @relation(inverse: "tasks")
+        }
+        type Project @collection {
+          id: ID! name: String! @unique tasks: [Task!]! @relation(inverse: "project")
+          load: Int @computed(expr: "max(tasks.mass)")
+        }"#;
+    let Host { main: db, .. } = &Host::open(schema).await;
+    create(db, "Task", "a", r#"isOpen: true, size: 1, mass: 1, rank: 0, project: { create: { name: "p" } }"#).await;
+    let mut task = subscribe_as(db, &role("reader"), "tasks { nodes { note twice } }", "null 2").await;
+    let mut load = subscribe(db, "projects { nodes { load } }", "1").await;
+    let query = "subscription ($where: TaskWhere) { tasks(where: $where) { totalCount } }";
+    let ranked = request(query, serde_json::json!({ "where": { "rank": { "eq": 1 } } }));
+    let subscription = db.subscribe(ranked, &Session::admin()).await.ok().unwrap();
+    let mut ranked = Subscriber { subscription, version: Version(0) };
+    assert_eq!(ranked.next().await, "0");
+
+    let evaluations = db.live_metrics().evaluations;
+    update(db, "Task", "a", "seenAt: 1").await;
+    update(db, "Task", "a", "rank: 1").await;
+    assert_eq!(ranked.next().await, "1");
+    update(db, "Task", "a", r#"note: "n""#).await;
+    assert_eq!(task.next().await, "n 2");
+    assert_eq!(db.live_metrics().evaluations, evaluations + 2);
+    update(db, "Task", "a", "isOpen: false").await;
+    assert_eq!(task.next().await, "");
+    update(db, "Task", "a", "isOpen: true").await;
+    assert_eq!(task.next().await, "n 2");
+    update(db, "Task", "a", "size: 2").await;
+    assert_eq!(task.next().await, "n 4");
+    update(db, "Task", "a", "mass: null").await;
+    assert_eq!(load.next().await, "null");
+
+    let written = update(db, "Task", "a", "seenAt: 2").await;
+    let mut version = subscribe(db, "tasks { nodes { _meta { version } } }", &written.to_string()).await;
+    let written = update(db, "Task", "a", "seenAt: 3").await;
+    assert_eq!(version.next().await, written.to_string());
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Change streams: tokens, whole commits, heartbeats and schema changes.
 
 use super::fixture::*;
+use vivarium_schema::ResumeToken;
 
 pub const CHANGES: &str = "taskChanges { kind previous { rank } task { rank } }";
 
@@ -62,6 +63,43 @@ async fn tokens_beyond_what_is_kept_are_refused() {
     assert_eq!(silent.end().await, (EndReason::Failed, Code::InvalidCursor));
     subscribe(db, &after(&oldest), "").await;
     assert_error(&refusal(db, admin, &after("18446744073709551615")).await, "INVALID_CURSOR", "beyond the newest");
+}
+
+/// The token of a stream's first message.
+pub async fn first_token(database: &Database, after: Option<&str>) -> String {
+    let request = Request { resume_after: after.and_then(ResumeToken::parse), ..subscription(CHANGES) };
+    let subscribed = database.subscribe(request, &Session::admin()).await;
+    let message = subscribed.unwrap_or_else(|refused| panic!("{}", json(&refused))).next().await.unwrap();
+    serde_json::from_slice::<Json>(&message.body).unwrap()["extensions"]["token"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn a_token_resumes_only_in_the_history_that_has_issued_it() {
+    let schema = TASKS.replace("@collection", "@collection @history");
+    let host = Host::open(&schema).await;
+    let main = &host.main;
+    let other = &host.create("other", &schema).await;
+    let stranger = Host::in_folder(tempfile::tempdir().unwrap(), 11).await;
+    apply(&stranger.main, &schema).await;
+    let refuses = async |database: &Database, token: &str, name: &str| {
+        // The token is not beyond the newest commit.
+        create(database, "Project", name, "").await;
+        let refused = refusal(database, &Session::admin(), &format!("taskChanges(after: {token:?}) {{ kind }}")).await;
+        assert_error(&refused, "INVALID_CURSOR", "issued by another cluster or database");
+    };
+    let old = first_token(main, None).await;
+    refuses(other, &old, "a").await;
+    refuses(&stranger.main, &old, "a").await;
+    // The token of an earlier release resumes, and the next one has an origin.
+    let earlier = format!("{}-0000000000000000", &old[..16]);
+    assert_eq!(first_token(main, Some(&earlier)).await[16..], old[16..]);
+
+    create(main, "Task", "a", "rank: 1").await;
+    let copy = host.restored(None).await;
+    let inherited = first_token(&copy.main, Some(&old)).await;
+    assert_eq!(first_token(&copy.main, Some(&inherited)).await[16..], inherited[16..]);
+    refuses(main, &inherited, "b").await;
+    refuses(&copy.main, &first_token(main, None).await, "c").await;
 }
 
 #[tokio::test]

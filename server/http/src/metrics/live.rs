@@ -18,8 +18,9 @@ const GAUGES: [Sampled; 4] = [
         live.memory_bytes
     }),
 ];
-const COUNTERS: [Sampled; 4] = [
+const COUNTERS: [Sampled; 5] = [
     ("evaluations", "Evaluations of live queries", |live| live.evaluations),
+    ("stream_batches", "Batches that change streams have read", |live| live.stream_batches),
     ("messages", "Messages for subscribers", |live| live.messages),
     ("refused", "Subscriptions that a limit of the node refused or ended", |live| live.refused),
     ("cut_offs", "Times that the node ended its subscriptions for lack of a leader", |live| live.cut_offs),
