@@ -111,6 +111,12 @@ async fn every_live_result_is_that_of_its_subscriber() {
 
 #[test]
 #[ignore = "make planted"]
+fn the_planted_bug_of_a_field_that_a_mask_lacks_is_found() {
+    assert_killed("mask-lacks-fields-of-rules", LAW);
+}
+
+#[test]
+#[ignore = "make planted"]
 fn the_planted_bug_of_a_skipped_collection_is_found() {
     assert_killed("shared-result-skips-a-collection", LAW);
 }
@@ -156,7 +162,9 @@ fn draw_schema(conditions: &[&str], rng: &mut Rng) -> String {
           secret: String @access(to: [READ], where: {secret})
           room: Room! @relation(inverse: "messages") author: User!
         }}
-        type Notice @collection @access(to: [READ], role: "user") {{ id: ID! name: String! @unique message: Message }}"#
+        type Notice @collection @access(to: [READ], role: "user", where: {{ isPosted: {{ eq: true }} }}) {{
+          id: ID! name: String! @unique isPosted: Boolean! @default(value: true) message: Message
+        }}"#
     );
     sdl.replace("ME", r#"{ id: { eq: "$user.id" } }"#)
 }
@@ -229,6 +237,11 @@ impl Chat {
         self.join_or_leave("ann", "hall").await;
         self.join_or_leave("bob", "hall").await;
         self.settle().await;
+        // Only a rule reads this field.
+        for is_posted in [false, true] {
+            self.write(&[updating("Notice", "board", &format!("isPosted: {is_posted}"))]).await;
+            self.settle().await;
+        }
     }
 
     async fn change_rules(&mut self, rng: &mut Rng) {

@@ -18,7 +18,6 @@ killed_by! {
     feed_filters_relations_after_commit: "live::streams::relations_are_read_at_the_version_of_each_state",
     stream_reader_ignores_old_values: "live::readers::a_running_stream_reports_what_a_resumed_one_does",
     stream_key_follows_any_reference: "live::readers::a_running_stream_reports_what_a_resumed_one_does",
-    mask_lacks_fields_of_rules: "live::queries::only_the_fields_that_a_query_can_read_wake_it",
     expired_feed_token_accepted: "live::streams::tokens_beyond_what_is_kept_are_refused",
     compare_and_set_does_not_compare: "kv::operations::conditions_decide_a_write",
     prefix_scan_overruns_bucket: "kv::operations::a_scan_pages_in_byte_order_within_its_bucket",
