@@ -47,8 +47,8 @@ impl Snapshot {
     /// # Errors
     /// [`Error::Corrupt`].
     pub fn last_recovery(&self) -> Result<Version> {
-        let all = self.engine.tables.range(&self.view, Table::Meta, &[LOST_PREFIX], &[LOST_PREFIX + 1]);
-        let Some((key, _)) = all.last().transpose()? else { return Ok(Version(0)) };
+        let mut all = self.engine.tables.range(&self.view, Table::Meta, &[LOST_PREFIX], &[LOST_PREFIX + 1]);
+        let Some((key, _)) = all.next_back().transpose()? else { return Ok(Version(0)) };
         decode_version(&key[1..]).ok_or_else(|| Error::corrupt("recovery record", "its version is malformed"))
     }
 }
