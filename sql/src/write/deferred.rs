@@ -182,10 +182,7 @@ impl<'a> Target<'a> {
             let keys =
                 rows.iter().zip(changes).map(|(row, cells)| (referrer.key_of(row), referrer.new_key_of(row, cells)));
             let (old, new): (BTreeSet<Row>, BTreeSet<Row>) = keys.filter(|(old, new)| old != new).unzip();
-            let written = |cells: &Cells| -> Option<Row> {
-                key.columns.iter().map(|at| cells[*at].clone().filter(|value| !value.is_null())).collect()
-            };
-            let Some(values) = changes.iter().filter_map(written).find(|values| old.contains(values)) else { continue };
+            let Some(values) = written_keys(key, changes).find(|values| old.contains(values)) else { continue };
             let is_violation = match key.on_update {
                 ReferentialAction::NoAction => !new.contains(&values) && !self.defers(&referrer)?,
                 action => action == ReferentialAction::Restrict,
@@ -193,10 +190,25 @@ impl<'a> Target<'a> {
             if is_violation && !is_unchecked {
                 return Err(still_referenced(self.table, key, Some(&values)));
             }
-            return Err(Error::unsupported("setting a foreign key to a key that the same statement changes")
-                .with_hint("Change the key and the foreign key in two statements."));
+            return Err(refers_to_changed_key());
         }
         Ok(())
+    }
+
+    /// An absent key is a refusal, and no violation, if the same update gives that key to a row.
+    pub fn unless_key_is_new(&self, rows: &[Row], changes: &[Cells], error: Error) -> Error {
+        let refers_to_new_key = |referrer: Referrer<'_>| {
+            let new_key = |(row, cells): (&Row, &Cells)| {
+                Some(referrer.new_key_of(row, cells)).filter(|it| *it != referrer.key_of(row))
+            };
+            let new = BTreeSet::from_iter(rows.iter().zip(changes).filter_map(new_key));
+            written_keys(referrer.key, changes).any(|values| new.contains(&values))
+        };
+        let mut own = self.referrers().filter(|it| it.field.0 == self.table.collection);
+        if error.code == SqlState::FOREIGN_KEY_VIOLATION && own.any(refers_to_new_key) {
+            return refers_to_changed_key();
+        }
+        error
     }
 
     /// Points the references that waited for the keys of these written records to them.
@@ -332,4 +344,17 @@ fn violation(source: &TableSource, found: Dangling) -> Result<Error> {
         dangling(table, key, &values)
     };
     Ok(unless_skipped(source, violation))
+}
+
+/// The values, without a null, that an update writes to the columns of a foreign key.
+fn written_keys<'a>(key: &'a ForeignKey, changes: &'a [Cells]) -> impl Iterator<Item = Row> + 'a {
+    let written = |cells: &Cells| -> Option<Row> {
+        key.columns.iter().map(|at| cells[*at].clone().filter(|value| !value.is_null())).collect()
+    };
+    changes.iter().filter_map(written)
+}
+
+fn refers_to_changed_key() -> Error {
+    Error::unsupported("setting a foreign key to a key that the same statement changes")
+        .with_hint("Change the key and the foreign key in two statements.")
 }

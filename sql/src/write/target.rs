@@ -64,9 +64,10 @@ impl Target<'_> {
         }
         self.refuse_references_to_old_keys(rows, &changes)?;
         self.detach_rekeyed(rows, &changes)?;
-        let referenced = self.referenced(&changes)?;
+        let unless_new = |error| self.unless_key_is_new(rows, &changes, error);
+        let referenced = self.referenced(&changes).map_err(unless_new)?;
         let edit = |(row, cells): (&Row, &Cells)| Ok((self.id(row), self.edit(row, cells, &referenced)?));
-        let edits: Vec<_> = rows.iter().zip(&changes).map(edit).collect::<Result<_>>()?;
+        let edits: Vec<_> = rows.iter().zip(&changes).map(edit).collect::<Result<_>>().map_err(unless_new)?;
         let ids = self.write(async |transaction| transaction.update(self.table.collection, &edits).await)?;
         self.settle(&ids).map(|()| ids)
     }

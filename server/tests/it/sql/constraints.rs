@@ -37,6 +37,8 @@ fn a_new_reference_follows_a_key_that_its_statement_changes_only_by_a_cascade() 
     session.fails("UPDATE staff SET no = no + 10, boss = nullif(no - 1, 0)", "23503");
     session.fails("UPDATE staff SET no = no - 1, boss = 1", "0A000");
     session.fails("UPDATE staff SET no = 3, coach = 1 WHERE no = 1", "0A000");
+    session.fails("UPDATE staff SET no = no + 10, boss = 12", "0A000");
+    session.fails("UPDATE staff SET no = no + 10, boss = 13", "23503");
     session.run("UPDATE staff SET no = 3, boss = 2, deputy = 1 WHERE no = 1");
     assert_eq!(session.rows("SELECT * FROM staff ORDER BY no"), "2|NULL|NULL|NULL 3|2|NULL|3");
 }
