@@ -9,7 +9,7 @@ use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
 use super::own_basis::{BasisCheck, OwnBasis};
 use super::race::race;
-use super::shared_live_query::{LiveQueryState, LiveResult, SharedLiveQuery, pause_after};
+use super::shared_live_query::{Joined, LiveQueryState, LiveResult, SharedLiveQuery, pause_after};
 use super::subscriber::{Subscriber, retrying};
 use crate::commit::OpenTransaction;
 use crate::database::authorize::Rights;
@@ -54,10 +54,9 @@ impl LiveQuery {
         transaction: OpenTransaction,
     ) -> Result<(LiveQuery, Message), Interruption> {
         let rights = ready.caller.rights();
-        let (source, answer) =
+        let Joined { source, answer, own_basis } =
             SharedLiveQuery::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
         let basis = answer.basis_digest();
-        let own_basis = OwnBasis::new(basis);
         let LiveResult { message, digest, took, began, step, .. } = answer;
         let version = message.version;
         Ok((LiveQuery { source: Some(source), rights, digest, version, took, began, step, basis, own_basis }, message))

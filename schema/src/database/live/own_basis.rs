@@ -5,11 +5,12 @@
 use super::message::Interruption;
 use super::shared_live_query::pause_after;
 use super::subscriber::{Subscriber, retrying};
-use crate::Code;
-use crate::database::authorize::Rights;
+use crate::commit::OpenTransaction;
+use crate::database::authorize::{Authorization, Rights};
 use crate::database::request::operation;
 use crate::shared_pool::Portion;
 use crate::view::{Basis, BasisDigest};
+use crate::{Code, Database, Request};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{ReadSet, WatchProbe};
@@ -56,6 +57,46 @@ impl OwnBasis {
         OwnBasis { digest, watch: None }
     }
 
+    /// Finds a caller's own rules and answers for the collections and questions of a basis. If they are the same, it
+    /// watches the answers from `at` on.
+    pub(super) async fn find(
+        database: &Database,
+        request: &Request,
+        caller: &Authorization,
+        mut transaction: OpenTransaction,
+        basis: &Basis,
+        at: Option<Version>,
+    ) -> Result<OwnBasis, Interruption> {
+        // The user's record has a watch already.
+        drop(transaction.take_record_reads());
+        let began = runtime::now();
+        let limits = &database.inner.limits;
+        transaction.limit_reads(limits.read_limit(operation::deadline(limits, request)));
+        let digest = caller.view(database, &mut transaction).digest_of(basis).await?;
+        if digest != Some(basis.digest) || !basis.has_questions() {
+            return Ok(OwnBasis::new(digest));
+        }
+        let found_at = transaction.version();
+        let since = at.map_or(found_at, |at| at.min(found_at));
+        let rested = runtime::now() + pause_after((runtime::now() - began).saturating_sub(transaction.remote_wait()));
+        let reads =
+            if mutant("shared-result-keeps-a-stale-answer") { ReadSet::default() } else { transaction.into_reads() };
+        let memory = database.inner.shared.subscriptions.reserve_memory(limits, request, reads.bytes())?;
+        let (probe, written) = database.node().probed_watch(reads, since)?;
+        let changed = Box::pin(async move {
+            written.await;
+            if let Some(left) = rested.checked_duration_since(runtime::now()) {
+                runtime::sleep(left).await;
+            }
+        });
+        let watch = AnswersWatch { found_at, since, probe, changed, _memory: memory };
+        Ok(OwnBasis { digest, watch: Some(Box::new(watch)) })
+    }
+
+    pub(super) fn digest(&self) -> Option<BasisDigest> {
+        self.digest
+    }
+
     /// Whether the basis is known to hold for the subscriber. That usually takes no transaction.
     pub(super) async fn holds(
         &mut self,
@@ -88,7 +129,7 @@ impl OwnBasis {
         }
         let database = &subscriber.database;
         let evaluate = || {
-            let work = find(subscriber.clone(), check.basis.clone(), *check.rights, check.at, check.at_least);
+            let work = find_again(subscriber.clone(), check.basis.clone(), *check.rights, check.at, check.at_least);
             let claim = database.claim_for(&subscriber.request);
             database.inner.shared.subscriptions.evaluate(party, claim, Duration::ZERO, work)
         };
@@ -135,41 +176,17 @@ impl OwnBasis {
     }
 }
 
-/// Finds the subscriber's own rules and answers for a basis, and watches them from `at` on.
-async fn find(
+/// As [`OwnBasis::find`], in a new transaction. It finds no basis if the subscriber's rights have changed.
+async fn find_again(
     subscriber: Arc<Subscriber>,
     basis: Arc<Basis>,
     rights: Rights,
     at: Option<Version>,
     at_least: Version,
 ) -> Result<OwnBasis, Interruption> {
-    let Subscriber { database, request, .. } = &*subscriber;
-    let (caller, mut transaction) = subscriber.authorize(at_least).await?;
+    let (caller, transaction) = subscriber.authorize(at_least).await?;
     if caller.rights() != rights {
         return Ok(OwnBasis::new(None));
     }
-    // The user's record has a watch already.
-    drop(transaction.take_record_reads());
-    let began = runtime::now();
-    let limits = &database.inner.limits;
-    transaction.limit_reads(limits.read_limit(operation::deadline(limits, request)));
-    let digest = caller.view(database, &mut transaction).digest_of(&basis).await?;
-    if digest != Some(basis.digest) || !basis.has_questions() {
-        return Ok(OwnBasis::new(digest));
-    }
-    let found_at = transaction.version();
-    let since = at.map_or(found_at, |at| at.min(found_at));
-    let rested = runtime::now() + pause_after((runtime::now() - began).saturating_sub(transaction.remote_wait()));
-    let reads =
-        if mutant("shared-result-keeps-a-stale-answer") { ReadSet::default() } else { transaction.into_reads() };
-    let memory = database.inner.shared.subscriptions.reserve_memory(limits, request, reads.bytes())?;
-    let (probe, written) = database.node().probed_watch(reads, since)?;
-    let changed = Box::pin(async move {
-        written.await;
-        if let Some(left) = rested.checked_duration_since(runtime::now()) {
-            runtime::sleep(left).await;
-        }
-    });
-    let watch = AnswersWatch { found_at, since, probe, changed, _memory: memory };
-    Ok(OwnBasis { digest, watch: Some(Box::new(watch)) })
+    OwnBasis::find(&subscriber.database, &subscriber.request, &caller, transaction, &basis, at).await
 }

@@ -5,6 +5,7 @@
 
 use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
+use super::own_basis::OwnBasis;
 use super::race::race;
 use super::subscriber::{begin_recent, retrying};
 use super::subscription_registry::SubscriptionRegistry;
@@ -92,6 +93,13 @@ pub(super) struct LiveResult {
     pub(super) basis: Option<Arc<Basis>>,
 }
 
+/// What a subscriber begins with.
+pub(super) struct Joined {
+    pub(super) source: Arc<SharedLiveQuery>,
+    pub(super) answer: LiveResult,
+    pub(super) own_basis: OwnBasis,
+}
+
 /// A live query with the rights under which it is evaluated.
 struct Query {
     database: Database,
@@ -109,17 +117,20 @@ impl SharedLiveQuery {
         (request, ready): (&Request, Box<PreparedOperation>),
         at_least: Version,
         transaction: OpenTransaction,
-    ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
+    ) -> Result<Joined, Interruption> {
         let sources = &database.inner.shared.subscriptions.sources;
         let private = LiveQueryKey::new(database, request, &ready);
         let sharings = sharings(&ready);
         let shared = LiveQueryKey { rights: ready.caller.shared_rights(), ..private };
-        let mut likely = private;
-        if let Some(other) = sources.first_result(shared).filter(|_| !sharings.is_empty())
-            && let Some(digest) = other.basis_for(database, request, &ready.caller, transaction.duplicate()).await
-        {
-            likely = LiveQueryKey { basis: Some(digest), ..shared };
+        // The caller's evaluation is likely to reach the same rules, and to ask the same questions, as any other.
+        let other = sources.first_result(shared).filter(|other| other.can_be_checked_at(transaction.version()));
+        let mut own = OwnBasis::new(None);
+        if let Some(basis) = other.and_then(|other| other.basis).filter(|_| !sharings.is_empty()) {
+            let finding = OwnBasis::find(database, request, &ready.caller, transaction.duplicate(), &basis, None);
+            // After a failure the caller evaluates the query, which reports it.
+            own = Box::pin(finding).await.unwrap_or(own);
         }
+        let likely = own.digest().map_or(private, |digest| LiveQueryKey { basis: Some(digest), ..shared });
         let known = sources.lock().get(&likely).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
@@ -131,8 +142,9 @@ impl SharedLiveQuery {
             && answer.step.is_none_or(|step| step.is_present(database))
         {
             sometimes("a subscriber takes the current result of a live query");
-            return Ok((source, answer));
+            return Ok(Joined { source, answer, own_basis: own });
         }
+        drop(own);
         // Field errors name a request, which must not be another subscriber's.
         let request_id = format!("live-{}", crate::hex(&private.request[..8]));
         let request = Request { request_id, ..request.clone() };
@@ -143,13 +155,19 @@ impl SharedLiveQuery {
             let evaluating = query.evaluate_first(&ready.bound.warnings, transaction.duplicate());
             if let Some((answer, reads)) = Box::pin(evaluating).await? {
                 let key = LiveQueryKey { basis: answer.basis_digest(), ..shared };
-                return Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer));
+                let own_basis = OwnBasis::new(key.basis);
+                return Ok(Joined {
+                    source: sources.get_or_start(key, query, answer.clone(), reads)?,
+                    answer,
+                    own_basis,
+                });
             }
         }
         query.caller = ready.caller.clone();
         let evaluated = query.evaluate(ready, transaction).await?;
         let (answer, reads) = evaluated.expect("only a stand-in gives up");
-        Ok((sources.get_or_start(private, query, answer.clone(), reads)?, answer))
+        let source = sources.get_or_start(private, query, answer.clone(), reads)?;
+        Ok(Joined { source, answer, own_basis: OwnBasis::new(None) })
     }
 
     fn start(
@@ -210,22 +228,6 @@ impl LiveResult {
     /// Whether a caller's basis in a snapshot tells if this result is its own. Answers hold only for their version.
     fn can_be_checked_at(&self, version: Version) -> bool {
         self.message.version == version || !self.basis.as_deref().is_some_and(Basis::has_questions)
-    }
-
-    /// The basis that another caller has, if its evaluation reaches the same rules and asks the same questions.
-    async fn basis_for(
-        &self,
-        database: &Database,
-        request: &Request,
-        caller: &Authorization,
-        mut transaction: OpenTransaction,
-    ) -> Option<BasisDigest> {
-        let basis = self.basis.as_ref().filter(|_| self.can_be_checked_at(transaction.version()))?;
-        let limits = &database.inner.limits;
-        transaction.limit_reads(limits.read_limit(operation::deadline(limits, request)));
-        // After a failure the caller evaluates the query, which reports it.
-        let found = caller.view(database, &mut transaction).digest_of(basis).await;
-        found.ok().flatten()
     }
 }
 

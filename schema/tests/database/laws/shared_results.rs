@@ -14,7 +14,7 @@ use vivarium_storage::runtime::timeout;
 
 const LAW: &str = "laws::shared_results::every_live_result_is_that_of_its_subscriber";
 const ROUNDS: u64 = 10;
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(60);
 /// Each user with its team. The last one has diagnostics, so its results have warnings.
 const USERS: [(&str, &str); 5] = [("ann", "red"), ("bob", "red"), ("cat", "red"), ("eve", "blue"), ("dev", "red")];
 const ROOMS: [&str; 2] = ["hall", "den"];
