@@ -50,12 +50,15 @@ def measure(run: Run) -> None:
     select_only = Operation({"aid": uniform(1, accounts)}, SELECT, query)
     simple_update = _transaction(accounts, ACCOUNT, HISTORY)
     tpc_b = _transaction(accounts, ACCOUNT, TELLER, BRANCH, HISTORY)
+    # Vivarium is serializable at every level. PostgreSQL promises the same only at this level.
+    serializable = _transaction(accounts, ACCOUNT, TELLER, BRANCH, HISTORY, begin="BEGIN ISOLATION LEVEL SERIALIZABLE")
     compare(sides, [simple_update, tpc_b, select_only], STATE)
     clients.measure(sides, "select-only", [(select_only, 1)], 16, {SQL: 1, GRAPHQL: 1.3})
     clients.measure(sides, "simple-update", [(simple_update, 1)], 16, {SQL: 0.9, GRAPHQL: 1.8})
     for case, count in (("TPC-B", 16), ("TPC-B at 64 clients", 64)):
         retries = clients.measure(sides, case, [(tpc_b, 1)], count, {SQL: 0.7, GRAPHQL: 1.8})
         run.limit(f"{case}, retries for each commit", retries, RETRIES_PER_COMMIT_MAX)
+    clients.measure(sides, "TPC-B at SERIALIZABLE", [(serializable, 1)], 16, {SQL: 1})
     sides.report_memory("memory after these", MEMORY_TARGET)
     for side, server in sides.servers.items():
         if (found := sql(server.url, IMBALANCES)) != ["0|0"]:
@@ -74,11 +77,11 @@ def _filled(run: Run, accounts: int) -> Sides:
     return sides
 
 
-def _transaction(accounts: int, *steps: tuple[str, str]) -> Operation:
+def _transaction(accounts: int, *steps: tuple[str, str], begin: str = "BEGIN") -> Operation:
     statements, fields = zip(*steps)
     keys = {"aid": uniform(1, accounts), "bid": uniform(1, BRANCHES), "tid": uniform(1, TELLERS)}
     return Operation(
         {**keys, "delta": uniform(-5000, 5000)},
-        ";\n".join(["BEGIN", *statements, "END"]),
+        ";\n".join([begin, *statements, "END"]),
         "mutation($aid:Int!,$bid:Int!,$tid:Int!,$delta:Int!){" + " ".join(fields) + "}",
     )
