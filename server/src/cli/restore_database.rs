@@ -33,7 +33,7 @@ pub(super) struct DatabaseArgs {
     /// Restore only the database of --database, as a new one with this name in a running cluster
     #[arg(long = "as", value_name = "NEW", conflicts_with_all = ["data", "names", "without_erasures"])]
     pub new_name: Option<String>,
-    /// With --as: its byte quota, such as 10GiB, or `none` [default: that of its source]
+    /// With --as: its byte quota, such as 10GiB, or `none` [default: the quota of its source]
     #[arg(long, value_name = "SIZE", requires = "new_name", value_parser = quantity::bytes)]
     bytes: Option<Limit>,
 }

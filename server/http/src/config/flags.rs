@@ -57,7 +57,7 @@ pub struct ServeFlags {
     /// The address for connections from other nodes, as HOST:PORT; not needed for a standalone node
     #[arg(long, env = "VIVARIUM_CLUSTER_LISTEN", value_name = "ADDRESS", help_heading = "Cluster")]
     pub cluster_listen: Option<String>,
-    /// The address that other nodes connect to, as HOST:PORT [default: that of --cluster-listen]
+    /// The address that other nodes connect to, as HOST:PORT [default: the address of --cluster-listen]
     #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS", help_heading = "Cluster")]
     pub advertise: Option<String>,
     /// This node's failure domain, such as a rack or a data centre; replicas of a shard are placed in different zones
