@@ -81,7 +81,9 @@ async fn a_tombstone_and_an_erasure_change_the_records_at_the_other_end() {
     let start = update(db, "Tag", "t", &format!(r#"posts: {{ connect: [{{ name: "p" }}{others}] }}"#)).await;
     let id = values(&ask(db, admin, r#"{ tag(by: { name: "t" }) { id } }"#).await);
     let end = write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
-    let refused = refusal(db, admin, &format!(r#"postChanges(after: "{start}") {{ changedLinks }}"#)).await;
+    // A commit of the sweep may lie between the two writes. From `start`, the first message would then end with that commit.
+    let before_erasure = Version(end.0 - 1);
+    let refused = refusal(db, admin, &format!(r#"postChanges(after: "{before_erasure}") {{ changedLinks }}"#)).await;
     assert_eq!(assert_error(&refused, "INVALID_CURSOR", "too many links of Post.tags")["oldest"], end.to_string());
     assert!(replay(db, admin, "postChanges(kinds: [CREATED]) { changedLinks }", start, end).await.is_empty());
 }
