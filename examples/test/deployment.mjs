@@ -1,15 +1,13 @@
 //! Real Vivarium processes for the tests of all examples.
 
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { startServer, untilWithin } from '../../tools/harness/process.mjs';
 import { PORTS, startMail, startPayments, startStripe } from '../services.mjs';
 import { Client, WAIT_MS_MAX } from './client.mjs';
 
@@ -28,6 +26,7 @@ user_requests_per_second = 0
 `;
 
 export const PASSWORD = 'correct horse';
+export const until = untilWithin(WAIT_MS_MAX);
 
 /** A temporary folder with the examples' packages, which lasts as long as this process. */
 export function newFolder(name) {
@@ -64,8 +63,8 @@ export async function deploy(name) {
 
   const files = ['schema.graphql', '--functions', sources.includes('app.ts') ? 'app.ts' : 'app.js'];
   const options = ['--config', 'vivarium.toml', '--admin-key-file', 'admin.key'];
-  const server = serve(['serve', ...options, '--schema', ...files], { cwd: folder });
-  const url = await server.url;
+  const server = startServer(BINARY, ['serve', ...options, '--schema', ...files], { cwd: folder });
+  const url = await server.listens();
   const admin = new Client({ url, token: readFileSync(join(folder, 'admin.key'), 'utf8').trim() });
   const visitor = new Client({ url, admin });
   const env = { ...process.env, VIVARIUM_URL: url, VIVARIUM_KEY: admin.token };
@@ -108,44 +107,4 @@ export async function deploy(name) {
       stripe.stop();
     },
   };
-}
-
-/** Starts a server, which does not outlive this process. `url` resolves once it listens. */
-export function serve(args, { cwd, host = '127.0.0.1:0' } = {}) {
-  const server = spawn(BINARY, [...args, '--listen', host], { cwd });
-  const exited = once(server, 'close');
-  // It ends before its folder is removed.
-  process.prependListener('exit', () => server.kill('SIGKILL'));
-  let log = '';
-  server.stderr.on('data', chunk => {
-    log += chunk;
-  });
-  return {
-    url: addressOf(server, exited, () => log),
-    log: () => log,
-    async stop() {
-      server.kill();
-      await exited;
-    },
-  };
-}
-
-/** Returns the first value of `probe` that is not false or missing. */
-export async function until(what, probe) {
-  const deadline = Date.now() + WAIT_MS_MAX;
-  for (let pauseMs = 5; Date.now() < deadline; pauseMs = Math.min(2 * pauseMs, 200)) {
-    const value = await probe();
-    if (value) return value;
-    await setTimeout(pauseMs);
-  }
-  assert.fail(`waited in vain for ${what}`);
-}
-
-async function addressOf(server, exited, log) {
-  for await (const line of createInterface({ input: server.stdout })) {
-    const address = /http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0];
-    if (address) return address;
-  }
-  await exited;
-  assert.fail(`the server did not start: ${log()}`);
 }

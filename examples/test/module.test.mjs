@@ -6,8 +6,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { startServer } from '../../tools/harness/process.mjs';
 import { Client } from './client.mjs';
-import { BINARY, newFolder, serve, until } from './deployment.mjs';
+import { BINARY, newFolder, until } from './deployment.mjs';
 
 const SCHEMA = `type Note @collection { id: ID! text: String }
 type Mutation { total(later: Boolean): Int @function(role: "admin") }`;
@@ -46,9 +47,9 @@ test('dev follows the imports of functions.ts, and errors name their sources', a
     'vivarium/functions.ts': APP,
     'vivarium/lib/sum.ts': sum('return 1;'),
   });
-  const server = serve(['dev'], { cwd: folder });
+  const server = startServer(BINARY, ['dev'], { cwd: folder });
   t.after(() => server.stop());
-  const url = await server.url;
+  const url = await server.listens();
   const admin = new Client({ url, token: readFileSync(join(folder, 'vivarium/.dev/admin-key'), 'utf8').trim() });
   const total = () => admin.run('mutation { total }').catch(error => error);
   assert.equal(await total(), 1);
@@ -56,7 +57,7 @@ test('dev follows the imports of functions.ts, and errors name their sources', a
 
   // The import fails until its file exists.
   write('vivarium/lib/sum.ts', `import { two } from "./two";\n${sum('return two;')}`);
-  await until('the error', () => /Could not resolve "\.\/two"\s+lib\/sum\.ts:1:/.test(server.log()));
+  await until('the error', () => /Could not resolve "\.\/two"\s+lib\/sum\.ts:1:/.test(server.output));
   assert.equal(await total(), 1);
   write('vivarium/lib/two.ts', 'export const two: number = 2;');
   await until('the new file', async () => (await total()) === 2);

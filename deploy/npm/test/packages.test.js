@@ -6,7 +6,8 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { chromium } from 'playwright-core';
-import { answers, freePort, HERE, Machine, until, WAIT_MS_MAX } from './machine.js';
+import { freeAddress, HANG_MS, until } from '../../../tools/harness/process.mjs';
+import { answers, HERE, Machine } from './machine.js';
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run check.sh');
 const SIMULATOR = process.env.VIVARIUM_SIMULATOR ?? assert.fail('run check.sh');
@@ -68,12 +69,13 @@ test('the simulator finds the bug of its first example', async () => {
 });
 
 test('the demo answers a query', async () => {
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = await freeAddress();
   const demo = machine.start('stock', LAUNCHER, 'demo', '--listen', address);
-  await until('it serves', () => demo.assertRuns() && demo.printed.includes('listening on'));
+  await demo.listens();
   const query = ['query', '--url', `http://${address}`, '{ products { totalCount } }'];
   assert.match(await machine.run(0, 'stock', LAUNCHER, ...query), /"totalCount": ?[1-9]/);
-  assert.equal((await demo.stop('SIGTERM'))[0], 0, demo.printed);
+  await demo.stop('SIGTERM');
+  await demo.ends(0);
 });
 
 test('the command explains a simulator that cannot start', async () => {
@@ -94,8 +96,8 @@ test('an empty folder becomes a live page', async t => {
   const browser = await chromium.launch({ executablePath: process.env.CHROMIUM });
   t.after(() => browser.close());
   const page = await browser.newPage({ viewport: { width: 900, height: 560 } });
-  page.setDefaultTimeout(WAIT_MS_MAX);
-  const port = String(await freePort());
+  page.setDefaultTimeout(HANG_MS);
+  const [, port] = (await freeAddress()).split(':');
 
   const began = Date.now();
   await machine.run(0, '.', 'npm', 'create', '@vivarium-db@latest', 'app');
@@ -105,9 +107,7 @@ test('an empty folder becomes a live page', async t => {
   await page.goto(`http://127.0.0.1:${port}`);
   await page.getByLabel('Email').fill('ada@example.com');
   await page.getByRole('button', { name: 'Send a code' }).click();
-  const mailed = () => /with the code (\d+),/.exec(dev.printed)?.[1];
-  await until('the terminal shows a code', () => dev.assertRuns() && mailed());
-  await page.getByLabel('Code').fill(mailed() ?? assert.fail());
+  await page.getByLabel('Code').fill(await dev.prints(/with the code (\d+),/));
   await page.getByRole('button', { name: 'Sign in' }).click();
   await page.getByLabel('New task').waitFor();
   const send = 'mutation { addTask(text: "From the command line") { id } }';
@@ -125,7 +125,7 @@ test('an empty folder becomes a live page', async t => {
 test('a renamed field makes the check fail where it is used', async () => {
   const types = read('vivarium/graphql.ts');
   const dev = machine.start('app', LAUNCHER, 'dev');
-  await until('it serves', () => dev.assertRuns() && dev.printed.includes('listening on'));
+  await dev.listens();
   const renamed = 'isDone: Boolean! @rename(from: "done")';
   writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace('done: Boolean!', renamed));
   await until('the types change', () => dev.assertRuns() && read('vivarium/graphql.ts') !== types);

@@ -135,7 +135,7 @@ async function answers(t, project, dev, { token }) {
     'vivarium/config.toml',
     config.replace('# MODEL', 'MODEL').replace('http://127.0.0.1:11434', model.url),
   );
-  await dev.printed(/(The server has restarted)/);
+  await dev.prints(/(The server has restarted)/);
   const id = await write('What do you eat, @Gecko?');
   assert.equal((await read(id)).answerStatus, 'PENDING');
   release('Crickets.');

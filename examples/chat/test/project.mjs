@@ -1,12 +1,12 @@
 // A copy of the chat, and the commands that its user runs in it.
 
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify, stripVTControlCharacters } from 'node:util';
+import { promisify } from 'node:util';
+import { Command } from '../../../tools/harness/process.mjs';
 import { until } from '../../test/deployment.mjs';
 
 export const TEMPLATE = fileURLToPath(new URL('..', import.meta.url));
@@ -14,8 +14,8 @@ export const PASSWORD = 'correct horse battery';
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('VIVARIUM_BINARY is not set: use check.sh');
 const SOURCES = ['index.html', 'package.json', 'tsconfig.json', 'vite.config.ts', 'src', 'vivarium'];
 
-/** What each command of this process has printed. */
-const outputs = [];
+/** The commands that all projects of this process have started. */
+const commands = [];
 
 /** The token, and any code, of the newest mail that `vivarium dev` has printed for an address. */
 export function mailed(kind, address) {
@@ -23,11 +23,11 @@ export function mailed(kind, address) {
     `${kind} mail to "${address}"(?:, with the code (?<code>\\d+))?, for \\S+ (?<token>\\S+)\\n`,
     'g',
   );
-  return until(`a ${kind} mail`, () => outputs.flatMap(output => [...output().matchAll(line)]).at(-1)?.groups);
+  return until(`a ${kind} mail`, () => commands.flatMap(({ output }) => [...output.matchAll(line)]).at(-1)?.groups);
 }
 
 export class Project {
-  #stops = [];
+  #commands = [];
   adminKeyFile = 'vivarium/.dev/admin-key';
 
   /** The copy is below `test/` or `test/long/`, and uses the packages of the folders above it. It ends with the test. */
@@ -48,7 +48,7 @@ export class Project {
       VIVARIUM_LISTEN: '127.0.0.1:0',
     };
     t.after(async () => {
-      await Promise.all(this.#stops.map(stop => stop()));
+      await Promise.all(this.#commands.map(command => command.stop()));
       rmSync(this.folder, { recursive: true, maxRetries: 3 });
     });
   }
@@ -78,37 +78,18 @@ export class Project {
     return result.stdout;
   }
 
-  /** Starts a command that keeps running. `printed` waits for a pattern in its output, and returns the first group. */
+  /** Starts a command that keeps running. */
   start(program, ...args) {
-    const child = spawn(program, args, { cwd: this.folder, env: this.env, detached: true, stdio: 'pipe' });
-    let output = '';
-    outputs.push(() => stripVTControlCharacters(output));
-    let hasEnded = false;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', chunk => {
-        output += chunk;
-      });
-    }
-    const closed = once(child, 'close').then(() => {
-      hasEnded = true;
-    });
-    // Its whole group, as Ctrl-C in a terminal does.
-    const interrupt = () => hasEnded || process.kill(-child.pid, 'SIGINT');
-    const stop = () => interrupt() && closed;
-    process.on('exit', interrupt);
-    this.#stops.push(stop);
-    const printed = pattern =>
-      until(`${pattern} from ${program}`, () => {
-        assert.ok(!hasEnded, output);
-        return pattern.exec(stripVTControlCharacters(output))?.[1];
-      });
-    return { printed, stop };
+    const command = new Command(program, args, { cwd: this.folder, env: this.env, isGroup: true });
+    commands.push(command);
+    this.#commands.push(command);
+    return command;
   }
 
   /** Starts a command that serves the database. Later commands go to that server, and a later server takes its address. */
   async serve(program, ...args) {
     const server = this.start(program, ...args);
-    this.url = await server.printed(/listening on (http:\S+)\n/);
+    this.url = await server.listens();
     const VIVARIUM_LISTEN = new URL(this.url).host;
     Object.assign(this.env, { VIVARIUM_LISTEN, VIVARIUM_URL: this.url, VITE_VIVARIUM_URL: this.url });
     return server;

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { build, preview } from 'vite';
-import { serve } from '../../test/deployment.mjs';
+import { startServer } from '../../../tools/harness/process.mjs';
+import { BINARY } from '../../test/deployment.mjs';
 
 const PASSWORD = 'correct horse battery';
 
@@ -24,13 +25,13 @@ async function deploy(t, { command, path = '' }) {
   const origin = `http://localhost:${site.httpServer.address().port}`;
 
   const args = [...command({ folder, origin }), '--data', join(folder, 'data')];
-  let server = serve(args);
+  let server = startServer(BINARY, args);
   t.after(async () => {
     await Promise.allSettled([server.stop(), site.close()]);
     rmSync(folder, { recursive: true });
   });
 
-  const url = (await server.url) + path;
+  const url = (await server.listens()) + path;
   await build({ ...config, define: { 'import.meta.env.VITE_VIVARIUM_URL': JSON.stringify(url) } });
   const post = (route, body, token) =>
     fetch(url + route, {
@@ -41,8 +42,8 @@ async function deploy(t, { command, path = '' }) {
   const restart = async whileStopped => {
     await server.stop();
     await whileStopped();
-    server = serve(args, { host: new URL(url).host });
-    await server.url;
+    server = startServer(BINARY, args, { address: new URL(url).host });
+    await server.listens();
   };
   return { origin, post, restart };
 }

@@ -1,32 +1,11 @@
 //! A real cluster: one server process for each node, on ports that the system chooses.
 
-import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { freeAddress, untilWithin } from '../../../tools/harness/process.mjs';
 import { BINARY, Server } from './stage.mjs';
 
-const WAIT_MS_MAX = 30_000;
-
-/** Returns the first truthy result of `look`. */
-export async function until(what, look) {
-  for (const deadline = Date.now() + WAIT_MS_MAX; Date.now() < deadline; await pause(50)) {
-    const found = await look();
-    if (found) return found;
-  }
-  assert.fail(`never: ${what}`);
-}
-
-/** A node that joins must name its address beforehand. */
-async function freeAddress() {
-  const listener = createServer().listen(0, '127.0.0.1');
-  await once(listener, 'listening');
-  const { port } = listener.address();
-  await once(listener.close(), 'close');
-  return `127.0.0.1:${port}`;
-}
+export const until = untilWithin(30_000);
 
 export class Cluster {
   /** Node N is at N - 1. */

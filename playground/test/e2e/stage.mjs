@@ -1,14 +1,13 @@
 //! A real server in a folder of its own, and a browser that watches what a page must never do.
 
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
+import { startServer } from '../../../tools/harness/process.mjs';
 
 export const BINARY = process.env.VIVARIUM_BINARY ?? '../target/debug/vivarium';
 /** Another build of the page than the one in the server, as the server's own build takes it: `dist`, for instance. */
@@ -25,13 +24,12 @@ export const SHOP = readFileSync(new URL('../../../examples/shop/schema.graphql'
 /** A server of one node. `stop` and `start` restart it on the same port and data. */
 export class Server {
   #process;
-  #ended;
+  #address;
   /** `demo` in place of `serve` brings the shop with its records. */
   constructor(schema, command = 'serve') {
     this.command = command;
     this.binary = BINARY;
     this.folder = mkdtempSync(join(tmpdir(), 'vivarium-e2e-'));
-    this.port = 0;
     /** Further options of the command. */
     this.options = [];
     if (schema) writeFileSync(join(this.folder, 'schema.graphql'), schema);
@@ -39,27 +37,17 @@ export class Server {
   }
 
   async start() {
-    const args = [this.command, '--data', join(this.folder, 'data'), '--listen', `127.0.0.1:${this.port}`];
-    args.push(...this.options);
+    const args = [this.command, '--data', join(this.folder, 'data'), ...this.options];
     if (this.schema) args.push('--schema', this.schema);
-    this.#process = spawn(this.binary, args, { stdio: ['ignore', 'pipe', 'ignore'] });
-    this.#ended = new Promise(resolve => this.#process.once('exit', resolve));
-    for await (const line of createInterface({ input: this.#process.stdout })) {
-      const found = /http:\/\/127\.0\.0\.1:(\d+)/.exec(line);
-      if (found) {
-        this.port = Number(found[1]);
-        break;
-      }
-    }
-    assert.notEqual(this.port, 0, 'the server did not start');
-    this.url = `http://127.0.0.1:${this.port}`;
+    this.#process = startServer(this.binary, args, { address: this.#address });
+    this.url = await this.#process.listens();
+    this.#address = new URL(this.url).host;
     return this;
   }
 
   /** A server that has ended already, as a removed node does, stays so. */
   async stop(signal = 'SIGTERM') {
-    this.#process?.kill(signal);
-    await this.#ended;
+    await this.#process?.stop(signal);
   }
 
   data(query, variables) {

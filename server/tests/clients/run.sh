@@ -12,4 +12,4 @@ if [ -z "$binary" ]; then
     cargo build --quiet --locked --package vivarium-server
     binary="$(realpath "${CARGO_TARGET_DIR:-../../../target}/debug/vivarium")"
 fi
-SERVER_BINARY="$binary" node --enable-source-maps --test --test-reporter spec build/*.test.js
+SERVER_BINARY="$binary" node --enable-source-maps --test --test-reporter spec build/server/tests/clients/src/*.test.js

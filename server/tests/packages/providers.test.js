@@ -1,13 +1,12 @@
 // Hooks that the providers' own packages or schemes sign, webhooks that they verify, and forms beside those of Stripe's client.
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -16,6 +15,7 @@ import { promisify } from "node:util";
 import { build } from "esbuild";
 import { Webhook } from "standardwebhooks";
 import Stripe from "stripe";
+import { startServer } from "../../../tools/harness/process.mjs";
 
 const discordKeys = generateKeyPairSync("ed25519");
 const SECRETS = {
@@ -47,16 +47,12 @@ const { port } = provider.address();
 
 const folder = await mkdtemp(join(tmpdir(), "vivarium-providers-"));
 const server = await serve();
-const exited = once(server, "exit");
 after(async () => {
   provider.close().closeAllConnections();
-  server.kill();
-  await exited;
+  await server.stop();
   await rm(folder, { recursive: true });
 });
-const [line] = await Promise.race([once(createInterface(server.stdout), "line"), exited]);
-assert.equal(typeof line, "string", "the server did not start");
-const url = line.split(" ").at(-1);
+const url = await server.listens();
 
 async function serve() {
   const hook = ([name, secret]) => `@hook(name: "${name}", run: "${name}", secret: "${secret}"${name === "meta" ? ", methods: [GET, POST]" : ""})`;
@@ -79,8 +75,8 @@ async function serve() {
   await writeFile(join(folder, "vivarium.toml"), config);
   const entryPoints = [fileURLToPath(new URL("providers/app.js", import.meta.url))];
   await build({ entryPoints, bundle: true, minify: true, format: "esm", platform: "browser", conditions: ["worker"], outdir: folder });
-  const options = "--data data --listen 127.0.0.1:0 --config vivarium.toml --schema schema.graphql --functions app.js";
-  return spawn(process.env.VIVARIUM_BINARY, ["serve", ...options.split(" ")], { cwd: folder, stdio: ["ignore", "pipe", "ignore"] });
+  const options = "--data data --config vivarium.toml --schema schema.graphql --functions app.js";
+  return startServer(process.env.VIVARIUM_BINARY, ["serve", ...options.split(" ")], { cwd: folder });
 }
 
 /** The status, and after a 2xx the body. */

@@ -1,13 +1,12 @@
 // A server whose module is one bundled file of this folder at a time.
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
+import { startServer } from "../../../tools/harness/process.mjs";
 
 const SDL = `type Note @collection { id: ID! }
 type Query { query(input: JSON): String @function(role: "admin") }
@@ -20,15 +19,11 @@ export async function start(binary) {
   const path = (name) => join(folder, name);
   await writeFile(path("schema.graphql"), SDL);
   await writeFile(path("vivarium.toml"), CONFIG);
-  const options = ["--data", path("data"), "--listen", "127.0.0.1:0", "--config", path("vivarium.toml")];
+  const options = ["--data", path("data"), "--config", path("vivarium.toml")];
   // No answer may depend on the server's own zone or language.
   const env = { ...process.env, TZ: "Pacific/Chatham", LC_ALL: "tr_TR.UTF-8" };
-  const server = spawn(binary, ["serve", ...options], { env, stdio: ["ignore", "pipe", "ignore"] });
-  const exited = once(server, "exit");
-  process.once("exit", () => server.kill());
-  const [line] = await Promise.race([once(createInterface(server.stdout), "line"), exited]);
-  if (typeof line !== "string") throw new Error("the server did not start");
-  const url = line.split(" ").at(-1);
+  const server = startServer(binary, ["serve", ...options], { env });
+  const url = await server.listens();
   return {
     /** Makes the default export of a file each function of the schema. */
     async apply(file) {
@@ -49,8 +44,7 @@ export async function start(binary) {
       return JSON.parse(data[field]);
     },
     async stop() {
-      server.kill();
-      await exited;
+      await server.stop();
       await rm(folder, { recursive: true });
     },
   };

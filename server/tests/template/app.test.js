@@ -6,9 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
+import { HANG_MS, stopAll, until } from '../../../tools/harness/process.mjs';
 import { Deployment, freePorts } from './deployment.js';
-import { Command, codeBlocks, stopAll, until, WAIT_MS_MAX } from './shell.js';
+import { bash, codeBlocks } from './shell.js';
 
+/** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
 /** @typedef {import('playwright-core').Page} Page */
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
@@ -37,7 +39,7 @@ after(async () => {
   assert.deepEqual(exceptions, []);
 });
 
-const inApp = (/** @type {string} */ script) => new Command(script, { cwd: app, env });
+const inApp = (/** @type {string} */ script) => bash(script, { cwd: app, env });
 const read = (/** @type {string} */ path) => readFileSync(join(app, path), 'utf8');
 /** @type {(page: Page, name: string) => Promise<void>} */
 const click = (page, name) => page.getByRole('button', { name }).click();
@@ -45,7 +47,7 @@ const click = (page, name) => page.getByRole('button', { name }).click();
 /** Opens a page in a browser of its own. The command line verifies Caddy's certificate, and the browser does not. */
 async function visit(/** @type {string} */ url) {
   const context = await browser.newContext({ viewport: { width: 640, height: 400 }, ignoreHTTPSErrors: true });
-  context.setDefaultTimeout(WAIT_MS_MAX);
+  context.setDefaultTimeout(HANG_MS);
   context.on('weberror', failure => exceptions.push(failure.error()));
   const page = await context.newPage();
   await page.goto(url);
@@ -90,7 +92,7 @@ let ada;
 
 test('three commands lead from nothing to a signed-in live page', async t => {
   const began = Date.now();
-  await new Command(`"${BINARY}" init 'my app'`, { cwd: folder, env }).ends();
+  await bash(`"${BINARY}" init 'my app'`, { cwd: folder, env }).ends();
   copyFileSync(LOCK, join(app, 'package-lock.json'));
   assert.doesNotMatch(await inApp('npm install --prefer-offline --no-audit --no-fund').ends(), /ERESOLVE/);
   dev = inApp('npm run dev -- --host 127.0.0.1 --port 0');
@@ -182,7 +184,7 @@ test('the steps of "Deploying an app" serve it, with mail and a backup', async (
 
   await deployment.follow(backingUp, app);
   const restored = deployment.onOwnMachine('exec vivarium serve --data ~/app-restored --listen 127.0.0.1:0', app);
-  const url = await restored.prints(/listening on (\S+)\n/);
+  const url = await restored.listens();
   const count = `vivarium query --url ${url} --key-file ~/app-admin.key '{ tasks { totalCount } }'`;
   assert.match(await deployment.onOwnMachine(count, app).ends(), /"totalCount": ?2\b/);
 });

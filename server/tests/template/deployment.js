@@ -6,7 +6,9 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { Command, codeBlocks } from './shell.js';
+import { bash, codeBlocks } from './shell.js';
+
+/** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
 
 const PAGE = new URL('../../../docs/operating/deploying-an-app.md', import.meta.url);
 const UNITS = new URL('../../../deploy/systemd/', import.meta.url);
@@ -101,14 +103,14 @@ export class Deployment {
   /** @type {(script: string, cwd: string) => Command} */
   onOwnMachine(script, cwd) {
     const VIVARIUM_CA_FILE = join(this.#env.HOME, '.local/share/caddy/pki/authorities/local/root.crt');
-    return new Command(STAND_INS + this.#localised(script), { cwd, env: { ...this.#env, VIVARIUM_CA_FILE } });
+    return bash(STAND_INS + this.#localised(script), { cwd, env: { ...this.#env, VIVARIUM_CA_FILE } });
   }
 
   /** @param {string} script */
   async onServer(script) {
     for (const line of script.trim().split(/(?<!\|)\n/)) {
       if (line.startsWith('sudo systemctl ')) await this.#systemctl(line.replace('sudo systemctl ', ''));
-      else await new Command(STAND_INS + this.#localised(line), { cwd: this.#root, env: this.#env }).ends();
+      else await bash(STAND_INS + this.#localised(line), { cwd: this.#root, env: this.#env }).ends();
     }
   }
 
@@ -146,11 +148,11 @@ export class Deployment {
     if (words === 'reload caddy') return this.#startCaddy();
     assert.match(words, /^(enable --now|restart) vivarium$/);
     await this.#services.get('vivarium')?.stop();
-    await this.#startUnit('vivarium').prints(/(listening on)/);
+    await this.#startUnit('vivarium').listens();
   }
 
   async #startCaddy() {
-    const caddy = new Command('exec caddy run --config etc/caddy/Caddyfile', { cwd: this.#root, env: this.#env });
+    const caddy = bash('exec caddy run --config etc/caddy/Caddyfile', { cwd: this.#root, env: this.#env });
     this.#services.set('caddy', caddy);
     for (const name of ['app.test', 'db.test', 'localhost']) {
       await caddy.prints(new RegExp(`certificate obtained successfully.*"(${name})"`));
@@ -171,7 +173,7 @@ export class Deployment {
       writeFileSync(join(credentials, id), readFileSync(path), { mode: 0o600 });
     }
     const script = `export VIVARIUM_BACKUP_OPTIONS= ${values('Environment').join(' ')}; exec ${values('ExecStart')}`;
-    const service = new Command(script, { cwd: this.#root, env: this.#env });
+    const service = bash(script, { cwd: this.#root, env: this.#env });
     this.#services.set(name, service);
     return service;
   }

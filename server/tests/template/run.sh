@@ -12,6 +12,7 @@ cd "$(dirname "$0")"
 npm ci --silent --no-audit --no-fund --ignore-scripts
 node_modules/.bin/tsc
 node_modules/.bin/biome check --error-on-warnings .
+(cd ../../../tools/harness && ../../server/tests/template/node_modules/.bin/biome check --error-on-warnings .)
 # The template has no configuration of its own, and takes the client's.
 (cd ../../template/app && ../../tests/template/node_modules/.bin/biome check --error-on-warnings \
     --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)

@@ -26,7 +26,7 @@ async function deploy(t) {
   project.env.VIVARIUM_FORWARD_KEY = (await vivarium('key', 'create', 'web', '--role', '@forward')).trim();
   project.env.NEXT_TELEMETRY_DISABLED = '1';
   await project.run('next', 'build');
-  const port = await project.start('next', 'start', '-H', '127.0.0.1', '-p', '0').printed(/Local: +http:\S+:(\d+)\n/);
+  const port = await project.start('next', 'start', '-H', '127.0.0.1', '-p', '0').prints(/Local: +http:\S+:(\d+)\n/);
   return { project, site: `http://localhost:${port}` };
 }
 
