@@ -3,7 +3,7 @@
 //! Each execution of a witnessed mutation draws from a seed of its own, and stores that seed behind its answer.
 
 use super::request::mutate;
-use super::{Database, Request, Response, WitnessedCall};
+use super::{Database, Request, Response, WitnessedCall, WitnessedRead};
 use crate::TransactionError;
 use crate::sequence::{Sequences, Tape};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,6 +27,8 @@ pub(super) struct Seen {
     pub(super) requests: Vec<String>,
     /// Of an action, each attempt of a call with its mark in the journal.
     pub(super) calls: Vec<(usize, WitnessedCall)>,
+    /// Of an action, the calls that have written nothing.
+    pub(super) reads: Vec<WitnessedRead>,
 }
 
 /// All that one execution took from outside its transaction.
@@ -75,6 +77,11 @@ impl Witness {
     /// The ids of the requests that its action has sent.
     pub fn requests(&self) -> Vec<String> {
         self.seen().requests.clone()
+    }
+
+    /// The calls of its action that have written nothing.
+    pub fn reads(&self) -> Vec<WitnessedRead> {
+        self.seen().reads.clone()
     }
 
     pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {

@@ -42,7 +42,7 @@ use tokio::sync::Semaphore;
 
 pub use action::PendingAction;
 #[cfg(madsim)]
-pub use action::WitnessedCall;
+pub use action::{WitnessedCall, WitnessedRead};
 pub(crate) use changes::Reported;
 pub(super) use changes::write_field;
 pub use encoding::SecretSlot;

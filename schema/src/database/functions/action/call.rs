@@ -66,6 +66,7 @@ impl Transactional {
         #[cfg(madsim)]
         asked.witness_call(
             super::WitnessedCall { export: self.export.clone(), argument: self.argument.clone() },
+            &result,
             &mut attempt.transaction,
         );
         Ok(result)

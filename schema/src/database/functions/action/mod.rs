@@ -15,7 +15,7 @@ mod witness;
 pub(super) use effects::{Effect, Effects};
 pub(super) use places::Places;
 #[cfg(madsim)]
-pub use witness::WitnessedCall;
+pub use witness::{WitnessedCall, WitnessedRead};
 
 use super::operation::is_fatal;
 use crate::database::authorize::Authorization;

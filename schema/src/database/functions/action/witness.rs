@@ -1,18 +1,32 @@
-//! For the simulator: the requests that an action has sent, and the calls of it that have committed.
+//! For the simulator: the requests that an action has sent, and the calls of it that have committed or only read.
 
 use super::Asked;
 use crate::database::jobs::id_text;
 use crate::{Database, Request};
 use vivarium_consensus::{Result, Transaction};
+use vivarium_storage::runtime::{Instant, now};
 use vivarium_storage::{DocumentId, Version};
 
-/// A `ctx.call` that has written.
+/// A `ctx.call`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WitnessedCall {
     /// The export.
     pub export: String,
     /// As JSON.
     pub argument: String,
+}
+
+/// A `ctx.call` that has written nothing.
+#[derive(Clone, Debug)]
+pub struct WitnessedRead {
+    /// The export and its argument.
+    pub call: WitnessedCall,
+    /// What it has returned, as JSON.
+    pub result: String,
+    /// The version of its snapshot.
+    pub version: Version,
+    /// When it has returned.
+    pub ended: Instant,
 }
 
 impl Asked {
@@ -23,10 +37,12 @@ impl Asked {
     }
 
     /// Call it after the last write of the export.
-    pub(super) fn witness_call(&self, call: WitnessedCall, transaction: &mut Transaction) {
-        if let Some(witness) = self.request.witness.as_ref().filter(|_| !transaction.is_read_only())
-            && let Some(mark) = self.database.mark_commit(transaction)
-        {
+    pub(super) fn witness_call(&self, call: WitnessedCall, result: &str, transaction: &mut Transaction) {
+        let Some(witness) = &self.request.witness else { return };
+        if transaction.is_read_only() {
+            let read = WitnessedRead { call, result: result.to_owned(), version: transaction.version(), ended: now() };
+            witness.seen().reads.push(read);
+        } else if let Some(mark) = self.database.mark_commit(transaction) {
             witness.seen().calls.push((mark, call));
         }
     }
