@@ -72,7 +72,7 @@ pub use functions::{
     DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, ObjectStore, Outgoing, SecretSlot,
 };
 #[cfg(madsim)]
-pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions};
+pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions, started_exports};
 pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};
 pub use index_usage::IndexUse;
 pub use jobs::{

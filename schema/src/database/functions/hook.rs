@@ -52,6 +52,9 @@ pub struct HookRequest {
     pub has_diagnostics: bool,
     /// As [`crate::Request::visitor_percent`]: anybody can call a hook.
     pub visitor_percent: Option<usize>,
+    /// Lets the simulator find out whether the function committed, as it does for a call of an action.
+    #[cfg(madsim)]
+    pub witness: Option<Arc<crate::database::Witness>>,
 }
 
 /// The answer of a hook.
@@ -192,6 +195,11 @@ async fn attempt_hook<'a>(
     let invocation = Invocation { export: &hook.run, argument, purpose: Purpose::Hook(call.clone()) };
     let result = execution.call_and_queue(&mut attempt.transaction, invocation).await?;
     attempt.execution = Some(Box::new(execution));
+    #[cfg(madsim)]
+    if let Some(witness) = &request.witness {
+        let witnessed = super::WitnessedCall { export: hook.run.clone(), argument: body.clone() };
+        witness.note_call(database, witnessed, &result, &mut attempt.transaction);
+    }
     Ok(call.response(result))
 }
 

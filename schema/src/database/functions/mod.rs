@@ -27,6 +27,8 @@ mod root;
 pub(crate) mod scheduler;
 mod secret;
 mod signed_url;
+#[cfg(madsim)]
+mod started;
 mod steps;
 mod trigger;
 mod tx;
@@ -58,6 +60,8 @@ pub use module::ModuleSource;
 pub use outgoing::Outgoing;
 pub use secret::NamedSecret;
 pub use signed_url::ObjectStore;
+#[cfg(madsim)]
+pub use started::started_exports;
 pub(super) use tx::date_time;
 
 /// The largest job or request that a function adds. Each is kept on every node.

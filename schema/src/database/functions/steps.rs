@@ -67,6 +67,8 @@ impl Call {
     /// # Errors
     /// Those of [`Engine::step`].
     pub(super) async fn start(&mut self, export: &str, argument: String) -> Result<Step, TransactionError> {
+        #[cfg(madsim)]
+        super::started::note(export);
         let input = Input::Start { export: export.into(), argument: argument.into() };
         self.record(&input);
         let (program, first) = (self.program.clone(), input.clone());

@@ -1,6 +1,7 @@
 //! For the simulator: the requests that an action has sent, and the calls of it that have committed or only read.
 
 use super::Asked;
+use crate::database::Witness;
 use crate::database::jobs::id_text;
 use crate::{Database, Request};
 use vivarium_consensus::{Result, Transaction};
@@ -38,12 +39,26 @@ impl Asked {
 
     /// Call it after the last write of the export.
     pub(super) fn witness_call(&self, call: WitnessedCall, result: &str, transaction: &mut Transaction) {
-        let Some(witness) = &self.request.witness else { return };
+        if let Some(witness) = &self.request.witness {
+            witness.note_call(&self.database, call, result, transaction);
+        }
+    }
+}
+
+impl Witness {
+    /// Notes a call of an action, or the function of a hook, after its last write.
+    pub(in crate::database) fn note_call(
+        &self,
+        database: &Database,
+        call: WitnessedCall,
+        result: &str,
+        transaction: &mut Transaction,
+    ) {
         if transaction.is_read_only() {
             let read = WitnessedRead { call, result: result.to_owned(), version: transaction.version(), ended: now() };
-            witness.seen().reads.push(read);
-        } else if let Some(mark) = self.database.mark_commit(transaction) {
-            witness.seen().calls.push((mark, call));
+            self.seen().reads.push(read);
+        } else if let Some(mark) = database.mark_commit(transaction) {
+            self.seen().calls.push((mark, call));
         }
     }
 }
