@@ -15,7 +15,7 @@ import type {
   LiveState,
   LiveStore,
   NodeOf,
-  Optimistic,
+  OptimisticEntry,
 } from './live-types.js';
 import type { Message } from './message.js';
 import { type Observable, type Operation, observable } from './observable.js';
@@ -38,7 +38,7 @@ export interface RequestOptions<Targets extends readonly unknown[] = []> {
   /** Overrides the client's option. An unordered write, such as a heartbeat, waits for no other and holds up none. */
   ordered?: boolean | undefined;
   /** Changes that stores show at once, until their results include the write or it has failed. */
-  optimistic?: readonly [...{ [Index in keyof Targets]: Optimistic<Targets[Index]> }] | undefined;
+  optimistic?: readonly [...{ [Index in keyof Targets]: OptimisticEntry<Targets[Index]> }] | undefined;
 }
 
 /** Variables are optional if none is required. */

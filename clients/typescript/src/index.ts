@@ -19,6 +19,7 @@ export type {
   LiveStore,
   NodeOf,
   Optimistic,
+  OptimisticEntry,
 } from './live-types.js';
 export type { Message } from './message.js';
 export type { Observable, Observer, Operation, OperationResult } from './observable.js';

@@ -7,7 +7,7 @@ import { canonical, parse } from './json.js';
 import { PAGE_SIZE, PAGE_SIZE_MAX } from './limits.js';
 import { liveQuery, type Snapshot } from './live-query.js';
 import { type Change, type LiveResult, liveResult, type Start } from './live-result.js';
-import type { ListResult, LiveListOptions, LiveOptions, LiveState, LiveStore, Optimistic } from './live-types.js';
+import type { ListResult, LiveListOptions, LiveOptions, LiveState, LiveStore, OptimisticEntry } from './live-types.js';
 import { isPaged, PAGED_FORM, pagedSource } from './paged.js';
 import type { Session } from './session.js';
 import { isolate } from './store.js';
@@ -90,7 +90,7 @@ export function listStore<Node>(stores: Stores, document: AnyDocument, given: un
 }
 
 /** Shows the changes of a write, until it has failed or the results include it. */
-export function showChanges({ results, pending }: Stores, updates: readonly Optimistic<Document>[]): Progress {
+export function showChanges({ results, pending }: Stores, updates: readonly OptimisticEntry<Document>[]): Progress {
   const changes = updates.map((update): Change => {
     const [document, variables] = update;
     const apply = update.length === 3 ? update[2] : update[1];

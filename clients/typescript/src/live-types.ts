@@ -38,15 +38,15 @@ export interface LiveStore<State, Value> extends Store<State> {
   first(): Promise<Value>;
 }
 
-/**
- * A document, its variables, and a pure function from its result to the expected one. For a live list, of its nodes.
- * Without variables, it changes the results of that document for any variables.
- */
-export type Optimistic<Target> =
-  | readonly [document: Target, variables: Typed<Target>['variables'], change: Expectation<Target>]
-  | readonly [document: Target, change: Expectation<Target>];
+/** A document, its variables, and a pure function from its result to the expected one. For a live list, of its nodes. */
+export type Optimistic<Target> = readonly [
+  document: Target,
+  variables: Typed<Target>['variables'],
+  change: (current: Typed<Target>['value']) => Typed<Target>['value'],
+];
 
-type Expectation<Target> = (current: Typed<Target>['value']) => Typed<Target>['value'];
+/** An entry of the option `optimistic`. Without variables, it changes the results of its document for any variables. */
+export type OptimisticEntry<Target> = Optimistic<Target> | readonly [document: Target, change: Optimistic<Target>[2]];
 
 type Typed<Target> = [Target] extends [Document<infer Data, infer Variables>]
   ? IsPaged<keyof Variables> extends true
