@@ -187,7 +187,7 @@ fn compound(
 }
 
 /// The stored value of one part of a key; `None` for the id of a caller that is no user.
-fn key_value(
+pub(crate) fn key_value(
     catalog: &Catalog,
     field: &Field,
     input: &Input,

@@ -2,9 +2,10 @@
 //!
 //! Rows are matched to records by id, unique key or source, so repeating a batch changes nothing.
 
-use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
+use super::batch::{BulkBatch, BulkDisplacement, BulkRefusal, BulkWritten, OnConflict, Stage};
 use super::compare::Comparison;
 use super::matching::{Found, Row, can_wait, waits};
+use super::row_keys::WaitingRows;
 use super::run::{Place, Places};
 use super::{Bulk, read, references, row, source};
 use crate::catalog::foreign_keys;
@@ -15,7 +16,7 @@ use crate::database::transact::Attempt;
 use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
-use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
+use crate::write::{Deferred, Displacement, Edit, Origin, Sequences, Writer};
 use crate::{ApiError, Code, Input, TransactionError, spelling};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -71,6 +72,8 @@ impl<'f> Bulk<'f> {
             written.updated += half.updated;
             written.refused.extend(half.refused.into_iter().map(moved));
             written.waiting.extend(half.waiting.into_iter().map(moved));
+            let displaced = half.displaced.into_iter();
+            written.displaced.extend(displaced.map(|each| BulkDisplacement { row: each.row + offset, ..each }));
         }
         Ok(written)
     }
@@ -103,6 +106,7 @@ impl<'f> Bulk<'f> {
             places,
             written: BulkWritten::default(),
             resumed: BTreeSet::new(),
+            waiting: WaitingRows::default(),
         };
         load.run().await?;
         let mut written = load.written;
@@ -127,6 +131,8 @@ pub(super) struct BatchImport<'a> {
     written: BulkWritten,
     /// Incomplete records that a row of this batch has created or resumed.
     resumed: BTreeSet<DocumentId>,
+    /// The rows that are not written in full yet.
+    waiting: WaitingRows<'a>,
 }
 
 /// A part of an input.
@@ -148,7 +154,14 @@ impl<'a> BatchImport<'a> {
         }
         let found = self.find(&rows).await?;
         let mut fresh = Vec::with_capacity(rows.len());
-        for (row, found) in rows.into_iter().zip(found) {
+        for (row, mut found) in rows.into_iter().zip(found) {
+            if self.hold_back(&row) {
+                continue;
+            }
+            // An earlier row may have completed or removed the record since.
+            if found.is_some_and(|found| found.begun) && !row.given.begun {
+                found = self.find(std::slice::from_ref(&row)).await?.pop().flatten();
+            }
             match found {
                 Some(found) => self.reconcile(&row, found).await?,
                 // Its record is waiting too or, in the last stage, has already been refused with a reason.
@@ -170,6 +183,9 @@ impl<'a> BatchImport<'a> {
         }
         let mut begun = Vec::new();
         for row in fresh {
+            if self.hold_back(&row) {
+                continue;
+            }
             // An earlier row may have the same key.
             let found = self.find(std::slice::from_ref(&row)).await?.pop().flatten();
             let found = if found.is_none() { self.find_by_relations(&row).await? } else { found };
@@ -182,6 +198,30 @@ impl<'a> BatchImport<'a> {
             self.complete(&row, id).await?;
         }
         Ok(())
+    }
+
+    /// Defers a row if an earlier row for its record waits. Returns whether it has.
+    fn hold_back(&mut self, row: &Row<'_>) -> bool {
+        // The rows of a table of links only add to their records, and are not sent again.
+        let is_link = row.given.begun && self.batch.stage == Stage::Whole;
+        if is_link || !self.waiting.hold_back(self.catalog, self.collection, &row.given.record) {
+            return false;
+        }
+        self.defer(BulkRefusal {
+            row: row.at,
+            field: String::new(),
+            code: Code::NotFound,
+            message: "An earlier row with the same key refers to a record that does not exist yet.".to_owned(),
+            missing: Some(String::new()),
+            begun: false,
+        });
+        true
+    }
+
+    fn defer(&mut self, refusal: BulkRefusal) {
+        let batch = self.batch;
+        self.waiting.add(self.catalog, self.collection, &batch.rows[refusal.row].record);
+        self.written.waiting.push(refusal);
     }
 
     /// Creates all rows at once, which is fastest, or none of them.
@@ -228,6 +268,10 @@ impl<'a> BatchImport<'a> {
         for (row, id) in rows.iter().zip(&ids) {
             self.set_up_account(*id, &row.account).await?;
         }
+        for displacement in deferred.displaced {
+            let at = ids.iter().position(|id| *id == displacement.by).unwrap_or_default();
+            self.note_displacement(&rows[at], displacement);
+        }
         Ok(ids)
     }
 
@@ -254,6 +298,8 @@ impl<'a> BatchImport<'a> {
                     self.transaction.put(Space::Meta, mark, Vec::new());
                 }
                 self.resumed.insert(id);
+                let batch = self.batch;
+                self.waiting.add(self.catalog, self.collection, &batch.rows[row.at].record);
                 self.written.created += 1;
                 Ok(Some(id))
             }
@@ -275,7 +321,12 @@ impl<'a> BatchImport<'a> {
         self.roll_back_if_refused(created.map(|ids| ids[0]))
     }
 
-    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
+    async fn try_update(
+        &mut self,
+        row: &Row<'_>,
+        id: DocumentId,
+        data: Input,
+    ) -> Result<Result<(), Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -284,7 +335,14 @@ impl<'a> BatchImport<'a> {
             Ok(()) => writer.check_deferred().await,
             refused => refused,
         };
+        if updated.is_ok() {
+            deferred.displaced.into_iter().for_each(|displacement| self.note_displacement(row, displacement));
+        }
         self.roll_back_if_refused(updated)
+    }
+
+    fn note_displacement(&mut self, row: &Row<'_>, displacement: Displacement) {
+        self.written.displaced.push(BulkDisplacement { row: row.at, reference: displacement.reference });
     }
 
     /// Rolls a refused row back to the savepoint.
@@ -315,7 +373,7 @@ impl<'a> BatchImport<'a> {
             sometimes("an import finishes what one before it has begun");
             // Values may have been corrected since.
             let rest = self.as_update(&self.part(&row.input, Part::Rest));
-            return match self.try_update(found.id, rest).await? {
+            return match self.try_update(row, found.id, rest).await? {
                 Ok(()) => {
                     self.written.created += 1;
                     self.complete(row, found.id).await
@@ -366,7 +424,7 @@ impl<'a> BatchImport<'a> {
         }
         let input = row::create(catalog, collection, &record, &InputPath::Root(&[]));
         let updated = match input {
-            Ok(input) => self.try_update(found.id, self.as_update(&input)).await?,
+            Ok(input) => self.try_update(row, found.id, self.as_update(&input)).await?,
             Err(failure) => Err(Box::new(failure)),
         };
         match updated {
@@ -383,7 +441,7 @@ impl<'a> BatchImport<'a> {
     async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), TransactionError> {
         let relations = self.part(&row.input, Part::Relations);
         let mark = source::begun_key(self.database, self.collection.id, id);
-        let Err(mut failure) = self.try_update(id, relations).await? else {
+        let Err(mut failure) = self.try_update(row, id, relations).await? else {
             // The rest of a long list comes without it.
             if row.given.part <= 1 {
                 self.transaction.delete(Space::Meta, mark);
@@ -506,7 +564,7 @@ impl<'a> BatchImport<'a> {
         let field = if names.is_empty() { fields().collect::<Vec<_>>().join(", ") } else { names.join(".") };
         let is_waiting = missing.is_some() && self.batch.stage != Stage::Last;
         let refusal = BulkRefusal { row, field, code: failure.code, message: failure.message.clone(), missing, begun };
-        if is_waiting { self.written.waiting.push(refusal) } else { self.written.refused.push(refusal) }
+        if is_waiting { self.defer(refusal) } else { self.written.refused.push(refusal) }
     }
 }
 

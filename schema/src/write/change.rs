@@ -267,9 +267,10 @@ async fn change_one(
     let left = there.first().filter(|_| stays).copied();
     for holder in there.into_iter().filter(|_| !stays) {
         working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, None, place).await?;
+        working_set.note_displacement(id, inverse_side.collection, inverse_side.reference);
     }
     if let Some(holder) = wanted {
-        working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, Some(id), place).await?;
+        connect_holder(working_set, inverse_side, holder, id, place).await?;
     }
     let link = Some(Link::Reference(inverse_side.reference.id, id));
     if let One::Create(nested) = one {
@@ -444,11 +445,25 @@ async fn change_holders(
         }
     }
     for holder in &wanted.connect {
-        if referenced_id(working_set, inverse_side, *holder).await? != Some(id) {
-            working_set.set_reference(inverse_side.collection, *holder, inverse_side.reference, Some(id), at.2).await?;
-        }
+        connect_holder(working_set, inverse_side, *holder, id, at.2).await?;
     }
     Ok(())
+}
+
+/// Makes `holder` refer to the record `id`, which takes it from the record that it has referred to.
+async fn connect_holder(
+    working_set: &mut WorkingSet<'_>,
+    inverse_side: &InverseHolder<'_>,
+    holder: DocumentId,
+    id: DocumentId,
+    place: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    match referenced_id(working_set, inverse_side, holder).await? {
+        Some(earlier) if earlier == id => return Ok(()),
+        Some(_) => working_set.note_displacement(id, inverse_side.collection, inverse_side.reference),
+        None => {}
+    }
+    working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, Some(id), place).await
 }
 
 /// The record that `holder` currently refers to.

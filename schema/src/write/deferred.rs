@@ -8,7 +8,7 @@ use super::violation;
 use crate::ApiError;
 use crate::catalog::Collection;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Key, Space, key};
@@ -32,6 +32,10 @@ pub struct Deferred {
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
     /// The last number that each `@autoIncrement` field was given.
     pub(crate) drawn: BTreeMap<(CollectionId, FieldId), i64>,
+    /// Numbers that SQL has drawn ahead, which new records take before any others.
+    pub(crate) drawn_ahead: BTreeMap<(CollectionId, FieldId), VecDeque<i64>>,
+    /// For an import: the relations that other records have lost to the written ones.
+    pub(crate) displaced: Vec<Displacement>,
     /// The first keys of new records that another transaction may be inserting too.
     pub(crate) new_keys: Vec<(Space, Key)>,
     /// How many of those the caller wants.
@@ -40,6 +44,15 @@ pub struct Deferred {
     pub(crate) is_for_function: bool,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
+}
+
+/// A relation that a record has lost, because the write of another one has connected its partner.
+#[derive(Debug)]
+pub(crate) struct Displacement {
+    /// The record that was written.
+    pub(crate) by: DocumentId,
+    /// The reference that was cleared or pointed elsewhere, as `Type.field`.
+    pub(crate) reference: String,
 }
 
 /// A record that shares a key.

@@ -1,6 +1,6 @@
 //! Writing one record: its next document, its checks, and the index entries that change with it.
 
-use super::deferred::{KeyRelease, suffixed_key};
+use super::deferred::{Displacement, KeyRelease, suffixed_key};
 use super::file::{self, FileChange};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, key_change, violation};
@@ -214,6 +214,7 @@ impl<'a> WorkingSet<'a> {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, path).await?;
+            self.note_displacement(revision.id, collection, field);
         }
         if !revision.files.is_empty() {
             self.write_files(revision.collection, revision.id, &revision.files)?;
@@ -357,6 +358,14 @@ impl<'a> WorkingSet<'a> {
         }
         self.delete_document(collection.id, id);
         self.view.charge(steps).await
+    }
+
+    /// Notes for an import that the write of a record has taken a reference from another one.
+    pub(super) fn note_displacement(&mut self, by: DocumentId, holder: CollectionId, reference: &Field) {
+        if self.origin == Origin::Copy {
+            let reference = format!("{}.{}", self.collection(holder).name, reference.name);
+            self.deferred.displaced.push(Displacement { by, reference });
+        }
     }
 
     /// Sets or clears a record's reference.

@@ -2,6 +2,7 @@
 
 mod batch;
 mod deferred;
+mod displaced;
 mod error;
 mod links;
 mod order;

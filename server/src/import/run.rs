@@ -3,6 +3,7 @@
 
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
 use super::deferred::DeferredRows;
+use super::displaced::Displacements;
 use super::error::{ImportError, Imported};
 use super::order::Order;
 use super::progress::{Progress, ProgressOutput};
@@ -12,6 +13,7 @@ use super::source::{ImportSource, SourceContent, with_position};
 use super::triggers::SkippedTriggers;
 use crate::terminal::{CliError, Exit};
 use serde::Serialize;
+use std::borrow::Cow;
 use std::io::{self, Read};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,7 +22,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use vivarium_import::read::{NextRow, ReadOptions, Reading, RowError, RowProblem, Stop};
 use vivarium_schema::Catalog;
-use vivarium_schema::bulk::{OnConflict, Stage};
+use vivarium_schema::bulk::{OnConflict, RowKey, Stage};
 use vivarium_schema::catalog::{Collection, Field};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::mutant;
@@ -117,6 +119,7 @@ struct File {
     rejects: Option<Rejects>,
     order: Order,
     triggers: SkippedTriggers,
+    displaced: Displacements,
 }
 
 /// A job whose file has one reading.
@@ -188,8 +191,8 @@ impl Run<'_> {
             // Deferred rows may still change any file's summary.
             if lock(&self.waiting).count == 0 {
                 for (file, collection) in files.iter_mut().zip(&self.coming).skip(reported) {
-                    let phrase = file.triggers.phrase(&file.summary);
-                    file.summary.reading.extend(phrase);
+                    let phrase = file.triggers.phrase(&file.summary, &file.displaced);
+                    file.summary.reading.extend(file.displaced.phrases().chain(phrase));
                     file.order.end(&self.sender(self.collection(*collection), &file.order))?;
                     tell(&file.summary, file.rejects.as_ref())?;
                 }
@@ -239,7 +242,7 @@ impl Run<'_> {
         }
         let needs_turns = order.needs_turns;
         let triggers = SkippedTriggers::of(self.catalog, collection, reading.as_ref().map(|reading| &reading.survey));
-        lock(&self.files).push(File { summary, rejects, order, triggers });
+        lock(&self.files).push(File { summary, rejects, order, triggers, displaced: Displacements::default() });
         let progress = Progress::begin(&name, content.length(), self.options.show);
         let (reader, position) = with_position(content.into_reader());
         let rows = match (reading, parser) {
@@ -348,6 +351,7 @@ impl Run<'_> {
             }
             return self.send(collection, &rows[whole + rest..], stage);
         }
+        let rows = &*self.hold_back(rows)?;
         if rows.is_empty() {
             return Ok(());
         }
@@ -377,11 +381,41 @@ impl Run<'_> {
         }
     }
 
+    /// Defers the rows that have a key of a deferred row, which they must not overtake, and returns the others. Within a
+    /// batch the server does the same.
+    fn hold_back<'r>(&self, rows: &'r [BatchRow]) -> Result<Cow<'r, [BatchRow]>, ImportError> {
+        if lock(&self.waiting).keys.is_empty() {
+            return Ok(Cow::Borrowed(rows));
+        }
+        let mut free = Vec::with_capacity(rows.len());
+        for row in rows {
+            let keys = self.keys(row);
+            let mut waiting = lock(&self.waiting);
+            if keys.iter().any(|key| waiting.keys.contains(key)) {
+                waiting.add(row, keys).map_err(ImportError::Fatal)?;
+            } else {
+                free.push(row.clone());
+            }
+        }
+        Ok(Cow::Owned(free))
+    }
+
+    fn keys(&self, row: &BatchRow) -> Vec<RowKey> {
+        let record = serde_json::from_str(&row.record).expect("a row on its way is JSON");
+        RowKey::all(self.catalog, self.collection(self.coming[row.file]), &record)
+    }
+
+    fn defer(&self, row: &BatchRow) -> Result<(), ImportError> {
+        let keys = self.keys(row);
+        lock(&self.waiting).add(row, keys).map_err(ImportError::Fatal)
+    }
+
     /// Adds a batch's result to the summaries. Only deferred batches mix files.
     fn record_result(&self, rows: &[BatchRow], written: BatchResult, stage: Stage) -> Result<(), ImportError> {
         if let Some(first) = rows.first() {
             let mut files = lock(&self.files);
-            let summary = &mut files[first.file].summary;
+            let File { summary, displaced, .. } = &mut files[first.file];
+            written.displaced.into_iter().for_each(|each| displaced.add(each.reference, rows[each.row].line));
             summary.is_known_by_lines |= first.source.is_some();
             summary.created += written.created;
             summary.there += written.there;
@@ -393,11 +427,12 @@ impl Run<'_> {
             summary.created -= removed.min(summary.created);
             summary.records -= removed.min(summary.records);
         }
+        // The last stage also removes the records that a pass over deferred rows has begun.
+        let waits_for_last = stage == Stage::Partial && !self.options.is_ordered;
         for refusal in written.waiting {
             let row = &rows[refusal.row];
-            if self.may_come(&refusal) {
-                let row = BatchRow { begun: row.begun || refusal.begun, ..row.clone() };
-                lock(&self.waiting).add(&row).map_err(ImportError::Fatal)?;
+            if waits_for_last || self.may_come(&refusal) {
+                self.defer(&BatchRow { begun: row.begun || refusal.begun, ..row.clone() })?;
             } else {
                 self.refuse(row, refusal)?;
             }
@@ -428,17 +463,22 @@ impl Run<'_> {
             self.send_deferred(left, stage).unwrap_or_else(|failed| self.fail(failed));
             self.first_failure()?;
             let after = lock(&self.waiting);
-            if after.count == before.0 && after.begun == before.1 {
-                stage = Stage::Last;
-            }
+            stage = if after.count == before.0 && after.begun == before.1 { Stage::Last } else { Stage::Partial };
         }
     }
 
-    fn send_deferred(&self, left: DeferredRows, stage: Stage) -> Result<(), ImportError> {
+    fn send_deferred(&self, mut left: DeferredRows, stage: Stage) -> Result<(), ImportError> {
+        let repeated = std::mem::take(&mut left.repeated_keys);
         let (mut batch, mut bytes) = (Vec::<BatchRow>::new(), 0);
         let collection = |file: usize| self.collection(self.coming[file]);
         for row in left.read().map_err(ImportError::Fatal)? {
             let row = row.map_err(ImportError::Fatal)?;
+            // Rows with repeated keys are settled first: the row behind a rejected one may be what the others wait for.
+            if stage == Stage::Last && !repeated.is_empty() && !self.keys(&row).iter().any(|key| repeated.contains(key))
+            {
+                self.defer(&row)?;
+                continue;
+            }
             let is_full = batch.len() == BATCH_ROWS || bytes + row.record.len() > BATCH_BYTES;
             if let Some(first) = batch.first().filter(|first| is_full || first.file != row.file) {
                 self.send(collection(first.file), &batch, stage)?;

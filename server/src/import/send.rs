@@ -11,7 +11,8 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_schema::bulk::{
-    Bulk, BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep, RunToken, Stage,
+    Bulk, BulkBatch, BulkDisplacement, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep,
+    RunToken, Stage,
 };
 use vivarium_schema::{ApiError, Code, Database};
 use vivarium_storage::runtime::mutant;
@@ -66,6 +67,9 @@ pub struct BatchResult {
     pub refused: Vec<RowRefusal>,
     /// Rows that refer to missing records.
     pub waiting: Vec<RowRefusal>,
+    /// The relations that other records have lost to the rows.
+    #[serde(default)]
+    pub displaced: Vec<BulkDisplacement>,
 }
 
 /// Why a row was not written, or only partly.
@@ -307,8 +311,16 @@ impl From<BatchError> for ImportError {
 impl From<BulkWritten> for BatchResult {
     fn from(written: BulkWritten) -> BatchResult {
         let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(RowRefusal::from).collect();
-        let BulkWritten { created, there, differ, updated, refused, waiting } = written;
-        BatchResult { created, there, differ, updated, refused: refusals(refused), waiting: refusals(waiting) }
+        let BulkWritten { created, there, differ, updated, refused, waiting, displaced } = written;
+        BatchResult {
+            created,
+            there,
+            differ,
+            updated,
+            refused: refusals(refused),
+            waiting: refusals(waiting),
+            displaced,
+        }
     }
 }
 

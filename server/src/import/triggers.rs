@@ -1,5 +1,6 @@
 //! The triggers that other writes of a file's records would fire. An import fires none, and its summary names them.
 
+use super::displaced::Displacements;
 use super::run::Summary;
 use std::collections::BTreeSet;
 use vivarium_import::read::Survey;
@@ -31,12 +32,12 @@ impl SkippedTriggers {
     }
 
     /// A phrase for the summary, if the import has written something that a trigger watches.
-    pub fn phrase(&self, summary: &Summary) -> Option<String> {
+    pub fn phrase(&self, summary: &Summary, displaced: &Displacements) -> Option<String> {
         let mut skipped = BTreeSet::new();
         if summary.created > 0 {
             skipped.extend(self.on_creation.iter().map(String::as_str));
         }
-        if summary.updated > 0 {
+        if summary.updated > 0 || !displaced.is_empty() {
             skipped.extend(self.on_update.iter().map(String::as_str));
         }
         (!skipped.is_empty()).then(|| format!("triggers not fired: {}", Vec::from_iter(skipped).join(", ")))

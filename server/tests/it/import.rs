@@ -562,6 +562,73 @@ fn the_last_line_of_a_key_counts_and_a_collection_has_its_links() {
 }
 
 #[test]
+fn lines_with_one_key_keep_their_order_whichever_of_them_waits() {
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    for (policy, winner) in [("update", "3"), ("ignore", "1")] {
+        // The bits of a key tell which of its three lines refer to later records.
+        let line = |key: u32, nth: u32| {
+            let parent = if (key >> (nth - 1)) & 1 == 1 { "late" } else { "early" };
+            format!("{policy}{key},{nth},{policy}-{parent}{nth}\n")
+        };
+        let parents = |when: &str| String::from_iter((1..=3).map(|nth| format!("{policy}-{when}{nth},,\n")));
+        let round = |nth: u32| String::from_iter((0..8).map(|key| line(key, nth)));
+        // The first two lines of a key share a batch, and the third is in the next.
+        let gap = format!("{policy}-early1,,\n").repeat(BATCH_ROWS);
+        let rows = [parents("early"), round(1), round(2), gap, round(3), parents("late")].concat();
+        let file = test_dir.write("Cat.csv", &format!("slug,text,parent\n{rows}"));
+        let summary = import(&server, &["--on-conflict", policy, &file]);
+        assert_eq!((&summary["created"], &summary["records"]), (&json!(14), &json!(30 + BATCH_ROWS)), "{policy}");
+        let cats = lines(&server, "Cat");
+        for key in 0..8 {
+            let cat = cats.iter().find(|cat| cat["slug"] == format!("{policy}{key}")).unwrap();
+            let stored = [&cat["slug"], &cat["text"], &cat["parent"]["slug"]].map(|value| value.as_str().unwrap());
+            assert_eq!(stored.join(",") + "\n", line(key, winner.parse().unwrap()));
+        }
+    }
+}
+
+#[test]
+fn a_line_behind_a_waiting_one_is_compared_with_it_or_takes_its_place() {
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    // The records of a cycle are created without their references. The place needs the second line of `c`.
+    let cats = test_dir.write("Cat.csv", "slug,text,parent\na,,b\na,,c\nb,,a\nc,1,typo\nc,2,\n");
+    let places = test_dir.write("Place.csv", "cat,number,text\nc,1,first\nc,1,second\n");
+    let words = fail(4, &["import", "--url", &server.url, "--keep-going", &cats, &places]);
+    assert!(words.contains("3 lines were rejected"), "{words}");
+    let stored = |cat: &Value| json!([cat["slug"], cat["text"], cat["parent"]["slug"]]);
+    let cats = Vec::from_iter(lines(&server, "Cat").iter().map(stored));
+    assert_eq!(cats, [json!(["a", null, "b"]), json!(["b", null, "a"]), json!(["c", "2", null])]);
+    assert_eq!(lines(&server, "Place")[0]["text"], "first");
+}
+
+#[test]
+fn the_summary_names_the_relations_that_other_records_lose() {
+    let test_dir = TestDir::new();
+    let schema = r#"
+        type Desk @collection { id: ID! code: String! @unique clerk: Clerk @relation(inverse: "desk") }
+        type Clerk @collection {
+          id: ID! name: String! @unique desk: Desk @relation(inverse: "clerk")
+          boss: Clerk @relation(inverse: "staff") staff: [Clerk!]! @relation(inverse: "boss")
+        }"#;
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", schema)]);
+    let losses = |name: &str, text: &str| {
+        let summary = import(&server, &["--on-conflict", "update", &test_dir.write(name, text)]);
+        let phrases = summary["reading"].as_array().unwrap().iter().filter_map(Value::as_str);
+        Vec::from_iter(phrases.filter_map(|phrase| phrase.strip_prefix("earlier links of "))).join("; ")
+    };
+    assert_eq!(losses("Clerk.csv", "name\nann\nbob\n"), "");
+    assert_eq!(losses("Desk.csv", "code,clerk\na,ann\nb,bob\nc,ann\n"), "Desk.clerk removed (1), first by line 4");
+    assert_eq!(losses("Desk.csv", "code,clerk\nc,ann\nd,bob\n"), "Desk.clerk removed (1), first by line 3");
+    assert_eq!(losses("Clerk.csv", "name,desk\ncy,c\n"), "Desk.clerk removed (1), first by line 2");
+    assert_eq!(losses("Clerk.csv", "name,desk\nann,d\n"), "Desk.clerk removed (1), first by line 2");
+    assert_eq!(losses("Clerk.csv", "name,staff\nann,cy\nbob,cy\n"), "Clerk.boss removed (1), first by line 3");
+    let clerks = Vec::from_iter(lines(&server, "Desk").iter().map(|desk| desk["clerk"]["name"].clone()));
+    assert_eq!(json!(clerks), json!([null, null, "cy", "ann"]));
+}
+
+#[test]
 fn a_line_that_was_refused_is_taken_once_it_is_mended() {
     let test_dir = TestDir::new();
     let server = linked(&test_dir);

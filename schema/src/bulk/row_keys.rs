@@ -1,0 +1,69 @@
+//! Tells which rows are for the same record, before that record exists. A row that waits holds back the later ones.
+//!
+//! Invariant: rows for one record are written in their order, so the last one wins an update, and the first an `IGNORE`.
+
+use super::row;
+use crate::Input;
+use crate::catalog::{Catalog, Collection, Index};
+use crate::input_path::InputPath;
+use crate::record_key::key_value;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use vivarium_storage::key;
+
+/// The hash of a row's id, or of its values in a unique key. A collision only makes a row wait for another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RowKey([u8; 8]);
+
+/// The keys of the rows of one batch that wait. Each has the record that all its rows give, unless they differ.
+#[derive(Default)]
+pub(super) struct WaitingRows<'b>(BTreeMap<RowKey, Option<&'b Value>>);
+
+impl RowKey {
+    /// The keys that a row is matched by. An invalid row has none.
+    pub fn all(catalog: &Catalog, collection: &Collection, record: &Value) -> Vec<RowKey> {
+        let Ok(input) = row::create(catalog, collection, record, &InputPath::Root(&[])) else { return Vec::new() };
+        let has_identity = record.as_object().is_some_and(|record| row::has_identity(collection, record));
+        // A one-to-one reference identifies a row only if it has no other key.
+        let counts = |index: &&Index| index.unique && index.ready && !(index.relation && has_identity);
+        let values = collection.indexes.iter().filter(counts).filter_map(|it| encode(catalog, collection, it, &input));
+        let id = input.field("id").map(|id| format!("{id:?}").into_bytes());
+        let hash = |bytes: Vec<u8>| {
+            let digest = Sha256::new().chain_update(collection.id.0.to_be_bytes()).chain_update(bytes).finalize();
+            RowKey(*digest.first_chunk().expect("SHA-256 has 32 bytes"))
+        };
+        values.chain(id).map(hash).collect()
+    }
+}
+
+impl<'b> WaitingRows<'b> {
+    pub fn add(&mut self, catalog: &Catalog, collection: &Collection, record: &'b Value) {
+        for key in RowKey::all(catalog, collection, record) {
+            self.0.entry(key).or_insert(Some(record)).take_if(|earlier| *earlier != record);
+        }
+    }
+
+    /// Whether a row must wait for an earlier one. Equal rows have the same result in any order.
+    pub fn hold_back(&self, catalog: &Catalog, collection: &Collection, record: &Value) -> bool {
+        let differs = |key: &RowKey| self.0.get(key).is_some_and(|earlier| *earlier != Some(record));
+        !self.0.is_empty() && RowKey::all(catalog, collection, record).iter().any(differs)
+    }
+}
+
+/// The values of a unique key, if the row gives them all. A reference counts as it is written.
+fn encode(catalog: &Catalog, collection: &Collection, index: &Index, input: &Input) -> Option<Vec<u8>> {
+    let mut bytes = index.id.0.to_be_bytes().to_vec();
+    for element in &index.elements {
+        let &[field] = &element.path[..] else { return None };
+        let field = collection.field(field)?;
+        let given = input.field(&field.name)?;
+        if field.relation().is_some() {
+            bytes.extend(format!("{:?}", given.field("connect")?).bytes());
+            continue;
+        }
+        let value = key_value(catalog, field, given, (&collection.name, &field.name), &InputPath::Root(&[])).ok()??;
+        key::encode_value(&value, element.direction, &mut bytes);
+    }
+    Some(bytes)
+}
