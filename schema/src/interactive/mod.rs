@@ -51,6 +51,7 @@ use crate::database::schema_change::{BufferedChange, delete_dropped_later};
 use crate::database::transact::WriteChecks;
 use crate::view::View;
 use crate::{ApiError, Catalog, Code, Session, TransactionError};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use vivarium_consensus::{Error, ReadSet, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
@@ -76,6 +77,8 @@ pub struct Interactive {
     deadline: Instant,
     /// The numbers that [`Interactive::take_drawn`] has yet to return.
     drawn: Vec<((CollectionId, FieldId), i64)>,
+    /// The numbers of [`Interactive::number_with`] that no record has taken yet.
+    drawn_ahead: BTreeMap<(CollectionId, FieldId), VecDeque<i64>>,
     /// Its change of the schema, which `caller` has adopted.
     change: Option<Arc<BufferedChange>>,
     aside: Option<Box<postponed::ReadsAside>>,
@@ -146,6 +149,7 @@ impl Interactive {
                 now_micros: i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX),
                 deadline,
                 drawn: Vec::new(),
+                drawn_ahead: BTreeMap::new(),
                 change: None,
                 aside: None,
                 has_used_records: false,

@@ -135,7 +135,16 @@ impl Interactive {
         })
     }
 
-    /// The last number that each field was given by the last create, unless it was returned already.
+    /// Has the next new records take these results of [`Interactive::next_number`], in this order, for the fields that
+    /// they omit. They replace those of an earlier call.
+    pub fn number_with(&mut self, numbers: impl IntoIterator<Item = (Place, i64)>) {
+        self.drawn_ahead.clear();
+        for (place, number) in numbers {
+            self.drawn_ahead.entry(place).or_default().push_back(number);
+        }
+    }
+
+    /// The last number that the last create has drawn for each field, also if it failed, unless it was returned already.
     pub fn take_drawn(&mut self) -> Vec<(Place, i64)> {
         std::mem::take(&mut self.drawn)
     }

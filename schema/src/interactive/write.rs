@@ -37,13 +37,21 @@ impl Interactive {
             self.offering(collection, "create", |collection| collection.operations.create)?;
             let (mut deferred, mut ids) = (self.references.for_writer(), Vec::with_capacity(data.len()));
             deferred.new_keys_max = self.lockable_keys();
-            for data in data.chunks(CREATED_AT_ONCE) {
-                let mut writer = self.writer(&mut deferred)?;
-                ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
-                writer.check_deferred().await?;
-                self.check_bounds()?;
+            deferred.drawn_ahead = std::mem::take(&mut self.drawn_ahead);
+            let created: Result<(), TransactionError> = async {
+                for data in data.chunks(CREATED_AT_ONCE) {
+                    let mut writer = self.writer(&mut deferred)?;
+                    ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
+                    writer.check_deferred().await?;
+                    self.check_bounds()?;
+                }
+                Ok(())
             }
-            (self.drawn, self.new_keys) = (Vec::from_iter(deferred.drawn), deferred.new_keys);
+            .await;
+            self.drawn = Vec::from_iter(deferred.drawn);
+            self.drawn_ahead = deferred.drawn_ahead;
+            created?;
+            self.new_keys = deferred.new_keys;
             Ok(ids)
         })
     }
@@ -69,6 +77,7 @@ impl Interactive {
             }
             let (mut deferred, conflict) = (self.references.for_writer(), Conflict { key, overwrite: None });
             deferred.new_keys_max = self.lockable_keys();
+            deferred.drawn_ahead = std::mem::take(&mut self.drawn_ahead);
             let mut writer = self.writer(&mut deferred)?;
             let collection = writer.view.collection(collection);
             let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;

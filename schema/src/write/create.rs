@@ -388,7 +388,13 @@ async fn number(
     }
     for (id, count) in wanted {
         let field = collection.field(id).expect("a numbered field is one of the collection's");
-        let numbers = working_set.view.draw_numbers(working_set.sequences, (collection.id, field), count).await?;
+        let ahead = working_set.deferred.drawn_ahead.get_mut(&(collection.id, id));
+        let mut numbers = ahead.map_or_else(Vec::new, |ahead| ahead.drain(..count.min(ahead.len())).collect());
+        let missing = count - numbers.len();
+        if missing > 0 {
+            numbers
+                .extend(working_set.view.draw_numbers(working_set.sequences, (collection.id, field), missing).await?);
+        }
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
         let last = field.sequence().and_then(|sequence| sequence.max).map_or(last, |max| max.min(last));
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
@@ -398,7 +404,8 @@ async fn number(
                 .with("fields", vec![field.name.clone()])
                 .into());
         }
-        working_set.deferred.drawn.extend(numbers.last().map(|number| ((collection.id, id), *number)));
+        let drawn = numbers.last().filter(|_| missing > 0);
+        working_set.deferred.drawn.extend(drawn.map(|number| ((collection.id, id), *number)));
         let of = pending.iter_mut().filter(|each| each.collection.id == collection.id).map(|each| &mut each.draft);
         for (draft, number) in of.filter(|draft| draft.numbered.contains(&id)).zip(numbers) {
             draft.values.push((id, Value::Int(number)));

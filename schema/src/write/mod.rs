@@ -51,6 +51,7 @@ pub use coerce::NESTED_DEPTH_MAX;
 pub use conflict::{Conflict, Overwrite};
 pub use create::Created;
 pub use deferred::Deferred;
+pub(crate) use deferred::Displacement;
 pub use delete::CASCADE_MAX;
 pub use edit::Edit;
 pub use entries::of_document;

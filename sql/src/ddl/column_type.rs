@@ -1,13 +1,17 @@
 //! Maps PostgreSQL and MySQL column types to field types.
 
 use super::schema::Schema;
+use crate::tables::Tables;
 use crate::tables::names::split;
 use crate::tables::value::{MODIFIER_OFFSET, scalar_type, type_check};
-use sqlparser::ast::{self, ArrayElemTypeDef, DataType};
+use sqlparser::ast::{self, ArrayElemTypeDef, DataType, Ident};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{ColumnType, DECIMAL_DIGITS_MAX, Scalar};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
+
+/// The modifier of an enum that clients see as `text`. No statement can have it, because none has a zero byte.
+const SHOWN_AS_TEXT: &str = "\0";
 
 /// A column type in both SQL and the SDL.
 #[derive(Clone, Debug)]
@@ -18,6 +22,7 @@ pub(super) struct FieldType {
     /// A scalar or an enum.
     pub(super) name: String,
     pub(super) is_serial: bool,
+    /// Whether clients see the type of the enum, and not `text`.
     is_enum: bool,
 }
 
@@ -47,11 +52,12 @@ impl Schema {
                 .inline_enum(&format!("{table}_{column}"), &Vec::from_iter(labels.cloned()))
                 .map(FieldType::of_enum);
         }
-        if let DataType::Custom(name, _) = data_type
+        if let DataType::Custom(name, modifiers) = data_type
             && let Ok(name) = self.type_key(name)
         {
             if let Some(type_name) = self.enums.get(&name) {
-                return Ok(FieldType::of_enum(type_name.clone()));
+                let is_enum = *modifiers != [SHOWN_AS_TEXT];
+                return Ok(FieldType { is_enum, ..FieldType::of_enum(type_name.clone()) });
             }
             if let Some(ty) = serial(split(&name).1) {
                 return FieldType::of(ty, NO_MODIFIER).map(|found| FieldType { is_serial: true, ..found });
@@ -129,6 +135,19 @@ impl FieldType {
             _ => vec![self.modifier.cast_unsigned()],
         }
     }
+}
+
+/// The declaration of a column that has this type, if that is an enum or an array of one. It keeps the order of an enum
+/// that clients see as `text`, which SQL has no name for.
+pub(super) fn enum_column_type(ty: Type, tables: &Tables) -> Option<DataType> {
+    let declared = tables.enum_of(ty)?;
+    let name = [&declared.schema, &declared.name].map(|part| Ident::with_quote('"', part));
+    let modifiers = Vec::from_iter(ty.enum_id()?.is_text.then(|| SHOWN_AS_TEXT.to_owned()));
+    let element = DataType::Custom(ast::ObjectName::from(Vec::from(name)), modifiers);
+    if ty.element().is_none() {
+        return Some(element);
+    }
+    Some(DataType::Array(ArrayElemTypeDef::SquareBracket(Box::new(element), None)))
 }
 
 /// The type of `@column` that stands for a type, if there is one.

@@ -1,6 +1,7 @@
 //! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
 
 use super::Dropping;
+use super::column_type::enum_column_type;
 use super::namespace::{own_name, schema_argument};
 use super::numbering::Numbering;
 use super::schema::{Entry, Schema, Slot, has_dependents, list};
@@ -325,6 +326,11 @@ pub(crate) fn table_of_query(
     if let ast::Statement::CreateTable(plain) = &mut statement {
         plain.name = create.name.clone();
         plain.if_not_exists = create.if_not_exists;
+        for (definition, column) in plain.columns.iter_mut().zip(columns) {
+            if let Some(data_type) = enum_column_type(column.ty, tables) {
+                definition.data_type = data_type;
+            }
+        }
     }
     Ok(statement)
 }

@@ -9,6 +9,7 @@ mod id_walk;
 mod keys;
 mod locking;
 mod nearest;
+mod number_log;
 mod pushdown;
 mod rows;
 mod sequence;
@@ -17,9 +18,10 @@ mod summary;
 mod text;
 
 pub(crate) use locking::UsedKeys;
+pub(crate) use number_log::NumberLog;
 pub(crate) use pushdown::document_id;
 pub(crate) use rows::TableScan;
-pub(crate) use sequence::SessionNumbers;
+pub(crate) use sequence::{Place, SessionNumbers, is_sequence_function};
 pub(crate) use source::TableSource;
 
 use crate::port::lock;

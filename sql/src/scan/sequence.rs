@@ -1,26 +1,26 @@
 //! Sequences in statements: `nextval`, `setval`, `currval` and `lastval`, restarts, and a sequence read as a table.
 
 use super::TableSource;
+use super::number_log::{KnownNumbers, RowNumbers};
 use crate::catalog::SystemCatalog;
 use crate::ddl::{Position, Restart, Restarted};
 use crate::port::lock;
-use crate::tables::{Sequence, Start, Table};
-use std::collections::BTreeMap;
+use crate::tables::{Filled, Sequence, Start, Table};
 use vivarium_schema::interactive::{SequenceId, SequenceState};
 use vivarium_sql_engine::{
     self as engine, Column, Error, Result, Returns, Scan, Scanned, Session, Signature, SqlState, Type, Value,
 };
 use vivarium_storage::{CollectionId, FieldId};
 
-type Place = (CollectionId, FieldId);
+/// Where the position of a sequence is stored.
+pub(crate) type Place = (CollectionId, FieldId);
 
 /// What a session remembers of sequences.
 #[derive(Default)]
 pub(crate) struct SessionNumbers {
-    /// `currval` of each sequence that it has used.
-    current: BTreeMap<Place, i64>,
-    /// The sequence that it has last taken a number from.
-    last: Option<Place>,
+    pub(super) known: KnownNumbers,
+    /// What the calls for one row of a write do, while a [`NumberLog`](super::NumberLog) records them.
+    pub(super) recorded: Option<RowNumbers>,
     /// It runs a script that may not write, whatever its settings say.
     pub is_read_only: bool,
 }
@@ -35,12 +35,22 @@ pub(super) struct Counter<'t> {
 impl SessionNumbers {
     /// `DISCARD SEQUENCES`.
     pub fn discard(&mut self) {
-        (self.current, self.last) = (BTreeMap::new(), None);
+        self.known = KnownNumbers::default();
     }
 
     fn note(&mut self, place: Place, number: i64) {
-        self.current.insert(place, number);
-        self.last = Some(place);
+        self.set(place, number);
+        self.known.last = Some(place);
+        if let Some(row) = &mut self.recorded {
+            row.given.last = Some(place);
+        }
+    }
+
+    fn set(&mut self, place: Place, number: i64) {
+        self.known.set(place, number);
+        if let Some(row) = &mut self.recorded {
+            row.given.set(place, number);
+        }
     }
 }
 
@@ -75,6 +85,11 @@ impl<'t> Counter<'t> {
         }
         Err(Error::new(code, format!("value {number} is out of bounds for sequence \"{name}\" ({min}..{max})")))
     }
+}
+
+/// Whether a function uses sequences.
+pub(crate) fn is_sequence_function(name: &str) -> bool {
+    !signatures(name).is_empty()
 }
 
 /// The overloads of a function on sequences; empty for any other name.
@@ -142,6 +157,13 @@ impl TableSource {
         Ok(())
     }
 
+    /// Draws the number that the writer would give a column of a new row, if it would give one.
+    pub fn draw_ahead(&self, table: &Table, column: usize) -> Result<Option<(Place, i64)>> {
+        let is_numbered = matches!(table.columns[column].filled, Filled::Numbered(_));
+        let counter = Counter::of(table, column).filter(|_| is_numbered);
+        counter.map(|counter| Ok((counter.id.place(), self.next_number(counter)?))).transpose()
+    }
+
     /// `pg_sequences.last_value`: the last number of a sequence, if it has given one and the role may know it.
     pub fn last_number(&self, oid: u32) -> Result<Option<i64>> {
         let system = self.system();
@@ -182,12 +204,14 @@ impl TableSource {
             let message = format!("cannot execute {name}() in a read-only transaction");
             return Err(Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
         }
-        let [Value::Int(last), is_called @ ..] = rest else { return self.next_number(counter) };
+        let [Value::Int(last), is_called @ ..] = rest else { return self.next_number(counter).map(Value::Int) };
         let last = counter.check(*last, SqlState::NUMERIC_VALUE_OUT_OF_RANGE)?;
         let state = SequenceState { last, is_called: *is_called != [Value::Bool(false)] };
         self.context.refuse_if_speculative()?;
         self.wait(async |open| open.set_sequence(counter.id, state).await)?;
-        lock(&self.context.numbers).current.extend(state.is_called.then_some((counter.id.place(), last)));
+        if state.is_called {
+            lock(&self.context.numbers).set(counter.id.place(), last);
+        }
         Ok(last.into())
     }
 
@@ -206,7 +230,7 @@ impl TableSource {
         Ok(Scanned { ordered: true, batches: Box::new([Ok(batch)].into_iter()) })
     }
 
-    fn next_number(&self, counter: Counter<'_>) -> Result<Value> {
+    fn next_number(&self, counter: Counter<'_>) -> Result<i64> {
         let Sequence { name, max, .. } = counter.sequence;
         let number = self.wait(async |open| open.next_number(counter.id).await)?;
         let number = number.filter(|number| number <= max).ok_or_else(|| {
@@ -214,14 +238,16 @@ impl TableSource {
             Error::new(SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED, message)
         })?;
         lock(&self.context.numbers).note(counter.id.place(), number);
-        Ok(number.into())
+        Ok(number)
     }
 
     /// `currval` of a sequence, or `lastval`.
     fn current_number(&self, place: Option<Place>) -> Result<Value> {
-        let numbers = lock(&self.context.numbers);
-        let found = place.or(numbers.last).and_then(|place| numbers.current.get(&place));
-        found.map(|number| Value::Int(*number)).ok_or_else(|| {
+        let numbers = &mut *lock(&self.context.numbers);
+        if let Some(row) = &mut numbers.recorded {
+            row.note_read(place, &numbers.known);
+        }
+        numbers.known.get(place).map(Value::Int).ok_or_else(|| {
             let function = if place.is_some() { "currval of this sequence" } else { "lastval" };
             Error::new(
                 SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,

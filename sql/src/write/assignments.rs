@@ -49,15 +49,14 @@ impl Assignments {
                 bound.push(Assignment::of_column(at, value, table, scope, binder)?);
             }
         }
+        // PostgreSQL computes them in the order of the table, which `currval` can tell.
+        bound.sort_by_key(|each| each.columns().iter().min().copied());
         Ok(Assignments(bound))
     }
 
     /// The positions of the columns that it sets.
     pub fn columns(&self) -> impl Iterator<Item = usize> {
-        self.0.iter().flat_map(|each| match each {
-            Assignment::Column(at, _) => slice::from_ref(at).iter().copied(),
-            Assignment::Row(columns, _) => columns.iter().copied(),
-        })
+        self.0.iter().flat_map(Assignment::columns).copied()
     }
 
     pub fn expressions(&self) -> impl Iterator<Item = &Expression> {
@@ -87,6 +86,13 @@ impl Assignments {
 }
 
 impl Assignment {
+    fn columns(&self) -> &[usize] {
+        match self {
+            Assignment::Column(at, _) => slice::from_ref(at),
+            Assignment::Row(columns, _) => columns,
+        }
+    }
+
     fn of_column(at: usize, value: &Expr, table: &Table, scope: &[Relation], binder: &mut Binder<'_>) -> Result<Self> {
         let column = &table.columns[at];
         let expression = match (&column.insert_default, &column.filled) {

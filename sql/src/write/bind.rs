@@ -2,7 +2,7 @@
 
 use super::insert::{Insert, OnConflict, Rows, Upsert};
 use super::{Action, Assignments, Write, arbiter};
-use crate::scan::Schema;
+use crate::scan::{Schema, is_sequence_function};
 use crate::tables::{Filled, IndexKind, SequenceKind, Table};
 use sqlparser::ast::{self, Ident, SetExpr, Statement};
 use std::slice;
@@ -56,7 +56,8 @@ impl Write {
             _ => return Err(other_dialect()),
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
-        Ok(Write { table: table.path(), action, returning })
+        let uses_sequences = binder.volatile_functions().any(is_sequence_function);
+        Ok(Write { table: table.path(), action, returning, uses_sequences })
     }
 }
 

@@ -1,9 +1,10 @@
 //! Inserts rows: defaults, references between the rows of one statement, and `ON CONFLICT`.
 
+use super::bind::is_always_generated;
 use super::input::key_of;
 use super::target::Target;
 use super::{Assignments, Cells, Memory};
-use crate::scan::TableSource;
+use crate::scan::{NumberLog, Place, TableSource};
 use crate::session::sqlstate::of_abort;
 use crate::tables::{Filled, ForeignKey, Index, Table};
 use std::collections::BTreeSet;
@@ -49,16 +50,25 @@ pub(super) struct Upsert {
     pub defaults: Vec<Option<Expression>>,
 }
 
+/// A row to insert.
+pub(super) struct NewRow {
+    cells: Cells,
+    /// The numbers that were drawn for columns that it omits. `None` until they are.
+    numbers: Option<Vec<(Place, i64)>>,
+}
+
 /// What an insert has written.
 pub(super) enum NewRows {
-    Records(Vec<DocumentId>),
+    /// Each with the position of its row in the statement.
+    Records(Vec<(usize, DocumentId)>),
     Links(Vec<Row>),
 }
 
 impl Insert {
     /// Inserts the rows of a `COPY`.
     pub fn copy(&self, source: &TableSource, table: &Table, execution: &Execution, rows: Vec<Cells>) -> Result<usize> {
-        Ok(self.write(&Target { source, table }, execution, rows)?.len())
+        let rows = rows.into_iter().map(|cells| NewRow { cells, numbers: None }).collect();
+        Ok(self.write(&Target { source, table }, execution, rows, &mut NumberLog::new(source))?.len())
     }
 
     pub(super) fn query(&self) -> Option<&Query> {
@@ -69,13 +79,12 @@ impl Insert {
         matches!(&self.conflict, Some(OnConflict::Update(_, upsert)) if upsert.expressions().any(Expression::has_subquery))
     }
 
-    /// Computes the statement's rows.
-    pub(super) fn rows(&self, table: &Table, execution: &Execution) -> Result<Vec<Cells>> {
+    /// Computes the statement's rows, and leaves the defaults for later.
+    pub(super) fn rows(&self, table: &Table, execution: &Execution) -> Result<Vec<NewRow>> {
         let mut memory = Memory::new(execution.memory());
         let mut placed = |values: Cells| {
-            let mut cells = vec![None; table.columns.len()];
-            self.columns.iter().zip(values).for_each(|(at, value)| cells[*at] = value);
-            memory.add_cells(&cells).map(|()| cells)
+            let cells = self.place(table, values);
+            memory.add_cells(&cells).map(|()| NewRow { cells, numbers: None })
         };
         let evaluate = |cell: &Option<Expression>| cell.as_ref().map(|cell| execution.evaluate(cell, &[])).transpose();
         match &self.rows {
@@ -88,8 +97,44 @@ impl Insert {
         }
     }
 
-    pub(super) fn write(&self, target: &Target<'_>, execution: &Execution, mut rows: Vec<Cells>) -> Result<NewRows> {
-        for cells in &mut rows {
+    /// As [`Insert::rows`], for a statement that calls functions on sequences. Each row draws its numbers in its turn.
+    pub(super) fn numbered_rows(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        log: &mut NumberLog<'_>,
+    ) -> Result<Vec<NewRow>> {
+        let mut selected = self.query().map(|query| execution.rows(query)).transpose()?;
+        let mut memory = Memory::new(execution.memory());
+        let mut rows = Vec::new();
+        log.begin();
+        loop {
+            let next = || match &self.rows {
+                Rows::Values(all) => {
+                    let given = all.get(rows.len());
+                    let row = |given: &Vec<_>| self.numbered_row(target, execution, Vec::new(), given);
+                    given.map(row).transpose()
+                }
+                Rows::Query(_) => {
+                    let values = selected.as_mut().and_then(Iterator::next).transpose()?;
+                    let row = |values: Row| self.numbered_row(target, execution, values, &[]);
+                    values.map(row).transpose()
+                }
+            };
+            let Some(row) = log.for_row(rows.len(), next)? else { return Ok(rows) };
+            memory.add_cells(&row.cells)?;
+            rows.push(row);
+        }
+    }
+
+    pub(super) fn write(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        mut rows: Vec<NewRow>,
+        log: &mut NumberLog<'_>,
+    ) -> Result<NewRows> {
+        for NewRow { cells, .. } in &mut rows {
             for (at, default) in &self.defaults {
                 if cells[*at].is_none() {
                     cells[*at] = Some(execution.evaluate(default, &[])?);
@@ -97,16 +142,80 @@ impl Insert {
             }
             target.check_nulls(cells, |filled| *filled == Filled::Not)?;
         }
+        if let (Some(conflict), None) = (&self.conflict, target.table.links) {
+            return conflict.write(target, execution, rows, log).map(NewRows::Records);
+        }
+        let numbers = rows.iter_mut().filter_map(|row| row.numbers.take()).flatten().collect();
+        let rows = rows.into_iter().map(|row| row.cells).collect();
         if let Some(links) = target.table.links {
             return target.link(links, rows, self.conflict.as_ref()).map(NewRows::Links);
         }
-        let Some(conflict) = &self.conflict else { return target.create(rows).map(NewRows::Records) };
-        let (mut ids, mut written, count) = (Vec::new(), BTreeSet::new(), rows.len());
-        for (at, cells) in rows.into_iter().enumerate() {
-            let id = match conflict {
-                OnConflict::SkipAny => target.create_if_unique(cells)?,
+        let ids = target.with_numbers(numbers, || target.create(rows))?;
+        Ok(NewRows::Records(ids.into_iter().enumerate().collect()))
+    }
+
+    /// Moves the values of a row to their columns.
+    fn place(&self, table: &Table, values: impl IntoIterator<Item = Option<Value>>) -> Cells {
+        let mut cells = vec![None; table.columns.len()];
+        self.columns.iter().zip(values).for_each(|(at, value)| cells[*at] = value);
+        cells
+    }
+
+    /// Completes a row of a query, or computes one of `VALUES`. As in PostgreSQL, columns are computed in the order of
+    /// the table, except that a `VALUES` of several rows first computes its own.
+    fn numbered_row(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        selected: Row,
+        given: &[Option<Expression>],
+    ) -> Result<NewRow> {
+        let table = target.table;
+        let mut expressions = vec![None; table.columns.len()];
+        self.defaults.iter().for_each(|(at, default)| expressions[*at] = Some(default));
+        let mut order = Vec::from_iter(0..table.columns.len());
+        let mut ranks = vec![usize::MAX; table.columns.len()];
+        for (rank, (at, given)) in self.columns.iter().zip(given).enumerate() {
+            expressions[*at] = given.as_ref().or(expressions[*at]);
+            if given.is_some() || !is_always_generated(table, *at) {
+                ranks[*at] = rank;
+            }
+        }
+        if matches!(&self.rows, Rows::Values(all) if all.len() > 1) {
+            order.sort_by_key(|at| ranks[*at]);
+        }
+        let mut cells = self.place(table, selected.into_iter().map(Some));
+        let mut numbers = Vec::new();
+        for at in order {
+            match expressions[at] {
+                _ if cells[at].is_some() => {}
+                Some(expression) => cells[at] = Some(execution.evaluate(expression, &[])?),
+                None => numbers.extend(target.source.draw_ahead(table, at)?),
+            }
+        }
+        Ok(NewRow { cells, numbers: Some(numbers) })
+    }
+}
+
+impl OnConflict {
+    /// Writes one row after another, and returns the records with the positions of their rows.
+    fn write(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        rows: Vec<NewRow>,
+        log: &mut NumberLog<'_>,
+    ) -> Result<Vec<(usize, DocumentId)>> {
+        let count = rows.len();
+        let mut records = Vec::new();
+        let mut written = BTreeSet::new();
+        for (at, NewRow { cells, numbers }) in rows.into_iter().enumerate() {
+            // A row that is skipped uses up its numbers too, although the writer may never see it.
+            let numbers = numbers.map_or_else(|| target.draw_omitted(&cells), Ok)?;
+            let id = match self {
+                OnConflict::SkipAny => target.with_numbers(numbers, || target.create_if_unique(cells))?,
                 OnConflict::Skip(key) | OnConflict::Update(key, _) => {
-                    match (target.create_unless(&cells, *key)?, conflict) {
+                    match (target.with_numbers(numbers, || target.create_unless(&cells, *key))?, self) {
                         (Inserted::New(id), _) => Some(id),
                         (Inserted::Existing(id), OnConflict::Update(..)) if written.contains(&id) => {
                             return Err(Error::new(
@@ -115,7 +224,7 @@ impl Insert {
                             ));
                         }
                         (Inserted::Existing(id), OnConflict::Update(_, upsert)) => {
-                            match upsert.apply(target, execution, id, cells) {
+                            match log.for_row(at, || upsert.apply(target, execution, id, cells)) {
                                 Err(error) if at + 1 < count => {
                                     let changed = Vec::from_iter(upsert.assignments.columns());
                                     return Err(target.unless_key_is_taken_later(&changed, error));
@@ -127,10 +236,10 @@ impl Insert {
                     }
                 }
             };
-            ids.extend(id);
+            records.extend(id.map(|id| (at, id)));
             written.extend(id);
         }
-        Ok(NewRows::Records(ids))
+        Ok(records)
     }
 }
 
@@ -178,10 +287,14 @@ impl NewRows {
         }
     }
 
-    pub fn rows(&self, target: &Target<'_>) -> Result<Vec<Row>> {
+    /// Each with its position in the statement.
+    pub fn rows(&self, target: &Target<'_>) -> Result<Vec<(usize, Row)>> {
         match self {
-            NewRows::Records(ids) => target.read(ids),
-            NewRows::Links(rows) => Ok(rows.clone()),
+            NewRows::Records(records) => {
+                let (positions, ids): (Vec<usize>, Vec<DocumentId>) = records.iter().copied().unzip();
+                Ok(positions.into_iter().zip(target.read(&ids)?).collect())
+            }
+            NewRows::Links(rows) => Ok(rows.iter().cloned().enumerate().collect()),
         }
     }
 }
@@ -192,6 +305,23 @@ impl Target<'_> {
             SqlState::INSUFFICIENT_PRIVILEGE,
             format!("permission denied to change this row of table {}", self.table.name),
         )
+    }
+
+    /// Draws the numbers of the columns that a row omits.
+    fn draw_omitted(&self, cells: &Cells) -> Result<Vec<(Place, i64)>> {
+        let omitted = (0..cells.len()).filter(|at| cells[*at].is_none());
+        omitted.filter_map(|at| self.source.draw_ahead(self.table, at).transpose()).collect()
+    }
+
+    /// Has the records that `create` makes take numbers that were drawn for them.
+    fn with_numbers<T>(&self, numbers: Vec<(Place, i64)>, create: impl FnOnce() -> T) -> T {
+        if numbers.is_empty() {
+            return create();
+        }
+        self.source.change(|open| open.number_with(numbers));
+        let created = create();
+        self.source.change(|open| open.number_with([]));
+        created
     }
 
     /// Creates a record for each row. A row may refer to an earlier one or, if the reference is nullable, to any row.
@@ -221,11 +351,11 @@ impl Target<'_> {
                 batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect();
             let inputs = inputs.map_err(|error| self.unless_forward(&rows[ids.len()..], error))?;
             let created = self.write(async |transaction| transaction.create(self.table.collection, &inputs).await);
+            self.source.note_drawn()?;
             let is_last = ids.len() + ready == rows.len();
             ids.extend(created.map_err(|error| if is_last { error } else { self.unless_in_later_batch(error) })?);
             self.source.lock_new_keys(self.table)?;
             self.settle(&ids[ids.len() - ready..])?;
-            self.source.note_drawn()?;
             size = BATCH.min(2 * ready);
         }
         for (at, cells) in later {

@@ -25,7 +25,7 @@ pub(crate) use statement::{WriteStatement, is_write};
 pub(crate) use truncate::truncate;
 pub(crate) use unchecked::{switch_triggers, switches_triggers, take_switches};
 
-use crate::scan::{Schema, TableSource};
+use crate::scan::{NumberLog, Schema, TableSource};
 use crate::tables::{Start, Table};
 use assignments::Assignments;
 use statement::Place;
@@ -45,6 +45,8 @@ struct Write {
     table: [String; 2],
     action: Action,
     returning: Option<Vec<Expression>>,
+    /// Whether it may call a function on sequences, and so tell in which order its rows get their numbers.
+    uses_sequences: bool,
 }
 
 enum Action {
@@ -119,22 +121,29 @@ impl Write {
 
     fn run(&self, source: &TableSource, execution: &Execution, place: Place) -> Result<Written> {
         let target = Target { source, table: source.schema.table(&self.table)? };
+        let mut log = NumberLog::new(source);
         let (verb, count, rows) = match &self.action {
             Action::Insert(insert) => {
-                let written = insert.write(&target, execution, insert.rows(target.table, execution)?)?;
-                ("INSERT 0", written.len(), self.returned(execution, || written.rows(&target))?)
+                let rows = if self.uses_sequences {
+                    insert.numbered_rows(&target, execution, &mut log)?
+                } else {
+                    insert.rows(target.table, execution)?
+                };
+                let written = insert.write(&target, execution, rows, &mut log)?;
+                ("INSERT 0", written.len(), self.returned(execution, &mut log, || written.rows(&target))?)
             }
             Action::Update(query, assignments) => {
                 let rows = target.locked(AccessOperation::Update, target.matching(execution, query, place)?)?;
-                let (count, rows) = self.update(&target, execution, rows, assignments)?;
+                let (count, rows) = self.update(&target, execution, rows, assignments, &mut log)?;
                 ("UPDATE", count, rows)
             }
             Action::Delete(query) => {
                 let rows = target.locked(AccessOperation::Delete, target.matching(execution, query, place)?)?;
                 let deleted = target.delete(rows)?;
-                ("DELETE", deleted.len(), self.returned(execution, || Ok(deleted))?)
+                ("DELETE", deleted.len(), self.returned(execution, &mut log, || Ok(deleted.into_iter().enumerate()))?)
             }
         };
+        log.end()?;
         if count == 0 {
             source.context.note_miss();
         }
@@ -145,20 +154,25 @@ impl Write {
         &self,
         target: &Target<'_>,
         execution: &Execution,
-        mut rows: Vec<Row>,
+        rows: Vec<Row>,
         assignments: &Assignments,
+        log: &mut NumberLog<'_>,
     ) -> Result<(usize, Vec<Row>)> {
+        if self.uses_sequences {
+            log.begin();
+        }
         let mut memory = Memory::new(execution.memory());
-        let change = |row: &Row| {
-            let cells = assignments.evaluate(target.table, execution, row)?;
+        let change = |(at, row): (usize, &Row)| {
+            let cells = log.for_row(at, || assignments.evaluate(target.table, execution, row))?;
             memory.add(cells.iter().flatten()).map(|()| cells)
         };
-        let changes: Vec<Cells> = rows.iter().map(change).collect::<Result<_>>()?;
+        let changes: Vec<Cells> = rows.iter().enumerate().map(change).collect::<Result<_>>()?;
         let ids = target.update(&rows, changes)?;
-        let returned = self.returned(execution, || {
+        let returned = self.returned(execution, log, || {
             let updated = BTreeSet::from_iter(ids.iter().copied());
-            rows.retain(|row| updated.contains(&target.id(row)));
-            for (row, new) in rows.iter_mut().zip(target.read(&ids)?) {
+            let mut rows = Vec::from_iter(rows.into_iter().enumerate());
+            rows.retain(|(_, row)| updated.contains(&target.id(row)));
+            for ((_, row), new) in rows.iter_mut().zip(target.read(&ids)?) {
                 row.splice(..new.len(), new);
             }
             Ok(rows)
@@ -166,12 +180,19 @@ impl Write {
         Ok((ids.len(), returned))
     }
 
-    fn returned(&self, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
+    /// Evaluates `RETURNING`. Each of the written rows comes with its position among those that the statement computed.
+    fn returned<R: IntoIterator<Item = (usize, Row)>>(
+        &self,
+        execution: &Execution,
+        log: &mut NumberLog<'_>,
+        rows: impl FnOnce() -> Result<R>,
+    ) -> Result<Vec<Row>> {
         let (Some(expressions), mut memory) = (&self.returning, Memory::new(execution.memory())) else {
             return Ok(Vec::new());
         };
-        let evaluate = |row: Row| {
-            let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;
+        let evaluate = |(at, row): (usize, Row)| {
+            let values = || expressions.iter().map(|each| execution.evaluate(each, &row)).collect();
+            let returned: Row = log.for_row(at, values)?;
             memory.add(&returned).map(|()| returned)
         };
         rows()?.into_iter().map(evaluate).collect()

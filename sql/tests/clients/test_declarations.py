@@ -23,7 +23,7 @@ def answer(connection: psycopg.Connection[tuple[object, ...]], text: str) -> str
     return error or " ".join(rows).strip()
 
 
-@pytest.mark.parametrize("name", ["declarations", "dialect"])
+@pytest.mark.parametrize("name", ["declarations", "dialect", "sequences"])
 def test_the_transcript_has_the_answers_of_postgresql(name: str) -> None:
     transcript = (TRANSCRIPTS / f"{name}.txt").read_text()
     lines = [line for line in transcript.splitlines() if line and not line.startswith("#")]

@@ -16,6 +16,34 @@ fn statements_have_the_answers_of_postgresql() {
 }
 
 #[test]
+fn sequences_count_in_the_order_of_postgresql() {
+    replay(include_str!("sequences.txt"));
+}
+
+#[test]
+fn a_number_that_the_server_sets_is_the_current_one_of_its_row() {
+    let schema = "type Note @collection { id: ID! number: Int! @autoIncrement @readOnly seen: BigInt }";
+    let server = SqlServer::with(schema, "");
+    let mut session = server.session("CREATE SEQUENCE other START 50");
+    assert_eq!(session.rows("INSERT INTO notes (seen) VALUES (lastval()) RETURNING number, seen"), "1|1");
+    session.fails("INSERT INTO notes (seen) VALUES (lastval()), (lastval()) RETURNING nextval('other')", "0A000");
+}
+
+#[test]
+fn a_copy_of_a_table_keeps_the_order_of_an_enum() {
+    let schema = "enum Status { NEW ACTIVE DONE } type Task @collection { id: ID! status: Status past: [Status!] }";
+    let server = SqlServer::with(schema, "");
+    let mut session = server.session("INSERT INTO tasks (status, past) VALUES ('DONE', '{ACTIVE}'), ('NEW', '{NEW}')");
+    session.run("CREATE SCHEMA aside; SET search_path = aside; CREATE TABLE copied AS TABLE public.tasks");
+    assert_eq!(session.rows("SELECT status FROM copied ORDER BY status"), "NEW DONE");
+    assert_eq!(session.rows("SELECT past FROM copied ORDER BY past"), "{NEW} {ACTIVE}");
+    assert_eq!(session.rows("SELECT pg_typeof(status) FROM copied WHERE status LIKE 'N%'"), "text");
+    session.run("INSERT INTO public.tasks DEFAULT VALUES");
+    session.fails("CREATE TABLE filled AS SELECT coalesce(status, 'none') FROM public.tasks", "22P02");
+    session.run("CREATE TABLE filled AS SELECT coalesce(status::text, 'none') FROM public.tasks");
+}
+
+#[test]
 fn what_would_differ_from_postgresql_is_refused() {
     let server = SqlServer::start();
     let mut session =

@@ -30,7 +30,10 @@ impl Binder<'_> {
     /// Chooses an overload and converts the arguments for it. The caller assigns the slot.
     pub(super) fn invocation(&mut self, name: &str, args: Vec<Typed>) -> Result<Invocation> {
         let callee = resolve(name, &args.iter().map(|arg| arg.ty).collect::<Vec<_>>(), self.source)?;
-        self.volatile_calls += usize::from(callee.is_volatile());
+        if callee.is_volatile() {
+            self.volatile_calls += 1;
+            self.volatile_names.insert(callee.name.clone());
+        }
         let args = args.into_iter().zip(&callee.types).map(|(arg, ty)| self.coerce(arg, *ty)).collect::<Result<_>>()?;
         Ok(Invocation { callee, args, slot: 0 })
     }

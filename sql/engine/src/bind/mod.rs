@@ -20,6 +20,8 @@ pub use name::local_name;
 pub use operator::row_fields;
 pub use write::is_default;
 
+use std::collections::BTreeSet;
+
 use crate::{
     Column, DataSource, Error, MEMORY_BYTES_MAX, MemoryAccount, NO_MODIFIER, Result, Type, deeper,
     plan::{Expr, Plan},
@@ -50,6 +52,8 @@ pub struct Binder<'a> {
     memory: Option<Box<dyn MemoryAccount>>,
     /// How many calls of volatile functions have been bound.
     volatile_calls: usize,
+    /// The names of those functions.
+    volatile_names: BTreeSet<String>,
     /// Whether the next `SELECT` is one whose columns nobody reads.
     ignores_columns: bool,
     has_locks: bool,
@@ -90,10 +94,16 @@ impl<'a> Binder<'a> {
             nodes: 0,
             memory: source.memory(),
             volatile_calls: 0,
+            volatile_names: BTreeSet::new(),
             ignores_columns: false,
             has_locks: false,
             ignores_plain_locks: false,
         }
+    }
+
+    /// Returns the names of the volatile functions that the parts bound so far call.
+    pub fn volatile_functions(&self) -> impl Iterator<Item = &str> {
+        self.volatile_names.iter().map(String::as_str)
     }
 
     /// Returns the parameter types, once all parts are bound. A parameter with no inferred type is `text`.

@@ -47,6 +47,8 @@ pub(super) struct Tail<'a> {
     pub locks: LockClauses,
     /// What the `SELECT` has made of `locks`.
     pub locking: Option<Locking>,
+    /// The outputs over the sorted rows, if some are computed only then.
+    pub postponed: Option<Vec<Expr>>,
 }
 
 impl Binder<'_> {
@@ -305,11 +307,13 @@ impl Binder<'_> {
             limit: (limit.count.is_some() || limit.offset.is_some()).then_some(limit),
             locks,
             locking: None,
+            postponed: None,
         })
     }
 }
 
-/// Sorts, keeps the first row for each value of the `distinct` columns, locks, and applies the limit.
+/// Sorts, keeps the first row for each value of the `distinct` columns, locks, computes the postponed outputs, and
+/// applies the limit.
 pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usize>>, tail: Tail) -> Result<Plan> {
     let sorted: Vec<usize> = order.iter().map(|key| key.column).collect();
     // If the order does not decide which duplicate is kept, deduplicating first leaves fewer rows to sort.
@@ -327,6 +331,9 @@ pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usi
     plan = distinct(plan, after);
     if let Some(locking) = tail.locking {
         plan = Node::Lock(plan, locking).plan();
+    }
+    if let Some(outputs) = tail.postponed {
+        plan = Node::Project(plan, 0, outputs.into()).plan();
     }
     match tail.limit {
         Some(Limit { ties: Some(_), .. }) if sorted.is_empty() => Err(Error::syntax("WITH TIES needs ORDER BY")),

@@ -1,5 +1,7 @@
 //! Binds one `SELECT`, and stacks its operators in the order in which SQL applies them.
 
+use std::collections::BTreeSet;
+
 use sqlparser::ast::{self, Expr as Ast, SelectItem};
 
 use super::{
@@ -11,7 +13,7 @@ use super::{
     scope::{Clause, Scope},
 };
 use crate::{
-    Error, LockWait, Order, Result, SqlState, Type, identifier,
+    Error, LockWait, Order, Result, SqlState, Type, Value, identifier,
     plan::{Expr, From, LockTarget, Locking, Node, Op, Planner},
 };
 
@@ -200,12 +202,34 @@ fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -
         plan = Node::Expand(plan, scope.expansions.into()).plan();
     }
     let width = outputs.len();
+    tail.postponed = postpone_volatile(&mut outputs, &order, distinct.as_deref().unwrap_or_default());
     plan = Node::Project(plan, scope.width, outputs.into()).plan().or_point();
     plan = finish(plan, order, distinct, tail)?;
     if width > returned {
         plan = Node::Project(plan, 0, (0..returned).map(Expr::slot).collect()).plan();
     }
     Ok(Bound { plan, columns, untyped, unlocked })
+}
+
+/// As in PostgreSQL, a volatile output that is no key runs after the sort, so that `nextval` counts in the order of the
+/// result and a limit spares the later rows. Replaces such outputs with nulls, adds the slots that they read, and
+/// returns the outputs to compute from the sorted rows.
+fn postpone_volatile(outputs: &mut Vec<Expr>, order: &[Order], distinct: &[usize]) -> Option<Vec<Expr>> {
+    let is_key = |at: usize| order.iter().any(|key| key.column == at) || distinct.contains(&at);
+    let late = Vec::from_iter((0..outputs.len()).filter(|at| outputs[*at].is_volatile() && !is_key(*at)));
+    if order.is_empty() || late.is_empty() {
+        return None;
+    }
+    let width = outputs.len();
+    let read = Vec::from_iter(BTreeSet::from_iter(late.iter().flat_map(|at| outputs[*at].slots())));
+    let mut postponed = Vec::from_iter((0..width).map(Expr::slot));
+    for at in late {
+        let output = std::mem::replace(&mut outputs[at], Expr::constant(Value::Null));
+        let moved = output.with_slots(|slot| Some(width + read.binary_search(&slot).ok()?));
+        postponed[at] = moved.expect("all slots of the late outputs are carried");
+    }
+    outputs.extend(read.into_iter().map(Expr::slot));
+    Some(postponed)
 }
 
 /// Returns the output that a number or an unqualified name refers to, if any.

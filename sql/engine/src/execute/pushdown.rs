@@ -44,7 +44,7 @@ impl Pushdown {
             self.order.iter().map(|key| Some(Order { column: input(key.column)?, ..*key })).collect();
         let limit = self.limit.filter(|_| order.is_some() && filters.len() == self.filters.len());
         let first_key = self.first_key.clone().and_then(|key| key.mapped(&input));
-        let equation = |(expr, value): &(Expr, Value)| Some((map_slots(expr, &input)?, value.clone()));
+        let equation = |(expr, value): &(Expr, Value)| Some((expr.with_slots(&input)?, value.clone()));
         let equations = self.equations.iter().filter_map(equation).collect();
         Pushdown { filters, equations, order: order.unwrap_or_default(), limit, first_key }
             .loosened_below(self.filters.len())
@@ -370,18 +370,6 @@ pub(super) fn one_of(column: usize, values: &[Value]) -> Option<Filter> {
 
 fn combine(mut filters: Vec<Filter>, several: fn(Vec<Filter>) -> Filter) -> Filter {
     if filters.len() == 1 { filters.remove(0) } else { several(filters) }
-}
-
-fn map_slots(expr: &Expr, input: &impl Fn(usize) -> Option<usize>) -> Option<Expr> {
-    let mut mapped = expr.clone();
-    let mut pending = vec![&mut mapped];
-    while let Some(Expr { op, args }) = pending.pop() {
-        if let Op::Slot(slot) = op {
-            *slot = input(*slot)?;
-        }
-        pending.extend(args);
-    }
-    Some(mapped)
 }
 
 fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Option<Filter> {

@@ -145,6 +145,19 @@ impl Expr {
         self.ops().filter_map(|op| if let Op::Slot(slot) = op { Some(*slot) } else { None }).collect()
     }
 
+    /// Returns a copy that reads other slots, unless `moved` has none for one of its own.
+    pub fn with_slots(&self, mut moved: impl FnMut(usize) -> Option<usize>) -> Option<Expr> {
+        let mut mapped = self.clone();
+        let mut pending = vec![&mut mapped];
+        while let Some(Expr { op, args }) = pending.pop() {
+            if let Op::Slot(slot) = op {
+                *slot = moved(*slot)?;
+            }
+            pending.extend(args);
+        }
+        Some(mapped)
+    }
+
     pub fn is_volatile(&self) -> bool {
         self.ops().any(|op| match op {
             Op::Call(callee) => callee.is_volatile(),
