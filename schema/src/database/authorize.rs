@@ -179,7 +179,10 @@ impl Database {
             return Ok(Authorization::new(api, schema, principal, cached, fresh_until));
         }
         let user = Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
-        let adjust = |policy: &mut Policy| policy.diagnostics = session.diagnostics;
+        let adjust = |policy: &mut Policy| {
+            policy.diagnostics = session.diagnostics;
+            policy.cache_bytes = Some(schema.callers.added_bytes.clone());
+        };
         let (api, restriction) = self.restrict(&schema, principal.clone(), user.as_ref(), adjust);
         let restriction = Arc::new(restriction);
         schema.callers.insert(principal.name.clone(), restriction.clone());
@@ -407,6 +410,11 @@ impl Authorization {
 }
 
 impl Restriction {
+    /// An estimate of its memory, with the rules that are compiled so far.
+    pub(super) fn bytes(&self) -> usize {
+        size_of::<Restriction>() + self.policy.bytes() + self.identity.as_ref().map_or(0, String::len)
+    }
+
     /// Covers only the caller's roles.
     fn roles_fingerprint(&self) -> Fingerprint {
         let roles = postcard::to_stdvec(&self.roles).expect("plain inputs can be serialized");

@@ -1,6 +1,6 @@
 //! What one catalog version serves: an API for admins and for each set of roles, and the policies of recent callers.
 
-use super::authorize::Restriction;
+use super::caller_cache::CallerCache;
 use super::compiled_api::CompiledApi;
 use super::live::ImplicitReads;
 use super::past::PastSchemas;
@@ -15,8 +15,6 @@ use vivarium_storage::Version;
 
 /// Only roles that appear in the schema count, so there are few distinct sets.
 const ROLE_APIS_MAX: usize = 32;
-/// Recompiling the rules of an evicted caller takes microseconds.
-const CALLERS_MAX: usize = 4_096;
 
 /// Everything that is derived from one version of the catalog.
 pub(crate) struct CompiledSchema {
@@ -27,8 +25,7 @@ pub(crate) struct CompiledSchema {
     pub(super) is_locked: bool,
     pub(super) admin_api: Arc<CompiledApi>,
     role_apis: BoundedCache<Roles, Arc<CompiledApi>, UnitWeighter>,
-    /// By the principal's name. An entry is checked against the principal and its record on every use.
-    pub(super) callers: BoundedCache<String, Arc<Restriction>, UnitWeighter>,
+    pub(super) callers: CallerCache,
     pub(super) past: PastSchemas,
     /// Computed for the first live query.
     pub(super) implicit_reads: OnceLock<ImplicitReads>,
@@ -49,7 +46,7 @@ impl CompiledSchema {
             admin_api: Arc::new(CompiledApi::new(catalog.clone(), limits)),
             catalog,
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),
-            callers: bounded_cache(CALLERS_MAX, UnitWeighter),
+            callers: CallerCache::new(limits),
             past: PastSchemas::default(),
             implicit_reads: OnceLock::new(),
             vectors: None,

@@ -48,6 +48,11 @@ impl Database {
         }
     }
 
+    /// The memory of the compiled rules of this database's recent callers.
+    pub fn policy_bytes(&self) -> usize {
+        self.inner.compiled_schema.load().callers.bytes()
+    }
+
     /// Those of the schema that it serves now.
     pub fn cache_entries(&self) -> CacheEntries {
         let schema = self.inner.compiled_schema.load();
@@ -55,7 +60,7 @@ impl Database {
         CacheEntries {
             role_apis: role_apis.len(),
             plans: role_apis.iter().chain([&schema.admin_api]).map(|api| api.plan_count()).sum(),
-            policies: schema.callers.len(),
+            policies: schema.callers.count(),
             credentials: self.inner.authenticator.cached_count(),
             past_schemas: schema.past.count(),
         }

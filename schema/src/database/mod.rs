@@ -6,6 +6,7 @@ pub(crate) mod agenda;
 mod authenticate;
 pub(crate) mod authorize;
 pub(crate) mod background;
+mod caller_cache;
 mod compiled_api;
 mod compiled_schema;
 mod counters;

@@ -58,7 +58,7 @@ impl<'a> View<'a> {
         'a: 'p,
     {
         let policy = self.policy.map(|policy| policy.of(collection));
-        let rule = policy.and_then(|policy| policy.read.as_ref()).filter(|_| !mutant("columns-ignore-rules"));
+        let rule = policy.and_then(|policy| policy.read.as_deref()).filter(|_| !mutant("columns-ignore-rules"));
         let predicates = Vec::from_iter(rule.into_iter().chain(filter).map(|filter| &filter.root));
         let needs_records = self.segment_rows().is_none()
             || self.collection(collection).sealed.is_some()

@@ -8,9 +8,13 @@ use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
 use crate::filter::{Filter, Serial};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// What the roles and the map of the arguments take, roughly.
+const CALLER_BYTES: usize = 1 << 10;
 
 /// What one caller may do under one catalog.
 #[derive(Debug)]
@@ -26,6 +30,8 @@ pub struct Policy {
     pub(crate) signs_up: Option<DocumentId>,
     /// Whether the caller has proved a new address. The fields that this sets are exempt from their own rules.
     pub(crate) changes_login: bool,
+    /// The count of the cache that keeps it. It adds the memory of the rules that it compiles.
+    pub(crate) cache_bytes: Option<Arc<AtomicUsize>>,
     /// In the order of the catalog's collections, each compiled on first use.
     collections: Vec<OnceLock<Box<CollectionPolicy>>>,
     /// Reading needs `HISTORY` as well as `READ`.
@@ -44,14 +50,16 @@ pub(crate) struct CollectionPolicy {
     /// No rule lets the caller read the collection.
     is_closed: bool,
     /// The visible records; `None` for all.
-    pub(super) read: Option<Filter>,
+    pub(super) read: Option<Arc<Filter>>,
     /// `read` has questions.
     pub(super) asks: bool,
-    update: Option<Filter>,
-    delete: Option<Filter>,
-    subscribe: Option<Filter>,
+    update: Option<Arc<Filter>>,
+    delete: Option<Arc<Filter>>,
+    subscribe: Option<Arc<Filter>>,
     /// Fields that are null except on the records that match.
-    pub(super) masks: Vec<(FieldId, Filter)>,
+    pub(super) masks: Vec<(FieldId, Arc<Filter>)>,
+    /// An estimate of its memory.
+    bytes: usize,
 }
 
 /// A rule with the caller's values filled in.
@@ -69,7 +77,7 @@ pub(crate) struct BoundRule {
 /// A `where` or a `check`.
 #[derive(Debug)]
 pub(crate) struct BoundCondition {
-    pub(crate) filter: Filter,
+    pub(crate) filter: Arc<Filter>,
     /// What it was compiled from, for diagnostics.
     pub(crate) source: Input,
 }
@@ -85,6 +93,7 @@ impl Policy {
             diagnostics: false,
             signs_up: None,
             changes_login: false,
+            cache_bytes: None,
             collections,
             is_past: false,
             past: OnceLock::new(),
@@ -115,8 +124,19 @@ impl Policy {
         }
         self.past.get_or_init(|| {
             let policy = Policy::new(self.catalog.clone(), self.roles.clone(), self.arguments.clone());
-            Box::new(Policy { diagnostics: self.diagnostics, is_past: true, ..policy })
+            self.count(policy.bytes());
+            let cache_bytes = self.cache_bytes.clone();
+            Box::new(Policy { diagnostics: self.diagnostics, cache_bytes, is_past: true, ..policy })
         })
+    }
+
+    /// An estimate of the memory that it keeps, with the rules that are compiled so far.
+    pub(crate) fn bytes(&self) -> usize {
+        let own =
+            size_of::<Policy>() + CALLER_BYTES + self.arguments.bytes() + size_of_val(self.collections.as_slice());
+        let compiled: usize = self.collections.iter().filter_map(OnceLock::get).map(|each| each.bytes).sum();
+        let past = self.past.get().map_or(0, |past| past.bytes());
+        own + compiled + past + self.stand_in.as_ref().map_or(0, |stand_in| stand_in.caller.bytes())
     }
 
     /// Whether the caller has a role that the rule is for.
@@ -141,10 +161,12 @@ impl Policy {
             return compiled;
         }
         // Compiling charges the meter, which may wait, so the caller's other requests must not wait for it.
-        let compiled = Box::new(match &self.stand_in {
+        let mut compiled = Box::new(match &self.stand_in {
             Some(stand_in) => self.compile_outlines(&declared[at], stand_in.outlines(collection)),
             None => self.compile(&declared[at]),
         });
+        compiled.bytes = compiled.estimate_bytes();
+        self.count(compiled.bytes);
         self.collections[at].get_or_init(|| compiled)
     }
 
@@ -155,10 +177,10 @@ impl Policy {
         }
         let compiled = self.of(collection);
         match operation {
-            AccessOperation::Read => compiled.read.as_ref(),
-            AccessOperation::Update => compiled.update.as_ref(),
-            AccessOperation::Delete => compiled.delete.as_ref(),
-            AccessOperation::Subscribe => compiled.subscribe.as_ref(),
+            AccessOperation::Read => compiled.read.as_deref(),
+            AccessOperation::Update => compiled.update.as_deref(),
+            AccessOperation::Delete => compiled.delete.as_deref(),
+            AccessOperation::Subscribe => compiled.subscribe.as_deref(),
             other => unreachable!("{other:?} selects no existing records"),
         }
     }
@@ -166,7 +188,7 @@ impl Policy {
     /// The conditions that decide which records of the collection, and which of their fields, are visible.
     pub(crate) fn read_conditions(&self, collection: CollectionId) -> impl Iterator<Item = &Filter> {
         let compiled = self.of(collection);
-        compiled.read.iter().chain(compiled.masks.iter().map(|(_, filter)| filter))
+        compiled.read.iter().chain(compiled.masks.iter().map(|(_, filter)| filter)).map(Arc::as_ref)
     }
 
     /// Whether some records of the collection may be hidden.
@@ -220,12 +242,18 @@ impl Policy {
         }
     }
 
+    fn count(&self, bytes: usize) {
+        if let Some(cache_bytes) = &self.cache_bytes {
+            cache_bytes.fetch_add(bytes, Relaxed);
+        }
+    }
+
     fn compile_outlines(&self, collection: &Collection, outlines: Outlines) -> CollectionPolicy {
         let compile = |outline: &Outline| {
-            outline.compile(&self.catalog, collection).unwrap_or_else(|| {
+            Arc::new(outline.compile(&self.catalog, collection).unwrap_or_else(|| {
                 self.needs_caller();
                 Filter::nothing(collection)
-            })
+            }))
         };
         CollectionPolicy {
             rules: Vec::new(),
@@ -237,6 +265,7 @@ impl Policy {
             delete: None,
             subscribe: None,
             masks: outlines.masks.iter().map(|(field, outline)| (*field, compile(outline))).collect(),
+            bytes: 0,
         }
     }
 
@@ -255,10 +284,13 @@ impl Policy {
             [AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete, AccessOperation::Subscribe]
                 .map(|operation| union(collection, &rules, operation));
         if self.is_past {
-            read = read.into_iter().chain(union(collection, &rules, AccessOperation::History)).reduce(Filter::and);
+            read = read
+                .into_iter()
+                .chain(union(collection, &rules, AccessOperation::History))
+                .reduce(joining(Filter::and));
         }
         let is_closed = !rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Read));
-        CollectionPolicy { rules, fields, is_closed, read, asks: false, update, delete, subscribe, masks }
+        CollectionPolicy { rules, fields, is_closed, read, asks: false, update, delete, subscribe, masks, bytes: 0 }
     }
 
     /// The rules of a field, or else those of the type.
@@ -270,7 +302,8 @@ impl Policy {
             else {
                 return mutant("missing-rule-value-grants-access").then_some(None);
             };
-            Some(Some(BoundCondition { filter: Filter::of_rule(&self.catalog, collection, &source).ok()?, source }))
+            let filter = Arc::new(Filter::of_rule(&self.catalog, collection, &source).ok()?);
+            Some(Some(BoundCondition { filter, source }))
         };
         let bind = |(number, rule): (usize, &Rule)| {
             let (filter, check) = (condition(&rule.filter)?, condition(&rule.check)?);
@@ -282,7 +315,10 @@ impl Policy {
                 check,
             })
         };
-        (1..).zip(rules).filter(|(_, rule)| self.roles.applies(rule)).filter_map(bind).collect()
+        let mut bound = Vec::with_capacity(rules.len());
+        bound.extend((1..).zip(rules).filter(|(_, rule)| self.roles.applies(rule)).filter_map(bind));
+        bound.shrink_to_fit();
+        bound
     }
 }
 
@@ -291,12 +327,31 @@ impl CollectionPolicy {
     pub(super) fn shows_deleted(&self) -> bool {
         self.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::History) && rule.filter.is_none())
     }
+
+    fn estimate_bytes(&self) -> usize {
+        let of_filter = |filter: &Arc<Filter>| size_of::<Filter>() + filter.bytes();
+        let of_rule = |rule: &BoundRule| {
+            let conditions = rule.filter.iter().chain(&rule.check);
+            size_of::<BoundRule>() + conditions.map(|it| of_filter(&it.filter) + it.source.bytes()).sum::<usize>()
+        };
+        let rules = self.rules.iter().chain(self.fields.iter().flat_map(|(_, rules)| rules));
+        let unions = [&self.read, &self.update, &self.delete, &self.subscribe].into_iter().flatten();
+        let unions = unions.chain(self.masks.iter().map(|(_, filter)| filter));
+        // The union of one rule is that rule's filter.
+        let unshared = unions.filter(|filter| Arc::strong_count(filter) == 1);
+        size_of::<CollectionPolicy>() + rules.map(of_rule).chain(unshared.map(of_filter)).sum::<usize>()
+    }
 }
 
 /// The records that any of the rules allows an operation on; `None` for all.
-fn union(collection: &Collection, rules: &[BoundRule], operation: AccessOperation) -> Option<Filter> {
+fn union(collection: &Collection, rules: &[BoundRule], operation: AccessOperation) -> Option<Arc<Filter>> {
     let applicable = rules.iter().filter(|rule| rule.operations.contains(&operation));
-    let filters: Vec<Filter> =
+    let filters: Vec<Arc<Filter>> =
         applicable.map(|rule| Some(rule.filter.as_ref()?.filter.clone())).collect::<Option<_>>()?;
-    Some(filters.into_iter().reduce(Filter::or).unwrap_or_else(|| Filter::nothing(collection)))
+    Some(filters.into_iter().reduce(joining(Filter::or)).unwrap_or_else(|| Arc::new(Filter::nothing(collection))))
+}
+
+/// A connective for filters that may be shared.
+fn joining(join: fn(Filter, Filter) -> Filter) -> impl Fn(Arc<Filter>, Arc<Filter>) -> Arc<Filter> {
+    move |left, right| Arc::new(join(Arc::unwrap_or_clone(left), Arc::unwrap_or_clone(right)))
 }

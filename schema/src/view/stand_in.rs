@@ -14,8 +14,8 @@ use vivarium_storage::{CollectionId, DocumentId};
 
 /// The most answers that a result depends on. Every subscriber has to find and to watch them all.
 const ANSWERS_MAX: usize = 100;
-/// What the compiled rules of a collection take, roughly, and an answer with its copy.
-const RULES_BYTES: usize = 1 << 10;
+/// What the digest of a collection's rules takes, roughly, and an answer with its copy.
+const DIGEST_BYTES: usize = 128;
 const ANSWER_BYTES: usize = 64;
 
 /// What callers must have in common to share a result.
@@ -167,9 +167,9 @@ impl Basis {
         BasisDigest::new(sharing, &rules.collect(), answered)
     }
 
-    /// The memory of the basis and of its stand-in.
+    /// The memory of the basis and of its stand-in's notes.
     pub(crate) fn bytes(&self) -> usize {
-        self.collections.len() * RULES_BYTES + count_answers(&self.questions) * ANSWER_BYTES
+        self.collections.len() * DIGEST_BYTES + count_answers(&self.questions) * ANSWER_BYTES
     }
 }
 

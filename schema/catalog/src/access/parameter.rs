@@ -67,6 +67,11 @@ impl Arguments {
         self.0.get(parameter)
     }
 
+    /// An estimate of the memory of the values.
+    pub fn bytes(&self) -> usize {
+        self.0.iter().map(|(parameter, value)| parameter.len() + value.bytes()).sum()
+    }
+
     /// Whether the caller has no value at all.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -81,23 +86,27 @@ pub fn substitute<E>(input: &Input, value: &mut impl FnMut(&str) -> Result<Input
     Ok(match input {
         Input::String(text) if text.starts_with("$$") => Input::String(text[1..].to_owned()),
         Input::String(text) if text.starts_with('$') => value(text)?,
-        Input::List(items) => Input::List(items.iter().map(|item| substitute(item, value)).collect::<Result<_, E>>()?),
+        // Collecting results would reserve room for four, and most objects have one member.
         Input::Object(members) => {
-            let member = |(name, member): &(String, Input)| Ok((name.clone(), substitute(member, value)?));
-            Input::Object(members.iter().map(member).collect::<Result<_, E>>()?)
+            let mut replaced = Vec::with_capacity(members.len());
+            for (name, member) in members {
+                replaced.push((name.clone(), substitute(member, value)?));
+            }
+            Input::Object(replaced)
         }
+        Input::List(items) => Input::List(items.iter().map(|item| substitute(item, value)).collect::<Result<_, E>>()?),
         other => other.clone(),
     })
 }
 
 /// The parameters of a condition.
 pub fn parameters(input: &Input) -> Vec<String> {
-    let mut found = Vec::new();
-    let Ok(_) = substitute(input, &mut |text| {
-        found.push(text.to_owned());
-        Ok::<_, std::convert::Infallible>(Input::Null)
-    });
-    found
+    match input {
+        Input::String(text) if text.starts_with('$') && !text.starts_with("$$") => vec![text.clone()],
+        Input::List(items) => items.iter().flat_map(parameters).collect(),
+        Input::Object(members) => members.iter().flat_map(|(_, member)| parameters(member)).collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// A field of the caller's record, as rules, defaults and roles may trust it. Anybody can type an address, so the login and

@@ -42,6 +42,8 @@ impl Filter {
         if !self.root.follows_relations() {
             self.relations.clear();
         }
+        // A caller's rules are kept long.
+        self.relations.shrink_to_fit();
     }
 }
 

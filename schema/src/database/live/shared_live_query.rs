@@ -17,7 +17,7 @@ use crate::database::request::{operation, response};
 use crate::plan::bound::BoundSlot;
 use crate::query::SelectPlan;
 use crate::shared_pool::Portion;
-use crate::view::{Basis, BasisDigest, Sharing, StandIn};
+use crate::view::{Basis, BasisDigest, Policy, Sharing, StandIn};
 use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -443,7 +443,10 @@ impl Query {
 
     fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Portion, ApiError> {
         let inner = &self.database.inner;
-        let bytes = answer.message.body.len() + reads.bytes() + answer.basis.as_deref().map_or(0, Basis::bytes);
+        let basis_bytes = answer.basis.as_deref().map_or(0, Basis::bytes);
+        // Each source of a caller counts the caller's rules, because any of them may be the last that keeps those.
+        let rules_bytes = self.caller.policy().map_or(0, Policy::bytes);
+        let bytes = answer.message.body.len() + reads.bytes() + basis_bytes + rules_bytes;
         inner.shared.subscriptions.reserve_memory(&inner.limits, &self.request, bytes)
     }
 }

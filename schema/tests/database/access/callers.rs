@@ -2,6 +2,7 @@
 
 use super::fixture::{App, INVALID};
 use serde_json::json;
+use vivarium_schema::plan::Limits;
 
 const NAMES: &str = "{ files(orderBy: { name: ASC }) { nodes { name } } }";
 
@@ -22,6 +23,30 @@ fn a_missing_value_makes_the_whole_rule_false() {
         for org in [json!(null), json!(""), json!(7), json!([null]), json!({ "ne": "x" })] {
             assert_eq!(app.jwt(json!({ "org": org })).values(NAMES), "", "{condition} with {org}");
         }
+    }
+}
+
+#[test]
+fn the_cache_of_callers_counts_their_compiled_rules_and_keeps_its_limit() {
+    const LIMIT: usize = 1 << 20;
+    let limits = Limits { node_memory_bytes_max: 16 * LIMIT, ..Limits::default() };
+    let app = App::with(&schema(r#"{ org: { in: "$jwt.orgs" } }"#), limits);
+    app.admin().write(r#"createFile(data: { org: "acme", name: "a" })"#);
+    let database = &app.server.database;
+    let caller = |nth: usize| app.jwt(json!({ "orgs": ["acme", format!("{nth:050000}")] }));
+
+    caller(0).values("{ __typename }");
+    let uncompiled = database.policy_bytes();
+    assert_eq!(caller(0).values(NAMES), "a");
+    let each = database.policy_bytes();
+    assert!(each >= uncompiled + 50_000, "the rule has a copy of the value: {uncompiled}, then {each}");
+    assert_eq!(caller(0).values(NAMES), "a");
+    assert_eq!(database.policy_bytes(), each);
+
+    for nth in 1..20 {
+        assert_eq!(caller(nth).values(NAMES), "a");
+        let held = database.cache_entries().policies * each;
+        assert!(held == database.policy_bytes() && held <= LIMIT + each, "{held} bytes after {nth} callers");
     }
 }
 

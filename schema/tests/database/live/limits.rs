@@ -74,3 +74,11 @@ async fn a_commit_that_fits_no_message_is_named() {
     let end = json(&stream.subscription.next().await.unwrap_err().response);
     assert_eq!(assert_error(&end, "QUERY_TOO_COMPLEX", "answer_bytes_max")["version"], large.to_string());
 }
+
+#[tokio::test]
+async fn a_live_query_counts_the_rules_that_it_keeps() {
+    let Host { main: db, .. } = &Host::open(&FILES.replace("@index", "")).await;
+    let caller = user(db, "ann", &"x".repeat(50_000)).await;
+    let _subscriber = subscribe_as(db, &caller, "files { totalCount }", "0").await;
+    assert!(db.live_metrics().memory_bytes > 100_000, "the value, and the rule that compares it");
+}

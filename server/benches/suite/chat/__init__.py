@@ -16,6 +16,8 @@ from .app import LIVE_QUERIES, STREAM, Chat, Shape, Spent, start_nodes
 ALONE, ONE_NODE, COUNTED = "a post alone", "1 node", "what is counted"
 USERS, WATCHERS, SMALL_ROOM = 5000, 1000, 10
 CAPACITY_USERS, CAPACITY_BYTES = 15_000, 1 << 30
+# The posts of a round. Those for streams are fewer, because each takes 0.3.0 a quarter of a second.
+POSTS, STREAM_POSTS = 100, 30
 # The allocator returns its free pages every five seconds.
 PURGE_SECONDS = 6
 
@@ -45,6 +47,11 @@ def _compare(run: Run, case: str, unit: Unit, figures: Mapping[str, list[float]]
         run.add(Row(case, unit, figures, OLD, target))
 
 
+def _note_users_of_a_core(run: Run, room_size: int, post_cpu_ms: list[float]) -> None:
+    users = room_size * 1e3 / statistics.median(post_cpu_ms)
+    run.notes.append(f"With one post a second in each room of {room_size:,}, a core serves {users:,.0f} users.")
+
+
 def _large_room(run: Run) -> None:
     users = run.scaled(USERS)
 
@@ -56,9 +63,11 @@ def _large_room(run: Run) -> None:
     single = {side: posts(side, 1) for side in run.builds}
     cluster = posts(NEW, 3)
     case = f"a post in a room of {users:,}"
-    _compare(run, case, Unit.CPU_MS, {side: [each.cpu_ms for each in spent] for side, spent in single.items()}, 7)
+    costs = {side: [each.cpu_ms for each in spent] for side, spent in single.items()}
+    _compare(run, case, Unit.CPU_MS, costs, 7)
     waits = {side: [each.seconds * 1e3 for each in spent] for side, spent in single.items()}
     _compare(run, "from that post to its last delivery", Unit.LATENCY_MS, waits, None)
+    _note_users_of_a_core(run, users, costs[NEW])
     sides = {NEW: cluster, ONE_NODE: single[NEW]}
     rates = {side: [each.results / max(each.cpu_seconds) for each in spent] for side, spent in sides.items()}
     run.add(Row("3 nodes: deliveries, by the CPU time of the busiest node", Unit.RATE, rates, ONE_NODE, 2.5))
@@ -83,16 +92,17 @@ def _small_rooms(run: Run) -> None:
             counted[side] = [node.metric("vivarium_live_memory_bytes") / shape.users]
             posts[side] = _post_in_each_room(run, chat)
             chat.restart()
-            reconnects[side] = [chat.measure(chat.connect_at_once).cpu_ms]
+            reconnects[side] = [chat.measure(chat.reconnect).cpu_ms]
     _compare(run, f"a post in a room of {SMALL_ROOM}, among {shape.users:,} users", Unit.CPU_MS, posts, 3)
+    _note_users_of_a_core(run, SMALL_ROOM, posts[NEW])
     _compare(run, "resident memory for a user", Unit.BYTES, resident, 85 / 30)
     run.add(Row("resident memory for a user", Unit.BYTES, {NEW: resident[NEW], COUNTED: counted[NEW]}, COUNTED, 0.8))
     _compare(run, f"{shape.users:,} users reconnect", Unit.CPU_MS, reconnects, 2)
 
 
-def _post_in_each_room(run: Run, chat: Chat) -> list[float]:
+def _post_in_each_room(run: Run, chat: Chat, count_max: int = POSTS) -> list[float]:
     """The CPU milliseconds of a post in each round. No room gets two in a round, which could be evaluated together."""
-    count = min(100, chat.shape.rooms)
+    count = min(count_max, chat.shape.rooms)
 
     def deliver_all() -> None:
         for _ in range(count):
@@ -113,6 +123,7 @@ def _writers(run: Run) -> None:
             if side == NEW:
                 evaluations = chat.measure(chat.write_unread_field).evaluations
                 run.limit("evaluations after a write of a field that nobody reads", evaluations, 0)
+                run.notes.append(f"A write of a field that nobody reads causes {evaluations:,.0f} evaluations.")
     run.add(Row(f"a post until its answer, with {users:,} watchers", Unit.CPU_MS, answered, ALONE, 1 / 3))
 
 
@@ -129,7 +140,7 @@ def _streams(run: Run) -> None:
     for side in run.builds:
         with _chat(run, side, shape) as chat:
             chat.connect(STREAM)
-            posts[side] = _post_in_each_room(run, chat)
+            posts[side] = _post_in_each_room(run, chat, STREAM_POSTS)
     _compare(run, f"a post for {SMALL_ROOM} of {shape.users:,} change streams", Unit.CPU_MS, posts, 20)
 
 

@@ -67,6 +67,8 @@ POST = """mutation ($room: ID!, $user: ID!, $text: String!) {
   }
 }"""
 EARLIER_MESSAGES, CREATED_AT_ONCE, CONNECTED_AT_ONCE = 20, 500, 100
+# The subscriptions of more users could overflow the queue of `http.requests_waiting_max`, and this client does not retry.
+RECONNECTED_AT_ONCE = 1000
 # The nodes are at rest when they have used less than this part of a core for so long, and have evaluated nothing.
 REST_CORE_SHARE, REST_SECONDS = 0.1, 0.5
 
@@ -141,8 +143,8 @@ class Chat:
         # The node may have closed the idle one meanwhile.
         self.writer = Connection(self.cleanup, self.nodes[0])
 
-    def connect_at_once(self) -> None:
-        self.connect(LIVE_QUERIES, self.shape.users)
+    def reconnect(self) -> None:
+        self.connect(LIVE_QUERIES, RECONNECTED_AT_ONCE)
 
     def restart(self, wrapper: Sequence[str] = ()) -> None:
         self.sockets.close()

@@ -67,7 +67,9 @@ fn database_bytes(shared: SharedMemory) -> Series {
 }
 
 fn service_bytes(service: &HttpService) -> Series {
+    let databases = service.state().databases().opened();
     vec![
+        ("policies", databases.into_iter().map(|(_, database)| database.policy_bytes()).sum()),
         ("responses", service.response_memory().bytes()),
         ("sql_sessions", service.metrics().sessions.memory_bytes()),
         ("sql_compiler", service.sql_console().spare_compiler_bytes()),

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
 use vivarium_schema::file::Uploads;
-use vivarium_schema::{Code, ConnectedSession, Database, EndReason, Request, SubscriptionEnd};
+use vivarium_schema::{Code, ConnectedSession, Database, EndReason, OperationKind, Request, SubscriptionEnd};
 use vivarium_storage::meter::BodyClaim;
 
 /// While this many messages wait for the client to read, its own messages are not read either.
@@ -162,7 +162,8 @@ impl<'a> SocketSession<'a> {
             return Err(HttpError::of(Code::RateLimited, message));
         }
         guard::charge(context, caller, self.database)?;
-        if request.is_subscription() {
+        // A syntax error gets the same message on both paths, so the document is not parsed here.
+        if request.kind() == Some(OperationKind::Subscription) {
             self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, self.connected, id, request, claim));
         } else {
             // The request carries the claim, so that an action can lower it, and keep it beyond the socket.
