@@ -9,7 +9,13 @@ use std::time::{Duration, Instant, SystemTime};
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The length of a file, and the time of its last change. `None` if it is missing.
-type Stamp = Option<(u64, SystemTime)>;
+pub type Stamp = Option<(u64, SystemTime)>;
+
+/// The stamp that a file has now.
+pub fn stamp(path: &Path) -> Stamp {
+    let metadata = path.metadata().ok()?;
+    Some((metadata.len(), metadata.modified().ok()?))
+}
 
 /// The last result, and the state of the files from before it was made.
 pub struct ModuleWatch {
@@ -35,11 +41,7 @@ impl ModuleWatch {
         path: &Path,
         read: impl FnOnce() -> Result<ModuleFile, CliError>,
     ) -> Result<ModuleFile, String> {
-        let stamps =
-            Vec::from_iter(std::iter::once(path).chain(self.inputs.iter().map(PathBuf::as_path)).map(|path| {
-                let metadata = path.metadata().ok()?;
-                Some((metadata.len(), metadata.modified().ok()?))
-            }));
+        let stamps = Vec::from_iter(std::iter::once(path).chain(self.inputs.iter().map(PathBuf::as_path)).map(stamp));
         let is_current = |last: &&Reading| match &last.result {
             Ok(module) => last.stamps == stamps && !module.inputs().is_empty(),
             Err(_) => last.stamps == stamps && last.ended.elapsed() < RETRY_INTERVAL,

@@ -1,7 +1,7 @@
 //! A schema that is applied when the server starts, with its module, and again when their files change.
 
 use crate::module_file::{ModuleFile, render_errors};
-use crate::module_watch::ModuleWatch;
+use crate::module_watch::{ModuleWatch, Stamp, stamp};
 use crate::project;
 use crate::terminal::diagnostic::Source;
 use crate::terminal::{CliError, Exit, changes, diagnostic, output, sentence};
@@ -10,17 +10,15 @@ use std::time::Duration;
 use vivarium_admin::SetupWarnings;
 use vivarium_consensus::Error as NodeError;
 use vivarium_http::config::Settings;
-use vivarium_schema::Database;
 use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
+use vivarium_schema::sdl::SchemaError;
+use vivarium_schema::{Database, plan};
 
 /// The polling interval of `--dev`. A change takes two polls to apply.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What follows the `--accept` options of a refused change.
 const OPTIONS_ADVICE: &str = "These are options of this command, and of `vivarium schema apply`.";
-/// The same under `vivarium dev`.
-const PROJECT_ADVICE: &str = "These are options of `vivarium dev`, and while that runs, of `vivarium schema apply \
-                              vivarium/`.\nTo delete the development data and seed it again: vivarium dev --reset";
 
 /// A schema to apply before serving: a file's or one that is built in.
 #[derive(Clone, PartialEq)]
@@ -129,6 +127,11 @@ impl SchemaPaths {
         })
     }
 
+    /// Any save of the schema or the module changes these, also one that changes no byte.
+    fn stamps(&self) -> [Stamp; 2] {
+        [stamp(&self.schema), self.module_path().and_then(|path| stamp(&path))]
+    }
+
     fn exist(&self) -> bool {
         self.schema.exists() && (self.is_project || self.module.iter().all(|path| path.exists()))
     }
@@ -158,7 +161,8 @@ impl SchemaFile {
                 );
                 Ok(())
             }
-            applied => applied.map_err(|error| StartError::of(error, |error| self.refused(error))),
+            Err(error) => Err(self.failure(database, error).await),
+            Ok(()) => Ok(()),
         }
     }
 
@@ -167,7 +171,8 @@ impl SchemaFile {
     /// # Errors
     /// [`StartError`].
     pub async fn apply(&self, database: &Database) -> Result<(), StartError> {
-        self.try_apply(database, false).await.map_err(|error| StartError::of(error, |error| self.refused(error)))
+        let Err(error) = self.try_apply(database, false).await else { return Ok(()) };
+        Err(self.failure(database, error).await)
     }
 
     async fn try_apply(&self, database: &Database, only_newer: bool) -> Result<(), database::Error> {
@@ -200,23 +205,63 @@ impl SchemaFile {
         if !applied.changes.is_empty() {
             tracing::info!(schema = self.name, version = applied.version, "schema applied");
         }
+        if self.is_project {
+            self.print_strict_refusals(database).await;
+        }
         Ok(())
+    }
+
+    /// Prints the operations of the module that will fail because the schema is strict.
+    async fn print_strict_refusals(&self, database: &Database) {
+        let Some(module) = &self.module else { return };
+        // A node that cannot read its catalog reports that when it writes the types.
+        let Ok(catalog) = database.catalog().await else { return };
+        let errors = plan::check_module(&catalog, &module.module().text);
+        if !errors.is_empty() {
+            output::print_info(&self.render(&errors));
+        }
+    }
+
+    async fn failure(&self, database: &Database, error: database::Error) -> StartError {
+        let error = match error {
+            database::Error::Breaking(losses) if self.is_project => {
+                let functions = self.module.as_ref().map(ModuleFile::module);
+                match database.diff_schema(&self.sdl, functions.as_ref()).await {
+                    Ok(plan) => return StartError::Fatal(self.refused_losses(&losses, &plan)),
+                    Err(error) => error,
+                }
+            }
+            error => error,
+        };
+        StartError::of(error, |error| self.refused(error))
+    }
+
+    /// `vivarium dev` refuses only the `losses`, but `schema apply` needs an option for each breaking change of the `plan`.
+    fn refused_losses(&self, losses: &[Change], plan: &[Change]) -> CliError {
+        let printable = |listed: &[Change]| Vec::from_iter(listed.iter().map(changes::Change::from));
+        let message = format!(
+            "{}: {}\nTo accept this while `vivarium dev` runs: vivarium schema apply vivarium/ {}\n\
+             To accept this at a start: vivarium dev {}\n\
+             To delete the development data and seed it again: vivarium dev --reset",
+            self.name,
+            changes::refusal(&printable(losses), "loses stored values"),
+            changes::accept_options(&[], &printable(plan)),
+            changes::accept_options(&self.accept, &printable(losses)),
+        );
+        CliError::new(Exit::Refused, message)
+    }
+
+    fn render(&self, errors: &[SchemaError]) -> String {
+        let diagnostics = Vec::from_iter(errors.iter().map(diagnostic::Diagnostic::from));
+        render_errors(Source { file: &self.name, text: &self.sdl }, self.module.as_ref(), &diagnostics)
     }
 
     fn refused(&self, error: &database::Error) -> CliError {
         let message = match error {
-            database::Error::Schema(errors) => {
-                let diagnostics: Vec<_> = errors.iter().map(diagnostic::Diagnostic::from).collect();
-                let schema = Source { file: &self.name, text: &self.sdl };
-                render_errors(schema, self.module.as_ref(), &diagnostics)
-            }
+            database::Error::Schema(errors) => self.render(errors),
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
-                if self.is_project {
-                    format!("{}: {}\n{PROJECT_ADVICE}", self.name, changes::refusal(&breaking, "loses stored values"))
-                } else {
-                    format!("{}: {}\n{OPTIONS_ADVICE}", self.name, changes::refusal(&breaking, changes::BREAKS))
-                }
+                format!("{}: {}\n{OPTIONS_ADVICE}", self.name, changes::breaking_refusal(&self.accept, &breaking))
             }
             error => format!("{}: {}.", self.name, error.to_string().trim_end_matches('.')),
         };
@@ -225,14 +270,17 @@ impl SchemaFile {
 }
 
 /// Reapplies the files whenever they differ from `seen`, the last applied ones. Errors are reported and the old schema
-/// stays.
+/// stays. After a refusal each save tries again, because the data may have been corrected.
 pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database, warnings: SetupWarnings) {
     // The previous poll's texts: a file must be stable for two polls, in case it is still being written.
     let mut found = None;
     let mut listed = None;
+    // The stamps of the files, if `seen` was refused.
+    let mut refused = None;
     let mut module = ModuleWatch::new(seen.module.as_ref());
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
+        let stamps = paths.stamps();
         let schema = match tokio::task::block_in_place(|| paths.read_again(&mut module)) {
             Ok(schema) => schema,
             // Some editors delete the file before they write the new one.
@@ -246,7 +294,8 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
             }
         };
         listed = None;
-        if schema == seen || found.as_ref() != Some(&schema) {
+        let is_due = schema != seen || refused.is_some_and(|refused| refused != stamps);
+        if !is_due || found.as_ref() != Some(&schema) {
             found = Some(schema);
             continue;
         }
@@ -256,8 +305,14 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
                 tracing::warn!(%error, "the schema cannot be applied now");
                 continue;
             }
-            Err(StartError::Fatal(failure)) => output::print_info(&failure.message),
-            Ok(()) => warnings.log_database(MAIN_NAME, &database).await,
+            Err(StartError::Fatal(failure)) => {
+                refused = Some(stamps);
+                output::print_info(&failure.message);
+            }
+            Ok(()) => {
+                refused = None;
+                warnings.log_database(MAIN_NAME, &database).await;
+            }
         }
         seen = schema;
     }

@@ -33,7 +33,8 @@ export type ErrorCode =
 
 /** A constraint that a write has broken. */
 export interface Violation {
-  code: Extract<ErrorCode, `${string}_VIOLATION`>;
+  /** `BAD_USER_INPUT` if a function has written a value that its field cannot hold. */
+  code: Extract<ErrorCode, `${string}_VIOLATION` | 'BAD_USER_INPUT'>;
   /** Those of its fields that the caller's API has, which may be none. */
   fields: string[];
 }

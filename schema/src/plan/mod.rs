@@ -33,6 +33,7 @@ mod plan_node;
 mod rules;
 mod search;
 mod selection;
+mod source_documents;
 mod warnings;
 
 pub(crate) mod template;
@@ -42,5 +43,6 @@ pub(crate) mod variables;
 pub use document::validate;
 pub use limits::Limits;
 pub use rules::without_commas;
+pub use source_documents::{AppReport, check_app, check_module};
 
 pub(crate) use tree::Plan;

@@ -57,6 +57,11 @@ impl Variables {
         if at == USER { Some(self.user_value.get_or_init(user)) } else { Some(&self.values.get(at)?.as_ref()?.0) }
     }
 
+    /// Variables that all have this value, whatever their types. They are for planning, and cannot be bound.
+    pub(super) fn all(definitions: &[Node<VariableDefinition>], value: &Input) -> Variables {
+        Variables { values: vec![Some((value.clone(), value.bytes())); definitions.len()], ..Variables::default() }
+    }
+
     /// The memory of a copy of a variable's value.
     pub(super) fn bytes(&self, at: usize) -> usize {
         self.values.get(at).and_then(Option::as_ref).map_or(size_of::<Input>(), |(_, bytes)| *bytes)

@@ -57,7 +57,7 @@ use vivarium_http::redact;
 
 /// A GraphQL-first database.
 #[derive(Parser)]
-#[command(name = "vivarium", version = crate::build_kind::VERSION, propagate_version = true, after_help = AFTER_HELP)]
+#[command(name = "vivarium", bin_name = "vivarium", version = crate::build_kind::VERSION, propagate_version = true, after_help = AFTER_HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -325,7 +325,7 @@ impl Diff {
         let diffed: DiffResponse = client.admin(&operation, &variables)?;
         let changes = match diffed.result {
             ChangeResult::SchemaDiff { changes } => changes,
-            other => return Err(refusal(other, &files)),
+            other => return Err(refusal(other, &files, &[])),
         };
         if self.json {
             output::json(&changes)?;
@@ -363,7 +363,7 @@ impl Apply {
             ChangeResult::AppliedSchema { version, changes, backfilled } => {
                 Ok(Outcome { version, dry_run: self.dry_run, backfilled, changes })
             }
-            other => Err(refusal(other, files)),
+            other => Err(refusal(other, files, &self.accept)),
         }
     }
 
@@ -390,13 +390,13 @@ impl Apply {
     }
 }
 
-fn refusal(result: ChangeResult, files: &Files) -> CliError {
+fn refusal(result: ChangeResult, files: &Files, accepted: &[String]) -> CliError {
     let schema = Source { file: &files.name, text: &files.sdl };
     let message = match result {
         ChangeResult::InvalidSchema { errors } => render_errors(schema, files.module.as_ref(), &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
-            format!("{}\nTo accept all changes: --force", changes::refusal(&changes, changes::BREAKS))
+            format!("{}\nTo accept all changes: --force", changes::breaking_refusal(accepted, &changes))
         }
         ChangeResult::VersionMismatch { expected, found } => format!(
             "The schema is at version {found}, not {expected}: another client changed it. Run `vivarium schema diff` again."

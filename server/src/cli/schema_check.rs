@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use vivarium_schema::access::{ADMIN, PUBLIC, Roles, USER, role_catalog};
 use vivarium_schema::sdl::SchemaError;
-use vivarium_schema::{Catalog, api, counted, sdl};
+use vivarium_schema::{Catalog, api, counted, plan, sdl};
 
 #[derive(Args)]
 pub struct Check {
@@ -43,9 +43,9 @@ impl Check {
             render_errors(schema, module.as_ref(), &Vec::from_iter(errors.iter().map(Diagnostic::from)))
         };
         let catalog = sdl::declare(&text, None).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
-        let of_module = module.as_ref().and_then(|module| api::typescript(&catalog, Some(&module.module().text)).err());
+        let of_module = module.as_ref().and_then(|module| module_errors(&catalog, &module.module().text));
         let roles = app_roles(&catalog);
-        let checked = AppSources::find(&self.paths).check(&generate(&catalog, &roles), &types::role_list(&roles));
+        let checked = AppSources::find(&self.paths).check(&api_catalog(&catalog, &roles), &types::role_list(&roles));
         match (of_module.map(render), checked) {
             (None, Ok(count)) => {
                 output::print_info(&format!("No errors. The app has {}.", counted(count, "GraphQL document")));
@@ -59,16 +59,23 @@ impl Check {
     }
 }
 
+/// `None` if the operations of a module have no error.
+fn module_errors(catalog: &Catalog, module: &str) -> Option<Vec<SchemaError>> {
+    let mut errors = api::typescript(catalog, Some(module)).err().unwrap_or_default();
+    errors.extend(plan::check_module(catalog, module));
+    (!errors.is_empty()).then_some(errors)
+}
+
 /// The roles that the app's types are for.
 fn app_roles(catalog: &Catalog) -> BTreeSet<String> {
     let only = |role: &str| BTreeSet::from([role.to_owned()]);
     if catalog.has_rules() { types::written_roles().unwrap_or_else(|| only(USER)) } else { only(ADMIN) }
 }
 
-fn generate(catalog: &Catalog, roles: &BTreeSet<String>) -> String {
+fn api_catalog(catalog: &Catalog, roles: &BTreeSet<String>) -> Catalog {
     if roles.contains(ADMIN) {
-        return api::generate(catalog);
+        return catalog.clone();
     }
     let held = roles.iter().cloned().chain([PUBLIC.to_owned()]).collect();
-    api::generate(&role_catalog(catalog, &Roles::new(catalog, held)))
+    role_catalog(catalog, &Roles::new(catalog, held))
 }

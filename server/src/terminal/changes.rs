@@ -1,11 +1,9 @@
 //! Formats schema changes, one per line.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use vivarium_admin::SetupWarnings;
 use vivarium_schema::database;
-
-/// What a breaking change does.
-pub const BREAKS: &str = "breaks clients or loses data";
 
 /// One difference between two schemas.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -69,19 +67,29 @@ pub fn table(changes: &[Change]) -> String {
     changes.iter().map(line).collect()
 }
 
-/// Why a schema was not applied, and which options apply it. `harm` says what the changes do.
+/// Why a schema was not applied. `harm` says what the changes do.
 pub fn refusal(changes: &[Change], harm: &str) -> String {
     let width = width(changes);
     let mut out = format!("Nothing was applied: this {harm}.\n\n");
     for change in changes {
         out.push_str(&format!("  {:<width$}  {}\n", change.coordinate, change.description));
     }
-    let mut coordinates: Vec<&str> = changes.iter().map(|change| change.coordinate.as_str()).collect();
-    coordinates.dedup();
-    let accepts: Vec<String> = coordinates.iter().map(|coordinate| format!("--accept {coordinate}")).collect();
-    let what = if accepts.len() == 1 { "this" } else { "these, or only those that you intend" };
-    out.push_str(&format!("\nTo accept {what}: {}", accepts.join(" ")));
     out
+}
+
+/// All the options that apply a refused schema: those that were `accepted` already, and one for each breaking change.
+pub fn accept_options(accepted: &[String], changes: &[Change]) -> String {
+    let breaking = changes.iter().filter(|change| change.safety == Safety::Breaking);
+    let mut coordinates = Vec::from_iter(accepted.iter().chain(breaking.map(|change| &change.coordinate)));
+    let mut named = BTreeSet::new();
+    coordinates.retain(|coordinate| named.insert(*coordinate));
+    Vec::from_iter(coordinates.iter().map(|coordinate| format!("--accept {coordinate}"))).join(" ")
+}
+
+/// Why a schema with breaking changes was not applied, and which options apply it.
+pub fn breaking_refusal(accepted: &[String], changes: &[Change]) -> String {
+    let refusal = refusal(changes, "breaks clients or loses data");
+    format!("{refusal}\nTo accept this, if you intend all of it: {}", accept_options(accepted, changes))
 }
 
 fn width(changes: &[Change]) -> usize {

@@ -88,7 +88,7 @@ fn losses_are_accepted_one_by_one() {
         ["  Note.text  Deletes text, set in the only record. The bytes stay until `vivarium schema purge`."],
         "{refused}"
     );
-    assert!(refused.contains("--accept Note.text") && refused.contains("--force"), "{refused}");
+    assert!(refused.contains("--accept Note.nick --accept Note.text") && refused.contains("--force"), "{refused}");
     let refused = fail(4, &["schema", "apply", &after, "--url", &server.url]);
     assert!(refused.contains("write @rename(from: \"nick\") at handle"), "{refused}");
     assert!(server.stop().0.success());

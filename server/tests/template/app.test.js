@@ -159,8 +159,8 @@ test('the build names the line of a wrong write, and tsc that of a wrong functio
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
 });
 
-test('the steps of "Deploying an app" serve it, with mail and a backup', async () => {
-  const { deploying, backingUp } = Deployment.steps();
+test('the steps of "Deploying an app" serve it, with mail, a backup and a restore', async () => {
+  const { deploying, backingUp, restoring } = Deployment.steps();
   await deployment.startMailService();
   assert.doesNotMatch(await deployment.follow(deploying, app), /warning/i);
   const page = await visit('https://app.test');
@@ -179,6 +179,8 @@ test('the steps of "Deploying an app" serve it, with mail and a backup', async (
   await add(page, 'After the restart');
   await shows(page, ['After the restart', 'Before the restart']);
   assert.equal(await (await page.reload())?.headerValue('cache-control'), 'no-cache');
+  const statusOf = (/** @type {string} */ path) => page.evaluate(async url => (await fetch(url)).status, path);
+  assert.deepEqual([await statusOf('/some/page'), await statusOf('/assets/missing.js')], [200, 404]);
   await click(page, 'Sign out');
   await page.getByLabel('Email').waitFor();
 
@@ -187,4 +189,12 @@ test('the steps of "Deploying an app" serve it, with mail and a backup', async (
   const url = await restored.listens();
   const count = `vivarium query --url ${url} --key-file ~/app-admin.key '{ tasks { totalCount } }'`;
   assert.match(await deployment.onOwnMachine(count, app).ends(), /"totalCount": ?2\b/);
+
+  const deleteAll = 'mutation { deleteTasks(where: { done: { eq: false } }) { affectedCount } }';
+  await deployment.onOwnMachine(`vivarium query --key-file ~/app-admin.key '${deleteAll}'`, app).ends();
+  await deployment.follow(restoring, app);
+  await askForMail(page, 'cy@example.com');
+  const afterRestore = await until('a mail after the restore', () => deployment.mails[1]);
+  await enterCode(page, /code is (\d+)/.exec(afterRestore.text)?.[1] ?? assert.fail(afterRestore.text));
+  await shows(page, ['After the restart', 'Before the restart']);
 });

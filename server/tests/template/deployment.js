@@ -66,12 +66,12 @@ export class Deployment {
     };
   }
 
-  /** The page's steps. The app is used between the two lists, so that the backup has records. */
+  /** The page's steps. The app is used between the lists, so that the backup has some of the records. */
   static steps() {
-    const [deploying, backingUp] = readFileSync(PAGE, 'utf8')
-      .split(/^## \d\. Back up$/m)
+    const [deploying, backingUp, restoring] = readFileSync(PAGE, 'utf8')
+      .split(/^## (?:\d\. Back up|Restoring a backup)$/m)
       .map(codeBlocks);
-    return { deploying, backingUp };
+    return { deploying, backingUp, restoring };
   }
 
   async startMailService() {
@@ -146,9 +146,9 @@ export class Deployment {
     if (words === 'enable --now vivarium-backup.timer') return assert.ok(existsSync(new URL(words.slice(13), UNITS)));
     if (words === 'start vivarium-backup') return void (await this.#startUnit('vivarium-backup').ends());
     if (words === 'reload caddy') return this.#startCaddy();
-    assert.match(words, /^(enable --now|restart) vivarium$/);
-    await this.#services.get('vivarium')?.stop();
-    await this.#startUnit('vivarium').listens();
+    assert.match(words, /^(enable --now|start|stop|restart) vivarium$/);
+    if (/^(stop|restart) /.test(words)) await this.#services.get('vivarium')?.stop();
+    if (words !== 'stop vivarium') await this.#startUnit('vivarium').listens();
   }
 
   async #startCaddy() {
@@ -159,15 +159,19 @@ export class Deployment {
     }
   }
 
-  /** Runs the command of the package's unit, with the variables, the folder and the credentials that systemd would give it. */
+  /** Runs the command of the package's unit, with the variables, the folders and the credentials that systemd would give it. */
   #startUnit(/** @type {string} */ name) {
     const dropIn = join(this.#root, `etc/systemd/system/${name}.service.d/app.conf`);
     const packaged = this.#localised(readFileSync(new URL(`${name}.service`, UNITS), 'utf8'));
     const unit = packaged + (existsSync(dropIn) ? readFileSync(dropIn, 'utf8') : '');
     const values = (/** @type {string} */ key) => unit.match(new RegExp(`(?<=^${key}=).*`, 'gm')) ?? [];
     const credentials = join(this.#root, `run/credentials/${name}.service`);
-    for (const folder of [credentials, join(this.#root, 'var/lib', values('StateDirectory').join())]) {
-      mkdirSync(folder, { recursive: true, mode: 0o700 });
+    mkdirSync(credentials, { recursive: true, mode: 0o700 });
+    // The units have DynamicUser, with which a state directory is a link into /var/lib/private.
+    for (const state of values('StateDirectory')) {
+      const link = join(this.#root, 'var/lib', state);
+      mkdirSync(join(this.#root, 'var/lib/private', state), { recursive: true, mode: 0o700 });
+      if (!existsSync(link)) symlinkSync(join('private', state), link);
     }
     for (const [id, path] of values('LoadCredential').map(value => value.split(':'))) {
       writeFileSync(join(credentials, id), readFileSync(path), { mode: 0o600 });

@@ -33,7 +33,7 @@ pub(crate) use changed_part::changed_part;
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
 pub use input::literal;
-pub use typescript::{AppReport, broken_operations, check_app, gql_tada, typescript};
+pub use typescript::{Problem, broken_operations, gql_tada, parse_document, typescript};
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]

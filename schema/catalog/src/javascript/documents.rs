@@ -10,7 +10,7 @@ use super::tokens::Tokens;
 const OWN_PREFIXES: [&str; 7] = [".", "/", "@/", "~", "$", "#", "src/"];
 
 /// The literals that are the whole first argument of `graphql(…)`, in the order of the text.
-pub(crate) fn documents(source: &str) -> Vec<Literal<'_>> {
+pub fn documents(source: &str) -> Vec<Literal<'_>> {
     let tokens = Tokens::of(source);
     let mut names = (0..tokens.len()).filter(|at| tokens.text(*at) == "graphql" && !tokens.is_member(*at));
     if names.clone().any(|at| is_of_other_package(&tokens, at)) {

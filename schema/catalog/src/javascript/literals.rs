@@ -16,10 +16,11 @@ const SEARCHED_TOKENS_MAX: usize = 200;
 const KEYWORDS: [&str; 3] = ["query", "mutation", "fragment"];
 
 /// A string, or a template without substitutions.
-pub(crate) struct Literal<'s> {
-    pub(crate) value: String,
+pub struct Literal<'s> {
+    /// Its text, without quotes and escapes.
+    pub value: String,
     /// It reaches `tx.run` or `tx.admin` as it is, so it has to be valid.
-    pub(crate) is_operation: bool,
+    pub is_operation: bool,
     /// With its quotes.
     written: &'s str,
     /// The line and the column of its opening quote.
@@ -53,7 +54,7 @@ pub(super) struct Flow<'t, 's> {
 }
 
 /// The operations of a module, and its other literals that start as one does, in the order of the text.
-pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
+pub fn literals(source: &str) -> Vec<Literal<'_>> {
     let tokens = Tokens::of(source);
     let bindings = Bindings::of(&tokens);
     let passed = Flow::new(&tokens, &bindings).passed_literals();

@@ -11,8 +11,8 @@ mod source_map;
 mod string;
 mod tokens;
 
-pub(crate) use documents::documents;
-pub(crate) use literals::{Literal, literals};
+pub use documents::documents;
+pub use literals::{Literal, literals};
 pub use settings::{Setting, SettingKind, missing_settings};
 pub use source_map::{LazySourceMap, Place, SourceMap, split_map_url};
 

@@ -179,6 +179,12 @@ fn misplaced(rule: &Rule, field: &Field) -> Option<&'static str> {
             "a field that is computed from other records takes only roles. Their own rules decide which records count."
         });
     }
+    if matches!(field.kind, FieldKind::ManyToMany { .. }) {
+        return rule.conditions().next().map(|_| {
+            "a many-to-many relation takes conditions only for LINK. To keep its links private, make each link a record \
+             of a collection that has two references, and put the condition on that collection."
+        });
+    }
     let takes_conditions = field.relation().is_none() || field.is_stored() && !rule.operations.contains(&Read);
     (!takes_conditions && rule.conditions().next().is_some()).then_some(
         "a relation takes conditions only for writes, on the side that holds the reference. Put the condition on a type.",

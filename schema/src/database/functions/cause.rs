@@ -7,13 +7,24 @@ use crate::{ApiError, Code};
 use serde_json::{Value, json};
 use vivarium_storage::runtime::mutant;
 
+/// What a write has broken.
+struct Constraint<'f> {
+    /// The type that declares it.
+    owner: &'f str,
+    /// The fields that it reads.
+    names: Vec<&'f str>,
+}
+
 impl Execution<'_> {
     /// The code and the fields of the first kind of constraint among the errors of an operation.
     pub(super) fn cause(&self, failures: &[ApiError]) -> Option<Value> {
-        let is_violation =
-            |code: &Code| matches!(code, Code::UniqueViolation | Code::CheckViolation | Code::ReferenceViolation);
-        let code = failures.iter().map(|failure| failure.code).find(is_violation)?;
-        let violations = failures.iter().filter(|failure| failure.code == code);
+        let is_violation = |failure: &&ApiError| match failure.code {
+            Code::UniqueViolation | Code::CheckViolation | Code::ReferenceViolation => true,
+            Code::BadUserInput => self.constraint(failure).is_some(),
+            _ => false,
+        };
+        let code = failures.iter().find(is_violation)?.code;
+        let violations = failures.iter().filter(is_violation).filter(|failure| failure.code == code);
         let mut fields = Vec::new();
         for field in violations.filter_map(|failure| self.shown_fields(failure)).flatten() {
             if !fields.contains(&field) {
@@ -25,9 +36,7 @@ impl Execution<'_> {
 
     /// The fields of a violated constraint that the caller may learn; `None` if it may learn none.
     fn shown_fields<'f>(&self, failure: &'f ApiError) -> Option<Vec<&'f str>> {
-        let member = |name: &str| failure.extra.iter().find(|(each, _)| *each == name).map(|(_, value)| value);
-        let paths = member("fields")?.as_array()?.iter().filter_map(Value::as_str);
-        let names = Vec::from_iter(paths.filter_map(|path| path.split('.').next()));
+        let Constraint { owner, names } = self.constraint(failure)?;
         let Some(policy) = self.caller.policy().filter(|_| !mutant("cause-names-hidden-fields")) else {
             return Some(names);
         };
@@ -35,7 +44,6 @@ impl Execution<'_> {
         if failure.code == Code::ReferenceViolation {
             return None;
         }
-        let owner = member("constraint")?.as_str()?.split('.').next()?;
         let collection = self.caller.schema.catalog.collection_named(owner)?;
         let is_shown = |name: &&str| collection.field_named(name).is_some_and(|field| policy.names(collection, field));
         let has_checked_key = |name: &&str| collection.field_named(name).is_some_and(|it| collection.checks_key_of(it));
@@ -44,5 +52,21 @@ impl Execution<'_> {
             return None;
         }
         Some(names.into_iter().filter(is_shown).collect())
+    }
+
+    /// The constraint that an error names. An error for a value that its field cannot hold, such as one beyond
+    /// `@precision`, has no member `constraint`: its message begins with the coordinate of the field.
+    fn constraint<'f>(&self, failure: &'f ApiError) -> Option<Constraint<'f>> {
+        let member = |name: &str| failure.extra.iter().find(|(each, _)| *each == name).map(|(_, value)| value);
+        if let Some(constraint) = member("constraint") {
+            let paths = member("fields")?.as_array()?.iter().filter_map(Value::as_str);
+            let names = Vec::from_iter(paths.filter_map(|path| path.split('.').next()));
+            return Some(Constraint { owner: constraint.as_str()?.split('.').next()?, names });
+        }
+        let (owner, name) = failure.message.split([':', ' ']).next()?.split_once('.')?;
+        let catalog = &self.caller.schema.catalog;
+        let of_embedded = || catalog.embedded.iter().find(|each| each.name == owner)?.field_named(name);
+        let field = catalog.collection_named(owner).map_or_else(of_embedded, |each| each.field_named(name));
+        field.map(|_| Constraint { owner, names: vec![name] })
     }
 }

@@ -234,8 +234,9 @@ fn with_hint(
             " It exists, but no @access rule opens it to this caller's roles: sign in, or see `vivarium access`."
         }
         (Some(_), true) => " No access rule opens anything to this caller: sign in, or send a key that has access.",
-        (Some(_), false) if *caller.principal == Principal::default() => {
-            " This caller is not signed in, and its API has only what the rules open to the public."
+        // Without diagnostics, the hint must not tell a hidden field from one that does not exist.
+        (Some(policy), false) if !policy.diagnostics && *caller.principal == Principal::default() => {
+            " Either the operation has a mistake, or it needs more than the rules open to a caller who is not signed in."
         }
         _ => "",
     });

@@ -51,6 +51,8 @@ async fn an_operation_names_its_caller_and_a_visitor_is_nobody() {
     }
     assert_eq!(values(&ask(db, &Session::admin(), "{ me { name } }").await), "null");
     assert_error(&ask(db, &visitor(), "mutation { createUser }").await, "GRAPHQL_VALIDATION_FAILED", "not signed in");
+    let unknown = ask(db, &visitor(), "{ nothing }").await;
+    assert_error(&unknown, "GRAPHQL_VALIDATION_FAILED", "Either the operation has a mistake, or it needs more");
 }
 
 #[tokio::test]

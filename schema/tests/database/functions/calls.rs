@@ -114,7 +114,11 @@ fn the_cause_of_a_violation_names_only_the_fields_of_the_callers_api() {
           @check(expr: { or: [{ size: { lt: 50 } }, { secretRank: { gt: 1 } }] }) {
           id: ID! slug: String! @unique city: String size: Int! @default(value: 1) @check(expr: { gt: 0 })
           secretRank: Int! @default(value: 0) @access(to: [READ], role: "staff")
+          fee: Decimal @precision(digits: 3, scale: 2) @default(value: "1") tag: String @column(type: "varchar(2)")
+          secretFee: Decimal @precision(digits: 3, scale: 2) @access(to: [READ], role: "staff")
+          secretPrize: Prize @access(to: [READ], role: "staff")
         }
+        type Prize { fee: Decimal @precision(digits: 3, scale: 2) }
         type Pass @collection { id: ID! secretCode: String! @unique secretTeam: Team! }"#;
     run(async {
         let host = open_with(TEAMS, "").await;
@@ -123,6 +127,7 @@ fn the_cause_of_a_violation_names_only_the_fields_of_the_callers_api() {
         write(db, &format!(r#"createPass(data: {{ secretCode: "taken", {team} }})"#)).await;
         let admin = |field: &str| format!("await tx.admin('mutation {{ {field} {{ __typename }} }}')");
         let taken = admin(r#"createTeam(data: { slug: "taken" })"#);
+        let long_slug = format!(r#"createTeam(data: {{ slug: "{}" }})"#, "a".repeat(5_000));
         for (field, code, fields) in [
             (r#"createTeam(data: { slug: "taken" })"#, "UNIQUE_VIOLATION", &["slug"][..]),
             (r#"createTeam(data: { slug: "b", city: "Bern" })"#, "UNIQUE_VIOLATION", &["city"]),
@@ -134,17 +139,25 @@ fn the_cause_of_a_violation_names_only_the_fields_of_the_callers_api() {
                 &[],
             ),
             (r#"deleteTeam(by: { slug: "taken" })"#, "REFERENCE_VIOLATION", &[]),
+            (r#"createTeam(data: { slug: "b", tag: "long" })"#, "CHECK_VIOLATION", &["tag"]),
+            (r#"createTeam(data: { slug: "b", fee: "1.234", secretFee: "10" })"#, "BAD_USER_INPUT", &["fee"]),
+            (r#"createTeam(data: { slug: "b", secretPrize: { fee: "1.234" } })"#, "BAD_USER_INPUT", &[]),
+            (r#"updateTeam(by: { slug: "taken" }, increment: { fee: "9" })"#, "BAD_USER_INPUT", &["fee"]),
+            (r#"updateTeam(by: { slug: "taken" }, data: { size: null })"#, "BAD_USER_INPUT", &["size"]),
+            (long_slug.as_str(), "BAD_USER_INPUT", &["slug"]),
         ] {
             let response = call(db, &public(), &admin(field)).await;
             let extensions = assert_error(&response, "FUNCTION_FAILED", "See the server log");
             assert_eq!(extensions["cause"], json!({ "code": code, "fields": fields }), "{field}");
             let text = response.to_string();
-            assert!(["taken", "Bern", "secret", "Pass"].iter().all(|hidden| !text.contains(hidden)), "{text}");
+            assert!(["taken", "Bern", "secret", "Pass", "1.234"].iter().all(|hidden| !text.contains(hidden)), "{text}");
         }
         // An error that the function has caught, or that is no violation, is no cause.
-        for code in
-            [format!("try {{ {taken} }} catch {{}} throw new Error()"), admin(r#"deleteTeam(by: { slug: "b" })"#)]
-        {
+        for code in [
+            format!("try {{ {taken} }} catch {{}} throw new Error()"),
+            admin(r#"deleteTeam(by: { slug: "b" })"#),
+            admin("deleteTeams(where: {})"),
+        ] {
             assert!(assert_error(&call(db, &public(), &code).await, "FUNCTION_FAILED", "")["cause"].is_null());
         }
     });

@@ -3,8 +3,10 @@
 use crate::app_sources::AppSources;
 use crate::terminal::output;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
+use vivarium_schema::Catalog;
 
 /// The shortest pause between two looks at the files.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -13,8 +15,8 @@ const PAUSE_FACTOR: u32 = 20;
 
 /// The API that the app's types are for.
 pub struct Api {
-    /// Its text.
-    pub sdl: String,
+    /// The catalog that it is generated from.
+    pub catalog: Arc<Catalog>,
     /// Whose it is, separated by commas.
     pub roles: String,
 }
@@ -35,7 +37,7 @@ fn check_each_change(apis: &Receiver<Api>) {
         let sources = AppSources::find(&[PathBuf::from(".")]);
         let pause = (began.elapsed() * PAUSE_FACTOR).max(PAUSE_MIN);
         if checked.as_ref() != Some(&sources) {
-            let errors = sources.check(&api.sdl, &api.roles).err();
+            let errors = sources.check(&api.catalog, &api.roles).err();
             if errors != printed {
                 output::print_info(errors.as_deref().unwrap_or("The app's operations are valid again."));
             }

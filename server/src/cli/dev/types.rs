@@ -11,6 +11,7 @@ use crate::terminal::{CliError, Exit, output};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
+use vivarium_consensus::Consistency;
 use vivarium_schema::access::{ADMIN, USER};
 use vivarium_schema::auth::ViewAs;
 use vivarium_schema::{ApiError, Catalog, Database, Session, api};
@@ -79,11 +80,13 @@ async fn write(database: &Database, chosen: &BTreeSet<String>) -> Result<Api, Cl
     let names = role_list(&roles);
     let header = format!("{HEADER} from schema.graphql, {ROLES_MARK}{names}. Do not edit.");
     let session = Session::admin().view_as(ViewAs::Roles(roles));
-    let (sdl, _) = database.api_for(&session).await.map_err(|error| refused(error.into_failure()))?;
+    let catalog = database.catalog_for(&session, Consistency::Strong).await;
+    let catalog = catalog.map_err(|error| refused(error.into_failure()))?;
+    let sdl = api::generate(&catalog);
     replace("api.graphql", &format!("# {header}\n\n{sdl}"))?;
     replace("graphql.ts", &format!("// {header}\n{}", api::gql_tada(&sdl)))?;
     write_declarations(database.catalog().await.map_err(refused)?.as_ref())?;
-    Ok(Api { sdl: sdl.to_string(), roles: names })
+    Ok(Api { catalog, roles: names })
 }
 
 /// The old file stays while the module has an invalid operation that was accepted.

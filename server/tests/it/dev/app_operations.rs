@@ -71,6 +71,36 @@ fn the_check_names_each_invalid_document_once() {
 }
 
 #[test]
+fn what_a_strict_schema_refuses_is_named_with_its_line() {
+    let project = Project::new(WITH_RULES);
+    let app = [
+        "graphql('query ($n: Int, $t: String) { notes(first: $n, where: { text: { eq: $t } }) { nodes { id } } }');",
+        "graphql('{ a: notes { totalCount } b: notes { nodes { id } ...More } }', [More]);",
+        "graphql('fragment More on NoteConnection { pageInfo { hasNextPage } }');",
+        "graphql('subscription { notes { nodes { id } } }');",
+        "graphql('{ ...All }', [All]);",
+        "graphql('fragment All on Query @_unmask { notes { nodes { id } } }');",
+        "graphql('query ($a: Boolean!) { notes @include(if: $a) { nodes { id } } }');",
+        "graphql('query ($a: Boolean!) { notes @skip(if: $a) { nodes { id } } }');",
+    ];
+    write(&project, "app.ts", &app.join("\n"));
+    project.save("functions.js", "export const a = (_, tx) =>\n  tx.admin('{ secrets { nodes { id } } }');");
+    project.run(0, &["schema", "check"]);
+
+    project.save("schema.graphql", &format!("{WITH_RULES}extend schema @strict"));
+    let printed = project.run(4, &["schema", "check"]);
+    let expected = ["vivarium/functions.js:2:15", "app.ts:4:25", "app.ts:6:43", "app.ts:7:33", "app.ts:8:33"];
+    assert_eq!(places(&printed), expected, "{printed}");
+    assert!(printed.contains("\"notes\" has no size"), "{printed}");
+
+    let server = project.start(&[]);
+    for place in expected {
+        assert_eq!(places(&server.await_log("--> ")), [place]);
+    }
+    server.await_log("The app's operations have 4 errors");
+}
+
+#[test]
 fn the_check_takes_the_roles_of_the_generated_types() {
     let project = Project::new(WITH_RULES);
     write(&project, "admin.ts", "graphql('{ secrets { totalCount } }')");

@@ -37,6 +37,32 @@ fn saved_files_are_applied_and_the_types_follow() {
 }
 
 #[test]
+fn the_printed_command_accepts_a_loss_together_with_what_else_breaks() {
+    let project = Project::new(SCHEMA);
+    let server = project.start(&[]);
+    server.data(r#"mutation { createNote(data: { text: "a", price: "1" }) { note { id } } }"#, json!({}));
+    project.save("schema.graphql", r#"type Note @collection { id: ID! body: String! @rename(from: "text") @unique }"#);
+    let advice = server.await_log("vivarium schema apply");
+    let (_, command) = advice.split_once(": vivarium ").unwrap();
+    project.run(0, &Vec::from_iter(command.split_whitespace()));
+    await_condition("the types have the new name", || project.read("graphql.ts").contains("'body'"));
+}
+
+#[test]
+fn a_refused_file_is_tried_again_when_it_is_saved_unchanged() {
+    let project = Project::new(SCHEMA);
+    let server = project.start(&[]);
+    server.data(r#"mutation { createNote(data: { text: "a" }) { note { id } } }"#, json!({}));
+    let required = SCHEMA.replace("Decimal", "Decimal!");
+    project.save("schema.graphql", &required);
+    server.await_log("The data does not fit");
+    server.data(r#"mutation { updateNote(by: { text: "a" }, data: { price: "1" }) { note { id } } }"#, json!({}));
+    project.save("schema.graphql", &required);
+    await_condition("the field is required", || project.read("api.graphql").contains("price: Decimal!"));
+    assert!(!server.stop().1.contains("The data does not fit"), "one save is refused only once");
+}
+
+#[test]
 fn a_saved_configuration_restarts_the_server_at_its_address() {
     let project = Project::new(SCHEMA);
     let server = project.start(&[]);

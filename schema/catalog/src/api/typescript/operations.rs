@@ -66,21 +66,24 @@ fn blame_removal(mut error: SchemaError, previous: &Catalog, next: &Catalog) -> 
 }
 
 fn validate(schema: &Valid<Schema>, literal: &Literal<'_>) -> Result<Valid<ExecutableDocument>, SchemaError> {
-    parse(schema, &literal.value).map_err(|problems| {
+    parse_document(schema, &literal.value).map_err(|problems| {
         problems.first().expect("an invalid document has an error").within(literal, SchemaError::MODULE)
     })
 }
 
 /// An error of a document.
-pub(super) struct Problem {
+pub struct Problem {
     /// A fragment of a sentence.
-    pub(super) text: String,
+    pub text: String,
     /// Where it is in the document, in bytes.
-    pub(super) offset: usize,
+    pub offset: usize,
 }
 
-/// Validates a document. The first of its problems is the one to mend first.
-pub(super) fn parse(schema: &Valid<Schema>, text: &str) -> Result<Valid<ExecutableDocument>, Vec<Problem>> {
+/// Validates a document.
+///
+/// # Errors
+/// Its problems. The first is the one to mend first.
+pub fn parse_document(schema: &Valid<Schema>, text: &str) -> Result<Valid<ExecutableDocument>, Vec<Problem>> {
     ExecutableDocument::parse_and_validate(schema, text, "operation").map_err(|invalid| {
         let mut problems = Vec::from_iter(invalid.errors.iter().map(|each| Problem {
             text: each.error.to_string(),
@@ -93,16 +96,18 @@ pub(super) fn parse(schema: &Valid<Schema>, text: &str) -> Result<Valid<Executab
 }
 
 impl Problem {
-    pub(super) fn is_unused_variable(&self) -> bool {
+    /// Whether the operation declares a variable that it does not use.
+    pub fn is_unused_variable(&self) -> bool {
         self.text.starts_with("unused variable")
     }
 
-    pub(super) fn is_unused_fragment(&self) -> bool {
+    /// Whether the document defines a fragment that no operation uses.
+    pub fn is_unused_fragment(&self) -> bool {
         self.text.ends_with("must be used in an operation")
     }
 
     /// The error in the source that has the document as this literal.
-    pub(super) fn within(&self, literal: &Literal<'_>, rule: &'static str) -> SchemaError {
+    pub fn within(&self, literal: &Literal<'_>, rule: &'static str) -> SchemaError {
         let (line, column) = literal.place(self.offset);
         SchemaError { message: format!("This operation is not valid: {}.", self.text), line, column, rule }
     }

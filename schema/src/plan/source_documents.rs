@@ -1,16 +1,25 @@
 //! Validates the documents that the files of an app pass to `graphql`, with the fragments that they take from each
-//! other.
+//! other. It also finds the operations of an app or a module that a strict schema refuses.
 //!
 //! A fragment is found by its name. Where that does not tell which one is meant, it is left out, and causes no error.
 
-use super::operations::{Problem, parse};
-use crate::javascript::{Literal, documents};
+use super::Limits;
+use super::document::PreparedDocument;
+use super::lines::Lines;
+use super::pitfalls::PitfallFinder;
+use super::variables::Variables;
+use crate::api::{self, Problem, parse_document};
+use crate::javascript::{Literal, documents, literals};
 use crate::sdl::SchemaError;
+use crate::{Catalog, Input};
 use apollo_compiler::ast::{self, Definition, Selection};
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Name, Schema};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
+
+/// The directive of gql.tada, which removes it before the document is sent.
+const UNMASK: &str = "@_unmask";
 
 /// What the check of an app has found.
 pub struct AppReport {
@@ -37,18 +46,15 @@ struct Joined<'d, 's> {
     ambiguous: BTreeSet<&'d Name>,
 }
 
-/// Checks the sources of an app against an API. Each invalid document gives one error.
-///
-/// # Panics
-/// If the SDL did not come from [`crate::api::generate`].
-pub fn check_app(generated: &str, sources: &[&str]) -> AppReport {
-    let schema = LazyCell::new(|| crate::api::compile(generated));
+/// Checks the sources of an app against the API of a catalog. Each invalid document gives one error.
+pub fn check_app(catalog: &Catalog, sources: &[&str]) -> AppReport {
+    let schema = LazyCell::new(|| api::compile(&api::generate(catalog)));
     let mut all = Vec::new();
     for (source, text) in sources.iter().enumerate() {
         all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
     }
     let mut errors = vec![Vec::new(); sources.len()];
-    for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(&schema)) {
+    for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(catalog, &schema)) {
         errors[source].push(error);
     }
     for errors in &mut errors {
@@ -57,6 +63,36 @@ pub fn check_app(generated: &str, sources: &[&str]) -> AppReport {
         errors.dedup();
     }
     AppReport { documents: all.len(), errors }
+}
+
+/// One error for each operation of a module that is valid, but that the schema refuses because it is strict.
+pub fn check_module(catalog: &Catalog, module: &str) -> Vec<SchemaError> {
+    let schema = LazyCell::new(|| api::compile(&api::generate(catalog)));
+    let operations = literals(module).into_iter().filter(|literal| literal.is_operation && catalog.is_strict);
+    let error = |literal: Literal<'_>| {
+        strict_refusal(catalog, &schema, &literal.value).map(|problem| problem.within(&literal, SchemaError::MODULE))
+    };
+    operations.filter_map(error).collect()
+}
+
+/// Why a strict schema refuses an operation even if each variable has a value. The variables of `@skip` and `@include`
+/// are tried all true, and all false.
+fn strict_refusal(catalog: &Catalog, schema: &Valid<Schema>, text: &str) -> Option<Problem> {
+    if !catalog.is_strict {
+        return None;
+    }
+    let limits = &Limits::default();
+    let sent = text.replace(UNMASK, &" ".repeat(UNMASK.len()));
+    let prepared = PreparedDocument::new(schema, limits, &sent, None).ok()?;
+    let definitions = &prepared.operation.variables;
+    let refusal = [true, false].into_iter().find_map(|holds| {
+        let variables = &Variables::all(definitions, &Input::Bool(holds));
+        let plan = prepared.plan(schema, catalog, limits, variables).ok()?;
+        PitfallFinder { catalog, limits, definitions, variables }.find(&plan).err()
+    })?;
+    let lines = Lines::of(text);
+    let offset = text.char_indices().map(|(at, _)| at).find(|at| refusal.locations.contains(&lines.place(*at)));
+    Some(Problem { text: refusal.message.trim_end_matches('.').to_owned(), offset: offset.unwrap_or_default() })
 }
 
 impl<'s> Document<'s> {
@@ -111,9 +147,11 @@ impl<'d, 's> Joined<'d, 's> {
     }
 
     /// Its first error, and the index of the source that has it.
-    fn error(&self, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
+    fn error(&self, catalog: &Catalog, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
         let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
-        let mut problem = parse(schema, &text).err()?.into_iter().find(|problem| self.counts(problem))?;
+        let problems = parse_document(schema, &text).err().unwrap_or_default();
+        let invalid = problems.into_iter().find(|problem| self.counts(problem));
+        let mut problem = invalid.or_else(|| strict_refusal(catalog, schema, &text))?;
         for part in &self.parts {
             let length = part.literal.value.len();
             if problem.offset <= length {
