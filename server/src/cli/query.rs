@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::Read;
 use std::path::Path;
+use vivarium_schema::percent_encode;
 
 const UNAUTHORIZED: u16 = 401;
 
@@ -114,10 +115,9 @@ pub(super) fn parse_variables(given: Option<&str>) -> Result<Value, CliError> {
 
 /// Converts the value of `--as` to that of the `Vivarium-As` header.
 pub(super) fn view_as_header(text: &str) -> Result<String, &'static str> {
-    let escape = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).into() } else { format!("%{byte:02X}") };
     match text.split_once('=').filter(|(_, value)| !value.is_empty()) {
         Some(("role", roles)) if roles.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(text.to_owned()),
-        Some(("user", user)) => Ok(format!("user={}", user.bytes().map(escape).collect::<String>())),
+        Some(("user", user)) => Ok(format!("user={}", percent_encode(user.as_bytes()))),
         _ => Err("expected role=ROLE[,ROLE...] or user=LOGIN_OR_ID"),
     }
 }

@@ -7,9 +7,9 @@ use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use vivarium_import::read::Row;
-use vivarium_schema::Catalog;
 use vivarium_schema::bulk::has_identity;
 use vivarium_schema::catalog::Collection;
+use vivarium_schema::{Catalog, hex};
 
 /// Rows per batch: enough to amortize an fsync, few enough that a small file still has concurrent batches.
 pub const BATCH_ROWS: usize = 500;
@@ -90,12 +90,6 @@ impl<'c> SourceKeyBuilder<'c> {
         });
         BatchRow { file: self.file, line: row.line, place, source, begun: false, part: 0, record }
     }
-}
-
-/// Bytes as lowercase hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
 /// Splits a row with many links: the record with the first links, then the remaining links.

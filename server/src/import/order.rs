@@ -1,12 +1,12 @@
 //! Keeps the order of a file: the server reserves a place for each row before the batches are sent.
 
-use super::batch::hex;
 use super::send::{BatchError, Sender};
 use super::source::SourceIdentity;
 use sha2::{Digest, Sha256};
 use vivarium_import::read::Reading;
 use vivarium_schema::bulk::{OnConflict, RunFile, RunStep, RunToken};
 use vivarium_schema::catalog::Collection;
+use vivarium_schema::hex;
 
 /// What keeps the rows of a file in order.
 #[derive(Clone, Default)]

@@ -8,9 +8,9 @@ use poem::http::{HeaderMap, HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::sync::{Mutex, OnceLock};
 use vivarium_playground::{Asset, NONCE};
+use vivarium_schema::hex;
 
 /// No inline script, no inline style without the nonce, no other origin: stored strings cannot execute.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-__CSP_NONCE__'; \
@@ -106,12 +106,7 @@ fn encoded(path: &str, asset: Asset, encoding: Encoding) -> Encoded {
 }
 
 fn entity_tag(bytes: &[u8]) -> String {
-    let mut tag = String::from("\"");
-    for byte in &Sha256::digest(bytes)[..16] {
-        write!(tag, "{byte:02x}").expect("a string takes everything");
-    }
-    tag.push('"');
-    tag
+    format!("\"{}\"", hex(&Sha256::digest(bytes)[..16]))
 }
 
 #[cfg(test)]

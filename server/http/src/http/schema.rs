@@ -7,7 +7,7 @@ use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
-use vivarium_schema::{Database, Session};
+use vivarium_schema::{Database, Session, hex};
 
 /// Answers with the SDL, or with 304 when the client has it.
 pub async fn handle(database: &Database, session: &Session, request: &Request) -> Result<Response, HttpError> {
@@ -35,10 +35,7 @@ pub async fn handle(database: &Database, session: &Session, request: &Request) -
 /// The schema version, for readability, and a hash, because the SDL differs by caller and release. A strong ETag
 /// identifies bytes, so each encoding has its own.
 fn entity_tag(sdl: &str, version: u32, encoding: Encoding) -> String {
-    let mut tag = format!("\"{version}-");
-    for byte in &Sha256::digest(sdl.as_bytes())[..8] {
-        write!(tag, "{byte:02x}").expect("a string takes everything");
-    }
+    let mut tag = format!("\"{version}-{}", hex(&Sha256::digest(sdl.as_bytes())[..8]));
     if let Some(name) = encoding.name() {
         write!(tag, "-{name}").expect("a string takes everything");
     }

@@ -4,8 +4,7 @@ use crate::http::credential::percent_decode;
 use crate::http::response::HttpError;
 use poem::http::StatusCode;
 use serde_json::{Map, Value};
-use std::fmt::Write;
-use vivarium_schema::{Code, did_you_mean};
+use vivarium_schema::{Code, did_you_mean, percent_encode};
 
 /// Twice the limit of common proxies.
 const BYTES_MAX: usize = 16 << 10;
@@ -119,20 +118,8 @@ impl Parameters {
 
 /// A query string in which everything but unreserved characters is escaped.
 pub fn encode<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> String {
-    let mut query = String::new();
-    for (name, value) in parameters {
-        for (separator, text) in [(if query.is_empty() { "" } else { "&" }, name), ("=", value)] {
-            query.push_str(separator);
-            for byte in text.bytes() {
-                if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                    query.push(char::from(byte));
-                } else {
-                    write!(query, "%{byte:02X}").expect("a string takes everything");
-                }
-            }
-        }
-    }
-    query
+    let encoded = |text: &str| percent_encode(text.as_bytes());
+    Vec::from_iter(parameters.map(|(name, value)| format!("{}={}", encoded(name), encoded(value)))).join("&")
 }
 
 /// Splits a parameter's dotted path into steps.
