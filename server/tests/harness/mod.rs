@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod disk;
 pub mod network;
 pub mod process;
+pub mod provider;
 pub mod share;
 pub mod slow;
 
@@ -19,6 +20,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::str::FromStr;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -365,6 +367,11 @@ impl Reply {
 
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.text()))
+    }
+
+    /// The value of a series in an answer of `/metrics`. `series` is its name, with its labels.
+    pub fn metric<T: FromStr>(&self, series: &str) -> Option<T> {
+        self.text().lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 
     /// The code of the first error.

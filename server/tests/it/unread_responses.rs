@@ -11,9 +11,7 @@ const TEXT_BYTES: usize = 400_000;
 const COPIES: usize = 20;
 
 fn reserved_bytes(server: &Server) -> usize {
-    let metrics = server.get("/metrics", None);
-    let value = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_memory_bytes{part=\"responses\"} "));
-    value.unwrap().parse().unwrap()
+    server.get("/metrics", None).metric("vivarium_memory_bytes{part=\"responses\"}").unwrap()
 }
 
 #[test]

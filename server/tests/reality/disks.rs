@@ -56,8 +56,7 @@ pub fn await_room(cluster: &Cluster) {
 }
 
 fn full_nodes(cluster: &Cluster, node: usize) -> Option<u64> {
-    let metrics = cluster.with(node, |server| server.get("/metrics", None));
-    metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_disk_full_nodes ")?.parse().ok())
+    cluster.with(node, |server| server.get("/metrics", None)).metric("vivarium_disk_full_nodes")
 }
 
 /// Takes a disk below its reserve: all nodes refuse new data and stay up, and then take it again.

@@ -115,8 +115,8 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     assert!(first.starts_with("Node 3 is handing over its shards"), "{first}");
     until("the drained node ends", || cluster.has_ended(3).then_some(()));
     let metrics = cluster.with(1, |server| server.get("/metrics", None));
-    let copied = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_shards_copied_bytes "));
-    assert!(copied.unwrap().parse::<u64>().unwrap() > 60_000, "{copied:?}");
+    let copied: u64 = metrics.metric("vivarium_shards_copied_bytes").unwrap();
+    assert!(copied > 60_000, "{copied}");
     cluster.remove(2, 2);
     at(&cluster, 1, "cluster remove 1").exit(4);
     writers.assert_kept(&[1]);

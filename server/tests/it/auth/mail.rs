@@ -3,43 +3,35 @@
 use super::outside::{ALL_METHODS, Outside};
 use crate::app::*;
 use crate::harness::cluster::until;
+use crate::harness::provider::Provider;
 use crate::harness::{TestDir, stored_bytes, vivarium};
 use ring::hmac;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
+use std::io::Read;
 
 const SECRET: &str = "marked-hook-secret-0123456789abcdef";
 
 /// A server whose accounts need verification, and its hook.
-fn start(filter: &str) -> (App, TcpListener) {
-    let (dir, hook) = (TestDir::new(), TcpListener::bind("127.0.0.1:0").unwrap());
-    hook.set_nonblocking(true).unwrap();
-    let (address, secret) = (hook.local_addr().unwrap(), dir.write("secret", &format!("{SECRET}\n")));
+fn start(filter: &str) -> (App, Provider) {
+    let dir = TestDir::new();
+    let hook = Provider::new();
+    let url = hook.url();
+    let secret = dir.write("secret", &format!("{SECRET}\n"));
     let config = format!(
-        "log.filter = {filter:?}\n{UNLIMITED}[auth]\nmail_hook = \"http://{address}/mail\"\nmail_hook_secret_file = {secret:?}"
+        "log.filter = {filter:?}\n{UNLIMITED}[auth]\nmail_hook = \"{url}/mail\"\nmail_hook_secret_file = {secret:?}"
     );
     let schema = SCHEMA.replace("@account(", "@account(verified: \"verifiedAt\", ");
     (App::start_in(dir, &schema, &config), hook)
 }
 
 /// Checks the next call of the hook, answers it with `status`, and returns its token.
-fn receive(hook: &TcpListener, kind: &str, status: u16) -> String {
-    let (stream, _) = until("the hook is called", || hook.accept().ok());
-    stream.set_nonblocking(false).unwrap();
-    let mut reader = BufReader::new(&stream);
-    let lines = reader.by_ref().lines().skip(1).map(Result::unwrap);
-    let headers: BTreeMap<_, _> = lines
-        .map_while(|line| line.split_once(": ").map(|(name, value)| (name.to_lowercase(), value.to_owned())))
-        .collect();
-    let mut body = String::new();
-    reader.take(headers["content-length"].parse().unwrap()).read_to_string(&mut body).unwrap();
-    (&stream)
-        .write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").as_bytes())
-        .unwrap();
+fn receive(hook: &Provider, kind: &str, status: u16) -> String {
+    let call = hook.receive();
+    let header = call.headers["vivarium-signature"].clone();
+    let body = call.body.clone();
+    call.answer(&format!("{status} X"), "");
 
-    let (time, signature) = headers["vivarium-signature"].strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
+    let (time, signature) = header.strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
     let expected =
         hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()), format!("{time}.{body}").as_bytes());
     assert_eq!(signature, expected.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>());

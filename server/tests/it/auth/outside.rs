@@ -3,12 +3,12 @@
 use crate::app::{App, UNLIMITED};
 use crate::harness::TestDir;
 use crate::harness::cluster::until;
+use crate::harness::provider::{Received, serve};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io;
 use std::sync::{Arc, Mutex};
 
 pub const ALL_METHODS: &str = r#"
@@ -38,10 +38,9 @@ struct State {
 
 impl Outside {
     pub fn start() -> Outside {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let outside = Outside { url: format!("http://{}", listener.local_addr().unwrap()), state: Arc::default() };
-        let state = outside.state.clone();
-        std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| serve(&stream, &state)));
+        let state = Arc::<Mutex<State>>::default();
+        let served = state.clone();
+        let outside = Outside { url: serve(move |stream| respond(Received::read(stream)?, &served)), state };
         outside.answer(DISCOVERY, 200, &outside.discovery_document());
         let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "x": BASE64.encode(key(1).public_key()) });
         outside.answer("/keys", 200, &json!({ "keys": [jwk] }));
@@ -138,20 +137,13 @@ fn key(seed: u8) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
 }
 
-fn serve(mut stream: &TcpStream, state: &Mutex<State>) {
-    let mut reader = BufReader::new(stream);
-    let lines = Vec::from_iter(reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
-    let Some(path) = lines.first().and_then(|line| line.split([' ', '?']).nth(1)) else { return };
-    let length = lines.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
-    let mut body = String::new();
-    reader.take(length.unwrap_or(0)).read_to_string(&mut body).unwrap();
+/// Fails if the server closes the connection, as it does when an answer is too large.
+fn respond(request: Received, state: &Mutex<State>) -> io::Result<()> {
+    let path = request.line.split([' ', '?']).nth(1).unwrap();
+    let headers = request.headers.iter().map(|(name, value)| format!("\n{name}: {value}"));
+    let head = request.line.clone() + &String::from_iter(headers);
     let mut state = state.lock().unwrap();
-    state.requests.push((path.to_owned(), lines.join("\n"), body));
+    state.requests.push((path.to_owned(), head, request.body.clone()));
     let (status, headers, answer) = state.answers.get(path).cloned().unwrap_or((404, String::new(), String::new()));
-    // The server hangs up on an answer that is too large.
-    let _ = write!(
-        stream,
-        "HTTP/1.1 {status} X\r\n{headers}connection: close\r\ncontent-length: {}\r\n\r\n{answer}",
-        answer.len()
-    );
+    request.try_answer(format!("{status} X\r\n{headers}").trim_end(), &answer)
 }

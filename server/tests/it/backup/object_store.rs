@@ -144,10 +144,8 @@ fn a_node_backs_itself_up_through_an_outage_and_an_erasure_is_repeated() {
     assert!(status(&server)["restorableUntil"].as_str().unwrap().parse::<Timestamp>().unwrap() < then);
     store.heal();
     await_restorable(&server, then);
-    let metrics = server.get("/metrics", None);
-    let line =
-        metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_backup_restorable_timestamp_seconds "));
-    assert!(line.unwrap().parse::<f64>().unwrap() as i64 >= then.as_second());
+    let restorable: f64 = server.get("/metrics", None).metric("vivarium_backup_restorable_timestamp_seconds").unwrap();
+    assert!(restorable as i64 >= then.as_second());
 
     // A shutdown stores the last commits.
     succeed(&["erase", "Writer", created["createWriter"]["writer"]["id"].as_str().unwrap(), "--url", &server.url]);

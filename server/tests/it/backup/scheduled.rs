@@ -15,8 +15,7 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
     let (dir, admin) = (&server.dir, first_key(&server));
     let run = |key: &str, line: &str| cli(dir, line).env("VIVARIUM_URL", &server.url).key(key);
     let metric = |name: &str| -> f64 {
-        let (metrics, name) = (server.get("/metrics", Some(&admin)), format!("vivarium_backup_{name}_seconds "));
-        metrics.text().lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
+        server.get("/metrics", Some(&admin)).metric(&format!("vivarium_backup_{name}_seconds")).unwrap()
     };
     run(&admin, "database create blog").succeed();
     let key = run(&admin, "key create nightly --role @backup").succeed();

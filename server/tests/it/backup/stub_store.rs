@@ -1,9 +1,10 @@
 //! An S3-compatible store on loopback, with one bucket, pages of two names, and faults. MinIO judges the signatures.
 //! Like a bucket of Amazon S3 with Object Lock, it takes no bytes without a checksum.
 
+use crate::harness::provider::{Head, serve};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, BufReader, Write};
+use std::net::TcpStream;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub const ACCESS_KEY: &str = "tester";
@@ -65,16 +66,9 @@ pub struct Request {
 
 impl StubStore {
     pub fn start() -> StubStore {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let store = StubStore { url: format!("http://{}", listener.local_addr().unwrap()), state: Arc::default() };
-        let state = store.state.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let state = state.clone();
-                std::thread::spawn(move || serve(&stream, &state));
-            }
-        });
-        store
+        let state = Arc::<Mutex<State>>::default();
+        let served = state.clone();
+        StubStore { url: serve(move |stream| respond(&stream, &served)), state }
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
@@ -96,15 +90,15 @@ impl StubStore {
 }
 
 /// Ends with the connection.
-fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
+fn respond(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut input = BufReader::new(stream);
-    while let Some(mut request) = Request::read_head(&mut input)? {
-        if request.headers.contains_key("expect") {
+    while let Ok(head) = Head::read(&mut input) {
+        if head.headers.contains_key("expect") {
             stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
         }
-        request.body = vec![0; request.headers.get("content-length").map_or(0, |length| length.parse().unwrap())];
-        input.read_exact(&mut request.body)?;
+        let body = head.read_body(&mut input)?;
+        let mut request = Request { line: head.line.replace("%2F", "/"), headers: head.headers, body };
         let mut state = state.lock().unwrap();
         let fault = state.fault.filter(|(requests, _)| request.line.contains(requests)).map(|(_, fault)| fault);
         state.faults_met += usize::from(fault.is_some());
@@ -152,17 +146,6 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-impl Request {
-    fn read_head(input: &mut impl BufRead) -> io::Result<Option<Request>> {
-        let lines = input.lines().take_while(|line| !line.as_ref().is_ok_and(String::is_empty));
-        let lines = lines.collect::<io::Result<Vec<_>>>()?;
-        let Some((line, headers)) = lines.split_first() else { return Ok(None) };
-        let headers = headers.iter().filter_map(|header| header.split_once(": "));
-        let headers = headers.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
-        Ok(Some(Request { line: line.replace("%2F", "/"), headers, body: Vec::new() }))
-    }
 }
 
 impl State {

@@ -11,8 +11,7 @@ const SLOWEST: &str = "[limits]\nupload_bytes_per_second = 1\n";
 const PACED_BYTES: usize = 64 << 10;
 
 fn waits(server: &Server, figure: &str) -> f64 {
-    let (metrics, name) = (server.get("/metrics", None), format!("vivarium_upload_wait_seconds_{figure} "));
-    metrics.text().lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
+    server.get("/metrics", None).metric(&format!("vivarium_upload_wait_seconds_{figure}")).unwrap()
 }
 
 fn write(server: &Server, number: usize) {

@@ -1,9 +1,9 @@
 //! Signed URLs and requests: against the examples of S3's reference, a destination on loopback, and MinIO.
 
 use crate::app::query;
-use crate::functions::provider::Provider;
 use crate::harness::cluster::{free_address, until};
 use crate::harness::network::Endpoint;
+use crate::harness::provider::Provider;
 use crate::harness::{Reply, Server, TestDir, request};
 use serde_json::{Value, json};
 use std::io::Write;

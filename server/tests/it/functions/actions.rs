@@ -1,9 +1,9 @@
 //! Actions through the server: its sender, its admission control, its transports and its shutdown.
 
 use super::fixture::serve;
-use super::provider::Provider;
 use crate::app::{UNLIMITED, data, query};
 use crate::harness::cluster::until;
+use crate::harness::provider::Provider;
 use crate::harness::{Reply, Server, TestDir, request};
 use crate::live::clients::Socket;
 use serde_json::{Value, json};

@@ -1,10 +1,10 @@
 //! The settings of a destination, and the secrets that the sender puts into its requests.
 
 use super::fixture::*;
-use super::provider::Provider;
 use crate::app::UNLIMITED;
 use crate::harness::TestDir;
 use crate::harness::cluster::until;
+use crate::harness::provider::Provider;
 use serde_json::json;
 
 const API_KEY: &str = "marked-api-key/0123456789";

@@ -1,8 +1,8 @@
 //! A server with the application of `app.graphql` and `app.js`, and its two destinations.
 
-use super::provider::Provider;
 use crate::app::{UNLIMITED, data, query};
 use crate::harness::cluster::until;
+use crate::harness::provider::Provider;
 use crate::harness::{Reply, Server, TestDir};
 use crate::instance::{Invocation, cli, column};
 use ring::hmac;

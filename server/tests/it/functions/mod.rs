@@ -8,7 +8,6 @@ mod destinations;
 mod fixture;
 mod hooks;
 mod limits;
-pub mod provider;
 mod reload;
 mod traces;
 mod triggers;

@@ -1,8 +1,8 @@
 //! SIGHUP: a running server reads destinations, secrets, the log filter and the certificates between nodes again.
 
 use super::fixture::{Application, HEADER, sign};
-use super::provider::Provider;
 use crate::harness::certificates::{Authority, EXPIRY_SECONDS, reported_expiry};
+use crate::harness::provider::Provider;
 use crate::harness::{Server, TestDir, succeed};
 
 /// The line that reports the outcome.

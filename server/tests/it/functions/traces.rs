@@ -1,9 +1,9 @@
 //! A request's `traceparent` in the slow log, and in the requests that go back to it.
 
 use super::fixture::serve;
-use super::provider::Provider;
 use crate::app::{UNLIMITED, data, query};
 use crate::harness::TestDir;
+use crate::harness::provider::Provider;
 use crate::observe::slow_log::slow_line;
 use std::thread;
 

@@ -2,8 +2,8 @@
 //! folder, of a new backup or of the log has a value that must be gone, unless a command has said until when it stays.
 
 use crate::files::Sample;
-use crate::functions::provider::Provider;
 use crate::harness::cluster::until;
+use crate::harness::provider::Provider;
 use crate::harness::{Server, TestDir, stored_bytes};
 use crate::instance::{Invocation, cli};
 use serde_json::{Value, json};

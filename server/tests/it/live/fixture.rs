@@ -32,8 +32,7 @@ impl App {
 
     /// The value of `vivarium_live_{name}`.
     pub fn metric(&self, name: &str) -> Option<u64> {
-        let (metrics, prefix) = (self.get("/metrics", Some(&self.admin)), format!("vivarium_live_{name} "));
-        metrics.text().lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
+        self.get("/metrics", Some(&self.admin)).metric(&format!("vivarium_live_{name}"))
     }
 
     pub fn await_metric(&self, name: &str, value: u64) {

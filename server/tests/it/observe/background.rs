@@ -30,9 +30,8 @@ fn a_task_that_keeps_failing_is_logged_once_and_counted_each_time() {
         assert!(line.contains(words), "{line}");
     }
     let failures = |task: &str| {
-        let series = format!("vivarium_background_failures_total{{task=\"{task}\"}} ");
-        let metrics = server.get("/metrics", None);
-        metrics.text().lines().find_map(|line| line.strip_prefix(&series)).unwrap().parse::<u64>().unwrap()
+        let series = format!("vivarium_background_failures_total{{task=\"{task}\"}}");
+        server.get("/metrics", None).metric::<u64>(&series).unwrap()
     };
     let at_the_warning = failures("jobs");
     assert!(at_the_warning > 1);

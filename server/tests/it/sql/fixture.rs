@@ -65,8 +65,7 @@ impl SqlServer {
 
     /// The value of a metric.
     pub fn metric(&self, name: &str) -> f64 {
-        let metrics = self.get("/metrics", None);
-        metrics.text().lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0.0)
+        self.get("/metrics", None).metric(name).unwrap_or(0.0)
     }
 }
 

@@ -93,8 +93,7 @@ fn a_report_sees_only_what_rules_show() {
     let token = create_key(&server, "", Some(&admin), r#"name: "clerk", roles: ["clerk"]"#);
     let mut clerk = server.sign_in("clerk", "main", &token).unwrap();
     assert_eq!(clerk.rows("SELECT sum(6 / amount), count(DISTINCT amount) FROM sales"), "5|2");
-    let metrics = server.get("/metrics", Some(&admin));
-    let bytes = metrics.text().lines().find_map(|line| line.strip_prefix(COLUMN_BYTES)?.trim().parse::<u64>().ok());
+    let bytes = server.get("/metrics", Some(&admin)).metric::<u64>(COLUMN_BYTES);
     assert!(bytes > Some(0));
     assert_eq!(clerk.rows("SELECT sum(margin + 0) FROM sales"), "100");
     assert_eq!(clerk.rows("SELECT DISTINCT team_id FROM sales ORDER BY 1"), "open NULL");
