@@ -37,6 +37,13 @@ pub enum EventKind {
         /// How many.
         records: u64,
     },
+    /// Jobs or a schedule are made due.
+    EarlyRun {
+        /// Their export, or the destination of requests that wait for a retry.
+        name: String,
+        /// How long the first of them had still to wait.
+        early_micros: i64,
+    },
     /// A flow waits between two steps.
     Wait {
         /// Its client.

@@ -14,12 +14,16 @@ mod planner;
 pub mod record;
 #[cfg(madsim)]
 mod run;
+mod timing_faults;
 pub mod values;
 mod waits;
 
 pub use destination_fault::{DestinationFault, DestinationFaultKind};
 pub use file::Source;
-pub use plan::{AWAITED_TTL_S_MAX, ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX, Wait};
+pub use plan::{
+    AWAITED_TTL_S_MAX, ApplicationPlan, EarlyRun, Migration, PlannedFlow, TIME_S, TIME_S_MAX, Wait, WebhookFault,
+    WebhookFaultKind,
+};
 pub use planner::{Application, Loaded};
 pub use record::{Blame, Finding, Record};
 #[cfg(madsim)]

@@ -3,10 +3,8 @@
 //! The simulator does not parse JavaScript. It looks for words, and so errs towards "may".
 
 use super::file::{self, Source};
-use super::plan::TIME_S;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Schedule, Times};
 use vivarium_schema::database::{Endpoints, ModuleSource};
 use vivarium_schema::javascript::{Place, SourceMap};
 
@@ -22,7 +20,7 @@ pub struct Module {
     pub source: ModuleSource,
     /// The destinations and the secrets that it names. The value of a secret is its name.
     pub endpoints: Endpoints,
-    /// Functions may commit beside the steps' own transactions: jobs, schedules, `then`, and the calls of actions.
+    /// Functions may commit beside the steps' own transactions: jobs, schedules, `then`, hooks, and the calls of actions.
     pub has_jobs: bool,
     /// Functions may read or write buckets.
     pub uses_buckets: bool,
@@ -39,13 +37,14 @@ impl Module {
     /// With the destinations that the workload declares. One that records requests commits as a job does.
     pub fn of(source: &Source, workload: &file::Application) -> Module {
         let mut module = Module::new(source, &workload.catalog);
-        module.has_jobs |= workload.routes.iter().any(|route| route.collection.is_some());
+        module.has_jobs |= workload.routes.iter().any(|route| route.collection.is_some()) || workload.has_webhooks();
         if module.has_computed_destination {
             let declared = workload.routes.iter().map(|route| (route.destination.clone(), Default::default()));
             module.endpoints.destinations.extend(declared);
         }
         let Endpoints { destinations, secrets, env, .. } = &mut module.endpoints;
         destinations.values_mut().for_each(|limits| limits.secrets = secrets.keys().cloned().collect());
+        secrets.values_mut().for_each(|secret| secret.is_readable = true);
         env.clone_from(&workload.env);
         module
     }
@@ -98,17 +97,9 @@ impl Module {
         operation.selected.iter().any(|root| self.roots.contains(&root.field))
     }
 
-    /// What runs of this workload leave untested.
-    pub(super) fn notes(&self, workload: &file::Application) -> Vec<String> {
-        let called =
-            BTreeSet::from_iter(workload.operations().flat_map(|it| &it.selected).map(|root| root.field.clone()));
-        let mut notes = Vec::from_iter(self.roots.difference(&called).map(|name| format!("no step calls {name}")));
-        let logic = &workload.catalog.logic;
-        notes.extend(logic.hooks.iter().map(|hook| format!("the hook {} is not called", hook.name)));
-        notes.extend(logic.mail.iter().map(|export| format!("{export} is not called, since no account gets mail")));
-        let is_frequent = |schedule: &Schedule| matches!(schedule.times, Times::Every { every_micros, .. } if every_micros.unsigned_abs() <= TIME_S * 1_000_000);
-        let rare = logic.schedules.iter().filter(|it| !is_frequent(it));
-        notes.extend(rare.map(|it| format!("the schedule of {} may not be due within a run", it.run)));
+    /// The checks that runs with this module leave out.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
         if self.has_computed_destination {
             notes.push(
                 "a destination is computed, and exists only if a @destination or another tx.send names it".into(),

@@ -29,6 +29,10 @@ pub struct ApplicationPlan {
     /// request from the seed, and their runs record no events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destination_faults: Option<Vec<DestinationFault>>,
+    /// In the order of their times. `None` in the plans of built-in applications and of earlier releases, whose runs
+    /// also leave the jobs that are not due by their end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub early_runs: Option<Vec<EarlyRun>>,
     /// The schema and the workload.
     pub files: Vec<Source>,
     /// The module of `--functions`.
@@ -67,6 +71,40 @@ pub struct PlannedFlow {
     /// The index of the step before which it is abandoned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_before: Option<usize>,
+    /// What happens to one of its webhooks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub webhook_fault: Option<WebhookFault>,
+}
+
+/// A fault that makes a schedule due, or the delayed jobs that come next.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EarlyRun {
+    /// Virtual milliseconds after the clients began.
+    pub at_ms: u64,
+    /// The export of the schedule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<String>,
+}
+
+/// A fault of the provider that sends a webhook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebhookFault {
+    /// The index of the step.
+    pub step: usize,
+    /// What happens.
+    pub kind: WebhookFaultKind,
+    /// The delay of the webhook, or of its repeat.
+    pub ms: u64,
+}
+
+/// What happens to a webhook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WebhookFaultKind {
+    /// Its flow goes on without it, so later steps and webhooks may overtake it.
+    Late,
+    /// It arrives once more, even if it was accepted.
+    Repeated,
 }
 
 /// A pause between two steps in which a record may expire or a job may run.

@@ -4,7 +4,7 @@ use super::file::{self, Source};
 use super::module::Module;
 use super::plan::{ApplicationPlan, Migration, PlannedFlow, TIME_S};
 use super::record::{APPLICATION_CHECKERS, EXCEPTION};
-use super::{destination_fault, waits};
+use super::{destination_fault, timing_faults, waits};
 use crate::plan::{Calls, Cluster, Images, Plan, Profile, RunOptions};
 use crate::rng::Rng;
 use std::collections::BTreeSet;
@@ -100,7 +100,7 @@ impl Loaded {
     /// What a run cannot tell about the module, in lines for the user.
     pub fn module_notes(&self) -> Vec<String> {
         let module = self.given.functions.as_ref().map(|source| Module::of(source, &self.workload));
-        module.map(|module| module.notes(&self.workload)).unwrap_or_default()
+        module.map(|module| module.notes()).unwrap_or_default()
     }
 
     /// The plan of a seed. Where the profile draws no cluster for clients, that of `application` stands in.
@@ -137,6 +137,12 @@ impl Loaded {
             let rng = &mut Rng::stream(plan.seed, "destinations' faults");
             destination_fault::draw(destinations, &self.workload.routes, &flows, rng)
         });
+        let early_runs = destination_faults.as_ref().map(|faults| {
+            let rng = &mut Rng::stream(plan.seed, "timing faults");
+            timing_faults::disturb_webhooks(&mut flows, &self.workload, rng);
+            let has_delayed_jobs = self.given.functions.as_ref().is_some_and(|module| module.text.contains("later"));
+            timing_faults::early_runs(&self.workload, has_delayed_jobs, &flows, faults, rng)
+        });
         // It meets some data, and some flows are still to come.
         let at_ms = flows.get(rng.between(flows.len() as u64 / 4, flows.len() as u64 * 3 / 4) as usize);
         let at_ms = at_ms.map_or(0, |flow| flow.at_micros / 1000);
@@ -148,6 +154,7 @@ impl Loaded {
                 allow,
                 flows,
                 destination_faults,
+                early_runs,
                 files,
                 functions: self.given.functions.clone(),
                 migration,
@@ -186,6 +193,7 @@ impl Loaded {
         if let Some(application) = &mut plan.application {
             (application.flows, application.migration) = (Vec::new(), None);
             application.destination_faults.iter_mut().for_each(Vec::clear);
+            application.early_runs.iter_mut().for_each(Vec::clear);
         }
         plan
     }
@@ -198,7 +206,10 @@ impl Loaded {
         let application = plan.application.as_mut().ok_or("This plan runs no application, so it takes no files.")?;
         application.files = self.workload.sources.clone();
         application.functions.clone_from(&self.given.functions);
-        if !self.workload.routes.is_empty() {
+        if self.workload.has_webhooks() || self.workload.has_final_invariants() {
+            application.early_runs.get_or_insert_default();
+        }
+        if !self.workload.routes.is_empty() || application.early_runs.is_some() {
             application.destination_faults.get_or_insert_default();
         }
         application.allow.extend(self.given.allow.iter().cloned());
@@ -242,6 +253,7 @@ impl Loaded {
                     stream: rng.below(1 << 32),
                     wait: None,
                     leaves_before: None,
+                    webhook_fault: None,
                 });
             }
             wave_micros = match faults_micros {

@@ -36,6 +36,9 @@ pub struct Record {
     /// The jobs that were not done in the end, by their function or destination, each with the reason of one.
     #[serde(default)]
     pub unfinished_jobs: BTreeMap<String, String>,
+    /// The exports of the module, each with whether it was called.
+    #[serde(default)]
+    pub exports: BTreeMap<String, bool>,
     /// What happened beside the steps. The commits of steps are in their order.
     #[serde(default)]
     pub events: Vec<Event>,
@@ -179,7 +182,10 @@ pub struct InvariantRecord {
     pub name: String,
     /// Where it is declared, as `file:line`.
     pub location: String,
-    /// How many commits it was checked after.
+    /// It is checked once, at the end.
+    #[serde(default)]
+    pub is_final: bool,
+    /// How many commits it was checked after. A commit counts only if some caller's answer was judged.
     pub commits: u64,
     /// False if every answer had nothing but nulls, empty lists and counts of 0, and a collection that it reads stayed
     /// empty.
@@ -219,6 +225,8 @@ pub enum Cause {
     Migration,
     /// A job, which wrote these collections.
     Job(Vec<String>),
+    /// None: the run has ended, and a final invariant is false.
+    End,
 }
 
 /// The schema change of `--migrate`.

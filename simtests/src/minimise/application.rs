@@ -56,11 +56,13 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         }
     }
 
-    /// Removes the migration, the faults of destinations, the waits, and each kind of fault of calls.
+    /// Removes the migration, the faults of destinations and webhooks, the early runs, the waits, and each kind of fault of calls.
     pub(super) fn simplify_application(&mut self) {
         self.try_change(|plan| edit(plan, |application| application.migration = None));
         self.try_edit(|application| application.destination_faults.iter_mut().for_each(Vec::clear));
         self.try_edit(|application| application.flows.iter_mut().for_each(|flow| flow.wait = None));
+        self.try_edit(|application| application.early_runs.iter_mut().for_each(Vec::clear));
+        self.try_edit(|application| application.flows.iter_mut().for_each(|flow| flow.webhook_fault = None));
         let kinds: [fn(&mut Calls) -> &mut u64; 4] = [
             |calls| &mut calls.late,
             |calls| &mut calls.doubled,
@@ -78,12 +80,18 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         for index in 0..self.plan.application.as_ref().map_or(0, |one| one.flows.len().min(NEIGHBOURS)) {
             self.try_edit(|application| application.flows[index].wait = None);
             self.try_edit(|application| application.flows[index].leaves_before = None);
+            self.try_edit(|application| application.flows[index].webhook_fault = None);
         }
         self.try_edit(|application| {
             let migration = application.migration.iter().map(|migration| migration.at_ms * 1000);
             let first = application.flows.iter().map(|flow| flow.at_micros).chain(migration).min().unwrap_or(0);
             application.flows.iter_mut().for_each(|flow| flow.at_micros -= first);
             application.migration.iter_mut().for_each(|migration| migration.at_ms -= first / 1000);
+            application
+                .early_runs
+                .iter_mut()
+                .flatten()
+                .for_each(|run| run.at_ms = run.at_ms.saturating_sub(first / 1000));
             for fault in application.destination_faults.iter_mut().flatten() {
                 fault.lasts_ms = fault.lasts_ms.saturating_sub((first / 1000).saturating_sub(fault.at_ms));
                 fault.at_ms = fault.at_ms.saturating_sub(first / 1000);
@@ -97,6 +105,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                     application.flows.iter_mut().for_each(|flow| flow.at_micros /= part);
                     application.migration.iter_mut().for_each(|migration| migration.at_ms /= part);
                     application.destination_faults.iter_mut().flatten().for_each(|fault| fault.at_ms /= part);
+                    application.early_runs.iter_mut().flatten().for_each(|run| run.at_ms /= part);
                 }
             });
         }

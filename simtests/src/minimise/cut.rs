@@ -26,13 +26,16 @@ pub(super) enum List {
     Flows,
     /// The faults of its destinations.
     DestinationFaults,
+    /// The early runs of its jobs.
+    EarlyRuns,
 }
 
 /// All lists, those with the largest elements first.
-pub(super) const LISTS: [List; 10] = [
+pub(super) const LISTS: [List; 11] = [
     List::Clients,
     List::Flows,
     List::DestinationFaults,
+    List::EarlyRuns,
     List::ClusterFaults,
     List::NodeFaults,
     List::IsolatedFaults,
@@ -51,6 +54,7 @@ impl List {
             List::DestinationFaults => {
                 plan.application.iter().flat_map(|one| &one.destination_faults).flatten().count()
             }
+            List::EarlyRuns => plan.application.iter().flat_map(|one| &one.early_runs).flatten().count(),
             List::DrillFaults => plan.drill.as_ref().map_or(0, |drill| drill.faults.len()),
             List::Operations => plan.operations.len(),
             List::NodeFaults => plan.node_faults.len(),
@@ -69,6 +73,11 @@ impl List {
             List::DestinationFaults => {
                 for faults in plan.application.iter_mut().flat_map(|one| &mut one.destination_faults) {
                     faults.drain(range.clone());
+                }
+            }
+            List::EarlyRuns => {
+                for runs in plan.application.iter_mut().flat_map(|one| &mut one.early_runs) {
+                    runs.drain(range.clone());
                 }
             }
             List::DrillFaults => plan.drill.iter_mut().for_each(|one| drop(one.faults.drain(range.clone()))),

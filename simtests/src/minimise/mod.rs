@@ -48,8 +48,14 @@ impl Size {
     /// The size of a plan.
     pub fn of(plan: &Plan) -> Size {
         let flows = plan.application.iter().flat_map(|application| &application.flows);
-        let faults =
-            [List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::DestinationFaults, List::DrillFaults];
+        let faults = [
+            List::ClusterFaults,
+            List::NodeFaults,
+            List::IsolatedFaults,
+            List::DestinationFaults,
+            List::EarlyRuns,
+            List::DrillFaults,
+        ];
         Size {
             faults: faults.iter().map(|list| list.len(plan)).sum(),
             operations: List::Steps.len(plan) + List::Flows.len(plan),

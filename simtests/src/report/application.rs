@@ -192,6 +192,7 @@ fn event(record: &Record, index: usize) -> Option<ShownEvent> {
                 });
             ShownEvent { from: attempt.sent_micros, to: attempt.ended_micros.unwrap_or(shown.to), end, ..shown }
         }
+        EventKind::EarlyRun { name, .. } => ShownEvent { lane: format!("job {name}"), ..shown },
         EventKind::Expiry { .. } => ShownEvent { lane: "expiry".to_owned(), ..shown },
         EventKind::Wait { client, .. } | EventKind::Leave { client, .. } => {
             ShownEvent { lane: format!("client {client}"), end: None, ..shown }

@@ -77,6 +77,10 @@ pub(super) fn line(record: &Record, index: usize) -> Option<Line> {
             let what = if *records == 1 { collection.clone() } else { format!("{records} of {collection}") };
             ["cluster".to_owned(), "expiry".to_owned(), what, writers(record, event)]
         }
+        EventKind::EarlyRun { name, early_micros } => {
+            let note = format!("it was due in {}", describe::time(*early_micros));
+            ["cluster".to_owned(), "early run".to_owned(), name.clone(), note]
+        }
         EventKind::Wait { client, ms } => {
             let words = format!("for {}", describe::time(ms.saturating_mul(1000).cast_signed()));
             [client_name(record, event, *client), "waits".to_owned(), words, String::new()]
@@ -125,7 +129,11 @@ fn request_words(attempt: &RequestAttempt, arrived_micros: u64) -> [String; 4] {
         Some(_) if attempt.is_answer_lost => Some("but the answer was lost".to_owned()),
         Some(ended) => late(arrived_micros, ended).map(|time| format!("which takes {time}")),
     }));
-    let equals = attempt.equals.map(|number| format!("equals request {number}")).unwrap_or_default();
+    let equals = match attempt.equals {
+        Some(number) if number == attempt.number => "ignores the key".to_owned(),
+        Some(number) => format!("equals request {number}"),
+        None => String::new(),
+    };
     let note = joined([notes.join(", "), equals], "; ");
     [attempt.destination.clone(), format!("request {}", attempt.number), words, note]
 }

@@ -243,6 +243,9 @@ fn note(step: &StepRecord, nth: usize) -> String {
         (Outcome::Refused { code, message }, _) => format!("refused with {code}: {message}"),
         (Outcome::Succeeded { .. }, Some(_)) if is_repeat => committed.into(),
         (Outcome::Succeeded { .. }, None) if is_repeat => "got the answer of the first".into(),
+        _ if nth == 0 && attempt.begun_micros - step.begun_micros >= SLOW_MICROS => {
+            format!("{} late", describe::time((attempt.begun_micros - step.begun_micros).cast_signed()))
+        }
         _ if took >= SLOW_MICROS => format!("took {}", describe::time(took.cast_signed())),
         _ => String::new(),
     }
@@ -281,6 +284,7 @@ fn stepless_line(verdict: &InvariantVerdict, invariant: &str) -> Option<Line> {
         Cause::Step(_) => return None,
         Cause::Expiry(collections) => ("cluster", "expiry", collections.join(", ")),
         Cause::Job(collections) => ("cluster", "job", format!("writes {}", collections.join(", "))),
+        Cause::End => ("run", "ends", String::new()),
         Cause::Migration => ("admin", "migration", "takes effect".to_owned()),
     };
     let (who, what, finding) = (who.to_owned(), what.to_owned(), cut(&format!("breaks {invariant}")));

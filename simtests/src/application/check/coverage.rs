@@ -1,15 +1,23 @@
 //! What a run exercised, for the checker `coverage`, which judges all seeds together.
 
-use super::past::{Answer, Past};
+use super::past::{Answer, Past, unreadable};
 use crate::application::file::Operation;
 use crate::application::run::Log;
 use crate::check::Violation;
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
+use vivarium_schema::database::started_exports;
 use vivarium_schema::{Request, Session};
 use vivarium_storage::{Cell, Document};
 
-/// Notes whether a step, or a job that one has queued, changed data, and which invariants with empty answers had records to judge.
+/// Notes whether a step, or a job that one has queued, changed data, which invariants with empty answers had records to judge,
+/// and which exports ran.
 pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation> {
+    if log.plan.functions.is_some() && log.plan.destination_faults.is_some() {
+        let catalog = past.database.catalog().await.map_err(unreadable)?;
+        let started = started_exports();
+        let exports = catalog.logic.module.iter().flat_map(|module| &module.exports);
+        log.exports = exports.map(|export| (export.clone(), started.contains(export))).collect();
+    }
     for (index, invariant) in log.workload.clone().invariants.iter().enumerate() {
         if !log.invariants[index].saw_data {
             log.invariants[index].saw_data = reads_records(past, log, &invariant.operation).await?;

@@ -171,7 +171,7 @@ impl Chronicle {
 }
 
 fn tie_invariants(Log { findings, invariants, events, .. }: &mut Log) {
-    for invariant in invariants {
+    for invariant in invariants.iter_mut().filter(|invariant| !invariant.is_final) {
         let Some(verdict) = invariant.verdicts.first_mut() else { continue };
         let finding = findings.iter_mut().find(|it| it.checker == "invariant" && it.subject == invariant.name);
         let event = events.iter_mut().find(|event| event.version == Some(verdict.version));

@@ -1,23 +1,23 @@
-//! The checker `invariant`: each invariant is true after every commit, for each user of its role.
+//! The checker `invariant`: each invariant is true after every commit, or at the end, for each user of its role.
+//!
+//! An invariant that is refused is not true.
 
 use super::buckets::reads_bucket;
 use super::cause;
 use super::past::{Answer, Past, epoch};
 use super::replay::is_replayable;
-use crate::application::file::{Invariant, Position, Variables};
+use crate::application::file::{Invariant, ME, Users, Variables};
 use crate::application::record::{Cause, Finding, INPUT, InvariantRecord, InvariantVerdict};
 use crate::application::run::{Log, Sender, input};
 use crate::application::values::Values;
 use crate::check::Violation;
 use crate::rng::Rng;
 use crate::trace;
-use serde_json::Value;
+use serde_json::{Value, json};
 use vivarium_schema::{Database, Request, Session};
 
 /// The most changes of one invariant's verdict that a record keeps: each has two answers.
 const VERDICTS_MAX: usize = 8;
-/// The errors of a user who is gone, or has lost the role.
-const NO_LONGER_A_CALLER: [&str; 4] = ["NOT_FOUND", "UNAUTHENTICATED", "FORBIDDEN", "GRAPHQL_VALIDATION_FAILED"];
 
 /// An invariant as one user sees it.
 struct Viewer {
@@ -55,8 +55,11 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
         }
         for mut viewer in viewers(log, invariant) {
             let answer = Answer::of(&database.execute(viewer.request.clone().into(), &viewer.session).await);
+            if !matches!(answer, Answer::Data(_)) {
+                return Err(input(operation, &format!("The invariant {} is refused: {answer}", operation.name)));
+            }
             viewer.see(invariant, answer).map_err(|finding| finding.violation())?;
-            if let Some(reason) = viewer.failure {
+            if let Some(reason) = viewer.failure.filter(|_| !invariant.is_final) {
                 let is_one_of_several = viewer.name != operation.caller.role();
                 let whom = if is_one_of_several { format!(" for {}", viewer.name) } else { String::new() };
                 let message = format!("The invariant {} is false{whom} before any step: {reason}.", operation.name);
@@ -73,7 +76,8 @@ pub(super) async fn check(past: &Past<'_>, log: &mut Log) -> Result<Vec<Finding>
     let mut findings = Vec::new();
     for (index, invariant) in log.workload.clone().invariants.iter().enumerate() {
         let mut record = log.invariants[index].clone();
-        findings.extend(follow(past, log, (invariant, &mut record), &moments).await?);
+        let moments = if invariant.is_final { &moments[moments.len() - 1..] } else { &moments[..] };
+        findings.extend(follow(past, log, (invariant, &mut record), moments).await?);
         log.invariants[index] = record;
     }
     findings.sort_by_key(|(version, _)| *version);
@@ -107,15 +111,23 @@ async fn follow(
     let (operation, mut viewers, mut findings) = (&invariant.operation, viewers(log, invariant), Vec::new());
     for (nth, &(version, step, micros)) in moments.iter().enumerate() {
         let (held, mut changed) = (viewers.iter().all(|viewer| viewer.failure.is_none()), Vec::new());
+        let mut is_checked = false;
         for (index, viewer) in viewers.iter_mut().enumerate() {
-            let before = match past.answer(version, &viewer.request, &viewer.session).await? {
-                Answer::Refused { code, .. } if is_excused(log, invariant, &code) => {
+            let answer = past.answer(version, &viewer.request, &viewer.session).await?;
+            let is_judged = match &answer {
+                Answer::Data(_) => true,
+                Answer::Refused { code, .. } => !is_excused(past, log, invariant, viewer, (version, code)).await?,
+                // The replay has ended early, and a bucket has no other past.
+                Answer::Unknown => continue,
+            };
+            is_checked |= is_judged;
+            let before = match answer {
+                _ if !is_judged => {
+                    viewer.answer = Value::Null;
                     viewer.failure = None;
                     continue;
                 }
                 Answer::Data(data) if data == viewer.answer => continue,
-                // The replay has ended early, and a bucket has no other past.
-                Answer::Unknown => continue,
                 answer => viewer.see(invariant, answer),
             };
             match before {
@@ -125,21 +137,32 @@ async fn follow(
             record.saw_data |= !operation.is_empty(&viewer.answer);
         }
         let is_background = past.background.contains(&version) && nth > 0 && moments[nth - 1].0 != version;
-        record.commits += u64::from(step.is_some() || is_background);
+        record.commits += u64::from(is_checked && (step.is_some() || is_background || invariant.is_final));
         let holds = viewers.iter().all(|viewer| viewer.failure.is_none());
         let cause = changed.into_iter().find(|(index, _)| viewers[*index].failure.is_none() == holds);
         let Some((index, before)) = cause.filter(|_| holds != held) else { continue };
         let Viewer { name, answer, failure, request, session, scope } = &viewers[index];
+        let step = step.filter(|_| !invariant.is_final);
         let (version, (cause, micros)) = match step {
+            _ if invariant.is_final => (past.last_version, (Cause::End, trace::micros())),
             Some(step) => (version, (Cause::Step(step), micros)),
             None => {
                 let (since, _, earliest) = moments[nth.saturating_sub(1)];
-                let has_changed = |answer: Answer| matches!(answer, Answer::Data(data) if invariant.expression.check(&data, scope).is_ok() == holds);
+                let has_changed = |answer: Answer| match answer {
+                    Answer::Data(data) => invariant.expression.check(&data, scope).is_ok() == holds,
+                    Answer::Refused { .. } => !holds,
+                    Answer::Unknown => false,
+                };
                 let version = cause::first_version(past, (request, session), (since, version), &has_changed).await?;
                 (version, cause::of(past, log, version, (earliest, micros)).await?)
             }
         };
-        if let Some(message) = failure.clone() {
+        if let Some(mut message) = failure.clone() {
+            if invariant.is_final {
+                message += " at the end";
+                message
+                    .extend(log.unfinished_jobs.iter().map(|(name, why)| format!("; a job of {name} is left: {why}")));
+            }
             findings.push((version, Finding { step, ..Finding::about("invariant", operation, message) }));
         }
         if record.verdicts.len() < VERDICTS_MAX {
@@ -150,10 +173,27 @@ async fn follow(
     Ok(findings)
 }
 
-/// True for a user who no longer has the role, and for a query that a migration made invalid, which `migration` reports.
-fn is_excused(log: &Log, invariant: &Invariant, code: &str) -> bool {
-    invariant.operation.caller.is_user() && NO_LONGER_A_CALLER.contains(&code)
-        || log.migration.is_some() && super::migration::INVALID.contains(&code)
+/// True for a user who is gone at that version or has lost the role, and for a query that a migration made invalid, which
+/// `migration` reports.
+async fn is_excused(
+    past: &Past<'_>,
+    log: &Log,
+    invariant: &Invariant,
+    viewer: &Viewer,
+    (version, code): (u64, &str),
+) -> Result<bool, Violation> {
+    if log.migration.is_some() && super::migration::INVALID.contains(&code) {
+        return Ok(true);
+    }
+    let Some(users) = log.workload.users.iter().find(|users| users.caller == invariant.operation.caller) else {
+        return Ok(false);
+    };
+    let list = Request { query: users.list.text.clone(), ..Request::default() };
+    Ok(match past.answer(version, &list, &Session::admin()).await? {
+        Answer::Data(listed) => Users::ids(&listed).iter().all(|id| viewer.scope[ME] != *id),
+        // A migration has changed the collection of the users.
+        Answer::Refused { .. } | Answer::Unknown => log.migration.is_some(),
+    })
 }
 
 fn viewers(log: &Log, invariant: &Invariant) -> Vec<Viewer> {
@@ -178,14 +218,13 @@ impl Viewer {
     /// Bad input: the answer does not show what the invariant is about.
     fn see(&mut self, invariant: &Invariant, answer: Answer) -> Result<Value, Box<Finding>> {
         let operation = &invariant.operation;
-        let bad = |position: &Position, message: String| {
-            Box::new(Finding { location: position.to_string(), ..Finding::about(INPUT, operation, message) })
-        };
         let Answer::Data(data) = answer else {
-            return Err(bad(&operation.position, format!("The invariant {} is refused: {answer}", operation.name)));
+            self.failure = Some(format!("it is refused with {answer}"));
+            return Ok(std::mem::replace(&mut self.answer, json!({ "refused": true })));
         };
         if let Some(error) = operation.full_page(&data) {
-            return Err(bad(&error.position, error.message));
+            let location = error.position.to_string();
+            return Err(Box::new(Finding { location, ..Finding::about(INPUT, operation, error.message) }));
         }
         self.failure = invariant.expression.check(&data, &self.scope).err();
         Ok(std::mem::replace(&mut self.answer, data))

@@ -14,6 +14,7 @@ mod lost_update;
 mod meetings;
 mod migration;
 mod past;
+mod refusal;
 mod replay;
 mod requests;
 mod reread;
@@ -43,6 +44,7 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     let mut findings = snapshot::check(&past, &log).await?;
     findings.extend(replayed);
     findings.extend(invariant::check(&past, &mut log).await?);
+    findings.extend(refusal::check(&log));
     findings.extend(lost_update::check(&past, &log).await?);
     findings.extend(duplicate::check(&past, &log).await?);
     findings.extend(stale_read::check(&past, &log).await?);

@@ -61,7 +61,7 @@ pub(super) struct Commit {
 pub(super) enum Made {
     /// As its one transaction.
     Whole(WitnessedCommit),
-    /// As a call of its action, after so many commits of the same export.
+    /// As a call of its action, after so many commits of the same export, or as the function of its hook.
     Call(WitnessedCall, usize),
 }
 
@@ -205,10 +205,10 @@ impl<'d> Past<'d> {
     }
 }
 
-/// The commits of all calls that the actions of steps have made.
+/// The commits of all calls that the actions and the webhooks of steps have made.
 async fn calls_of_actions(database: &Database, log: &Log, last_version: u64) -> Result<Vec<Commit>, Violation> {
     let mut commits = Vec::new();
-    for (index, step) in log.steps.iter().enumerate().filter(|(index, _)| log.is_action(*index)) {
+    for (index, step) in log.steps.iter().enumerate().filter(|(index, _)| log.commits_by_calls(*index)) {
         for (sent, attempt) in step.calls.iter().zip(&step.record.attempts) {
             let begun = database.node().begin(Consistency::At(Version(last_version)), now() + BEGIN_TIME_MAX).await;
             let mut snapshot = begun.map_err(unreadable)?;

@@ -39,11 +39,12 @@ pub(super) fn note(log: &mut Log, origins: &BTreeMap<String, Origin>) {
         let attempt = RequestAttempt { number: origin.number.unwrap_or(0), earlier: *count, ..sent.attempt.clone() };
         *count += 1;
         let is_new = attempt.status.is_some_and(|status| status < 300)
-            && accepted.iter().all(|it| it.0.idempotency_key() != sent.idempotency_key());
+            && accepted.iter().all(|it| it.0.known_as != sent.known_as);
         let may_double = is_new && NOT_IDEMPOTENT.contains(&sent.request.method.as_str());
         let mut equal = accepted.iter().filter(|(other, _)| may_double && other.request == sent.request);
         let repeated = equal.clone().find(|(_, other)| origin.repeats(other) || other.repeats(origin));
-        let equals = repeated.or_else(|| equal.next_back()).and_then(|(_, other)| other.number);
+        let own = equal.clone().find(|(other, _)| other.key == sent.key);
+        let equals = repeated.or(own).or_else(|| equal.next_back()).and_then(|(_, other)| other.number);
         let number = attempt.number;
         let micros = sent.arrived_micros.unwrap_or(attempt.sent_micros);
         let step = origin.commit.map(|(step, _)| step);

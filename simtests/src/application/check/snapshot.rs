@@ -13,8 +13,8 @@ use vivarium_storage::runtime::sometimes;
 pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Violation> {
     let acknowledged = acknowledged(log);
     let mut findings = Vec::new();
-    // An action is no transaction, and a repeat gets the version of the first.
-    for (index, step) in log.steps.iter().enumerate().filter(|(index, _)| !log.is_action(*index)) {
+    // An action is no transaction, and a repeat gets the version of the first. A hook tells no version.
+    for (index, step) in log.steps.iter().enumerate().filter(|(index, _)| !log.commits_by_calls(*index)) {
         let (checker, message) = match step.record.kind {
             StepKind::Mutation => ("durability", misreported(past, step)),
             _ if step.calls.iter().any(|call| call.token.is_some()) => {

@@ -1,6 +1,6 @@
 //! `@destination`: how a destination answers, and in which collection it records the requests that it accepts.
 
-use super::directive::Use;
+use super::directive::{self, Use};
 use super::source::{Error, Position};
 use super::variable::template;
 use serde_json::{Map, Value as Json};
@@ -29,6 +29,8 @@ pub struct Route {
     pub collection: Option<Collection>,
     /// The usual answer comes first. Without any, it is 200 with the request's body.
     pub answers: Vec<Answer>,
+    /// It acts only once for each `Idempotency-Key`.
+    pub obeys_keys: bool,
     method: Option<String>,
     path: Option<String>,
 }
@@ -69,6 +71,7 @@ impl Route {
             position: used.error("", "").position,
             collection: collection.transpose()?,
             answers: answers.collect::<Result<_, _>>()?,
+            obeys_keys: directive::argument(Some(used), "destination", "keys").to_bool() == Some(true),
             method,
             path,
         })

@@ -36,7 +36,8 @@ pub(super) fn check(source: &Source, list: &DirectiveList, location: DirectiveLo
             let words = |location: &DirectiveLocation| location.name().to_lowercase().replace('_', " ");
             let allowed = definition.locations.iter().map(words).collect::<Vec<_>>().join(" or a ");
             refuse(directive.location(), format!("@{name} belongs on a {allowed}, not on this {}.", words(&location)));
-        } else if let Some(first) = list[..at].iter().find(|other| is_ours(other) && !definition.repeatable) {
+        } else if let Some(first) = list[..at].iter().find(|other| excludes(other, directive) && !definition.repeatable)
+        {
             refuse(directive.location(), format!("@{name} cannot follow @{}: give only one of them.", first.name));
         }
         let known = || definition.arguments.iter().map(|argument| argument.name.as_str());
@@ -62,6 +63,11 @@ pub(super) fn check(source: &Source, list: &DirectiveList, location: DirectiveLo
         }
     }
     errors
+}
+
+/// Only `@step` and `@webhook` may stand together.
+fn excludes(first: &Directive, second: &Directive) -> bool {
+    is_ours(first) && !matches!([first.name.as_str(), second.name.as_str()], ["step", "webhook"] | ["webhook", "step"])
 }
 
 /// The error for a directive that is neither ours nor the server's.

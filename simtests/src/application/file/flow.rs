@@ -7,7 +7,7 @@ use super::expression::Expression;
 use super::operation::Operation;
 use super::source::{Error, Errors, Source};
 use super::variable::{Known, Scope, Variable};
-use super::{Claim, GENERATED, ME, Variables};
+use super::{Claim, GENERATED, ME, Variables, Webhook};
 use apollo_compiler::ast::OperationDefinition;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +50,10 @@ pub struct Step {
     pub condition: Option<Expression>,
     /// Over the answer and the flow's values, including the exports of this step.
     pub expect: Option<Expression>,
+    /// The codes and reasons with which it may be refused. `None` allows all.
+    pub refusals: Option<Vec<String>>,
+    /// What is sent in place of the operation.
+    pub webhook: Option<Webhook>,
     /// What follows an unknown outcome.
     pub retry: Retry,
     /// The exports that a variable which is sent is, or is computed from.
@@ -81,8 +85,10 @@ pub enum Retry {
 pub struct Invariant {
     /// A query whose variables are `$me` or claims, or have defaults.
     pub operation: Operation,
-    /// True after every commit.
+    /// True after every commit, unless it is final.
     pub expression: Expression,
+    /// `at: END`.
+    pub is_final: bool,
 }
 
 #[derive(Default)]
@@ -192,7 +198,8 @@ impl<'c> Compiler<'c> {
             variable.draw = variable.default.clone().map(|default| super::Draw::Of(vec![default]));
         }
         let expression = Expression::condition(invariant, "expr", &operation.selected, &scope)?;
-        Ok(Invariant { operation, expression: expression.expect("the argument is required") })
+        let is_final = directive::argument(Some(invariant), "invariant", "at").as_enum().is_some_and(|at| at == "END");
+        Ok(Invariant { operation, expression: expression.expect("the argument is required"), is_final })
     }
 
     fn flow<'a>(&mut self, all: &'a Definitions<'a>, name: String, written: &[Written<'a>]) -> Result<Flow, Errors> {
@@ -224,7 +231,7 @@ impl<'c> Compiler<'c> {
                 each.operation.exports.iter().map(move |export| (export.name.clone(), reason.clone()))
             });
             scope.later = exports.collect();
-            steps.push(current.step(steps.len(), &mut scope)?);
+            steps.push(current.step(steps.len(), &mut scope, self.catalog)?);
         }
         Ok(Flow { name, weight: count(first, "step", "weight")?, caller: identity.caller, steps })
     }
@@ -276,9 +283,16 @@ impl<'c> Compiler<'c> {
 }
 
 impl Valid<'_> {
-    fn step(self, at: usize, scope: &mut Scope) -> Result<Step, Errors> {
+    fn step(self, at: usize, scope: &mut Scope, catalog: &Catalog) -> Result<Step, Errors> {
         let step = used(self.written, "step");
+        let webhook = used(self.written, "webhook");
         let operation = self.resolve(scope)?;
+        let webhook = webhook.map(|webhook| Webhook::compile(webhook, &operation, catalog)).transpose()?;
+        if let Some(step) = step.filter(|step| webhook.is_some() && step.given("expect").is_some()) {
+            return Err(step
+                .error("expect", "A webhook has no answer to test: use `refusals`, or an invariant.")
+                .into());
+        }
         if operation.kind == OperationKind::Subscription {
             operation.refuse_exports()?;
         }
@@ -304,6 +318,8 @@ impl Valid<'_> {
             operation,
             condition: condition?,
             expect: expect?,
+            refusals: step.map_or(Ok(None), refusals)?,
+            webhook,
             retry,
             derives_from: Vec::from_iter(derives_from),
         })
@@ -349,6 +365,14 @@ impl Valid<'_> {
 
 fn used<'a>(written: Written<'a>, name: &str) -> Option<Use<'a>> {
     Use::find(written.source, &written.node.directives, name)
+}
+
+fn refusals(step: Use<'_>) -> Result<Option<Vec<String>>, Error> {
+    let Some(given) = step.given("refusals").and_then(|given| given.as_list()) else { return Ok(None) };
+    let names: Option<Vec<String>> = given.iter().map(|name| name.as_str().map(str::to_owned)).collect();
+    names
+        .map(Some)
+        .ok_or_else(|| step.error("refusals", "`refusals` has texts in double quotes, as in [\"NOT_FOUND\"]."))
 }
 
 /// Adds a step to its flow.

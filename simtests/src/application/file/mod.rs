@@ -16,6 +16,7 @@ mod operation;
 mod source;
 mod variable;
 mod warning;
+mod webhook;
 
 pub use answer::Export;
 pub use caller::Caller;
@@ -27,6 +28,7 @@ pub use operation::Operation;
 pub use source::{Error, Errors, Position, Source};
 pub use variable::Variable;
 pub use warning::Warning;
+pub use webhook::Webhook;
 
 pub(super) use answer::Selected;
 pub(super) use caller::Api;
@@ -144,6 +146,16 @@ impl Application {
     /// The steps of all flows.
     pub fn steps(&self) -> impl Iterator<Item = &Step> {
         self.flows.iter().flat_map(|flow| &flow.steps)
+    }
+
+    /// True if a step calls a hook.
+    pub fn has_webhooks(&self) -> bool {
+        self.steps().any(|step| step.webhook.is_some())
+    }
+
+    /// True if an invariant is checked at the end.
+    pub fn has_final_invariants(&self) -> bool {
+        self.invariants.iter().any(|invariant| invariant.is_final)
     }
 
     /// The operations of all steps and invariants.

@@ -168,17 +168,19 @@ impl Operation {
 impl Argument {
     /// The names of the variables in its value.
     pub(super) fn variables(&self) -> Vec<&str> {
-        fn within(value: &Json) -> Vec<&str> {
-            match value {
-                Json::Array(items) => items.iter().flat_map(within).collect(),
-                Json::Object(members) => match members.get(VARIABLE_MARK) {
-                    Some(name) => Vec::from_iter(name.as_str()),
-                    None => members.values().flat_map(within).collect(),
-                },
-                _ => Vec::new(),
-            }
+        Argument::variables_in(&self.value)
+    }
+
+    /// The names of the variables in such a value.
+    pub(super) fn variables_in(value: &Json) -> Vec<&str> {
+        match value {
+            Json::Array(items) => items.iter().flat_map(Argument::variables_in).collect(),
+            Json::Object(members) => match members.get(VARIABLE_MARK) {
+                Some(name) => Vec::from_iter(name.as_str()),
+                None => members.values().flat_map(Argument::variables_in).collect(),
+            },
+            _ => Vec::new(),
         }
-        within(&self.value)
     }
 
     /// The arguments of a valid field or directive.

@@ -6,7 +6,7 @@ use super::network::Answer;
 use super::subscriber::Subscriber;
 use super::{LoggedStep, Run, Sender};
 use crate::application::event::{Event, EventKind};
-use crate::application::file::{Retry, Step, Variables};
+use crate::application::file::{self, Retry, Step, Variables};
 use crate::application::planner::flow_named;
 use crate::application::record::{Finding, Outcome, StepKind, StepRecord};
 use crate::client::{self, Shared};
@@ -31,10 +31,13 @@ const PATIENCE_MS: (u64, u64) = (1_000, 8_000);
 const BACKOFF_MS_MAX: u64 = 1_000;
 /// How long the subscriptions of a client's last flow stay open.
 const LINGER: Duration = Duration::from_secs(1);
+/// The caller of a webhook.
+const PROVIDER: &str = "provider";
 
+#[derive(Clone)]
 pub(super) struct Client {
-    run: Run,
-    shared: Shared,
+    pub(super) run: Run,
+    pub(super) shared: Shared,
     number: u64,
     machines: u64,
 }
@@ -78,16 +81,7 @@ impl Client {
         let planned = &self.run.plan.flows[index];
         let place = flow_named(&self.run.workload, &planned.name).expect("the plan was checked against its files");
         let declared = &self.run.workload.flows[place];
-        let mut senders = self.run.log().senders(&declared.steps[0].operation);
-        let mut flow = Flow {
-            client: self,
-            index,
-            sender: senders.swap_remove(self.number.saturating_sub(1) as usize % senders.len()),
-            connection: client::Client::of_several(self.shared.clone(), 0, self.machines, planned.stream),
-            values: Rng::stream(planned.stream, "values"),
-            calls: Rng::stream(planned.stream, "calls"),
-            subscribers: Vec::new(),
-        };
+        let mut flow = self.flow(index, declared, planned.stream);
         let mut pauses = Rng::stream(planned.stream, "pauses");
         for (nth, step) in declared.steps.iter().enumerate() {
             if planned.leaves_before == Some(nth) {
@@ -108,6 +102,30 @@ impl Client {
         }
         flow.subscribers
     }
+
+    /// Sends the request of a logged step apart from its flow, with a random stream of its own.
+    pub(super) async fn send_again(&self, logged: usize) -> Answer {
+        let LoggedStep { record, place, .. } = self.run.log().steps[logged].clone();
+        let declared = &self.run.workload.flows[place.0];
+        let step = &declared.steps[place.1];
+        let name = format!("step {} after {} attempts", place.1, record.attempts.len());
+        let stream = Rng::stream(self.run.plan.flows[record.flow].stream, &name).next();
+        let request = Request { query: step.operation.text.clone(), ..Request::default() };
+        self.flow(record.flow, declared, stream).send(step, logged, request).await
+    }
+
+    fn flow(&self, index: usize, declared: &file::Flow, stream: u64) -> Flow<'_> {
+        let mut senders = self.run.log().senders(&declared.steps[0].operation);
+        Flow {
+            client: self,
+            index,
+            sender: senders.swap_remove(self.number.saturating_sub(1) as usize % senders.len()),
+            connection: client::Client::of_several(self.shared.clone(), 0, self.machines, stream),
+            values: Rng::stream(stream, "values"),
+            calls: Rng::stream(stream, "calls"),
+            subscribers: Vec::new(),
+        }
+    }
 }
 
 impl Flow<'_> {
@@ -120,6 +138,10 @@ impl Flow<'_> {
         if step.condition.as_ref().is_some_and(|condition| condition.check(&Value::Null, &self.sender.scope).is_err()) {
             run.log().steps[logged].record.outcome = Outcome::Skipped;
             return None;
+        }
+        if step.webhook.is_some() {
+            self.client.begin_webhook(logged).await;
+            return Some(());
         }
         let variables = Some(Value::Object(variables).to_string());
         let request = Request { query: operation.text.clone(), variables, ..Request::default() };
@@ -134,6 +156,7 @@ impl Flow<'_> {
         let has_succeeded = outcome.version().is_some();
         let goes_on = has_succeeded && operation.export(&body["data"], scope);
         let mut log = run.log();
+        log.steps[logged].note_reason(&body);
         let record = &mut log.steps[logged].record;
         (record.ended_micros, record.outcome) = (trace::micros(), outcome);
         if has_succeeded {
@@ -164,7 +187,7 @@ impl Flow<'_> {
                 OperationKind::Mutation => StepKind::Mutation,
                 OperationKind::Subscription => StepKind::Subscription,
             },
-            caller: self.sender.name.clone(),
+            caller: if step.webhook.is_some() { PROVIDER.to_owned() } else { self.sender.name.clone() },
             begun_micros: now,
             ended_micros: now,
             variables: names.filter_map(|name| Some((name.clone(), scope.get(name)?.clone()))).collect(),
@@ -173,7 +196,13 @@ impl Flow<'_> {
             attempts: Vec::new(),
         };
         let mut log = self.client.run.log();
-        log.steps.push(LoggedStep { record, place, session: self.sender.session.clone(), calls: Vec::new() });
+        log.steps.push(LoggedStep {
+            record,
+            place,
+            session: self.sender.session.clone(),
+            calls: Vec::new(),
+            reason: None,
+        });
         log.steps.len() - 1
     }
 

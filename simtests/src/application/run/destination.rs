@@ -1,7 +1,8 @@
 //! The destinations of an application. They answer as its files declare, and fail as its plan says.
 //!
-//! A destination decides once for each `Idempotency-Key`, and repeats that answer, or 409 while it works on it. It records
-//! a request that it accepts before it answers, so an invariant never sees the effect of an answer without the request.
+//! A destination decides once for each `Idempotency-Key`, and repeats that answer, or 409 while it works on it. With
+//! `keys: false` it decides on each attempt. It records a request that it accepts before it answers, so an invariant never
+//! sees the effect of an answer without the request.
 
 use super::{Run, outcome_of};
 use crate::application::destination_fault::DestinationFaultKind as Kind;
@@ -27,6 +28,8 @@ const MISFITS: [&str; 4] = ["BAD_USER_INPUT", "CHECK_VIOLATION", "UNIQUE_VIOLATI
 pub struct SentRequest {
     /// The id of its job.
     pub key: String,
+    /// By which its destination knows a repeat: its `Idempotency-Key`, or a text that no other attempt has.
+    pub known_as: String,
     pub request: Outgoing,
     /// The index of its route in the workload.
     pub route: Option<usize>,
@@ -58,13 +61,6 @@ struct Fate {
     there_ms: u64,
     back_ms: u64,
     answer: usize,
-}
-
-impl SentRequest {
-    /// By which its destination knows a repeat.
-    pub fn idempotency_key(&self) -> &str {
-        self.request.idempotency_key().unwrap_or(&self.key)
-    }
 }
 
 impl Run {
@@ -138,8 +134,13 @@ impl Run {
         let key = id.clone();
         let request = request.clone();
         let mut log = self.log();
+        let mut known_as = request.idempotency_key().unwrap_or(id).to_owned();
+        if route.is_some_and(|route| !self.workload.routes[route].obeys_keys) {
+            known_as += &format!("-{}", log.requests.len());
+        }
         log.requests.push(SentRequest {
             key,
+            known_as,
             request,
             route,
             attempt,
@@ -153,8 +154,7 @@ impl Run {
     /// The reply, and how long it takes. `None` if the request cannot be recorded now, and so is lost.
     async fn receive(&self, database: &Database, sent: usize, fate: &Fate) -> Option<(Reply, Duration)> {
         let arrived_micros = trace::micros();
-        let SentRequest { request, route, .. } = self.log().requests[sent].clone();
-        let key = self.log().requests[sent].idempotency_key().to_owned();
+        let SentRequest { request, route, known_as: key, .. } = self.log().requests[sent].clone();
         let route = route.map(|route| &self.workload.routes[route]);
         let values = route.and_then(|route| route.values(&request)).unwrap_or_default();
         let decided = self.log().decisions.get(&key).cloned();
@@ -187,8 +187,7 @@ impl Run {
             }
         }
         let mut log = self.log();
-        let is_first =
-            log.requests.iter().all(|other| other.idempotency_key() != key || other.attempt.status != Some(status));
+        let is_first = log.requests.iter().all(|other| other.known_as != key || other.attempt.status != Some(status));
         let sent = &mut log.requests[sent];
         sent.arrived_micros = Some(arrived_micros);
         sent.attempt.status = Some(status);

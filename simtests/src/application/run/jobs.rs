@@ -1,5 +1,5 @@
-//! The end of an application's jobs: those that are due soon run, the rest are noted, and the queue is paused so that the
-//! nodes come to rest.
+//! The end of an application's jobs: they run or are made due, those that are left are noted, and the queue is paused so
+//! that the nodes come to rest.
 
 use super::Run;
 use crate::application::plan::AWAITED_TTL_S_MAX;
@@ -14,13 +14,13 @@ use vivarium_schema::{Database, Session};
 use vivarium_storage::runtime::{Runtime, now, sometimes};
 
 /// A job is awaited if it is due within this time after healing.
-const AWAITED: Duration = Duration::from_secs(AWAITED_TTL_S_MAX);
+pub(super) const AWAITED: Duration = Duration::from_secs(AWAITED_TTL_S_MAX);
 /// A healed cluster lists and pauses its jobs within this time.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
+pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 /// The pause between two looks at the queue.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The jobs of one look; the earliest come first.
-const JOBS_MAX: usize = 1_000;
+pub(super) const JOBS_MAX: usize = 1_000;
 
 impl Run {
     /// Call it on the healed cluster, when the clients have finished.
@@ -32,11 +32,19 @@ impl Run {
             return Ok(());
         }
         destinations::heal();
-        let (mut connection, since) = (Client::of_several(shared.clone(), 0, machines, self.seed), Instant::now());
+        let mut connection = Client::of_several(shared.clone(), 0, machines, self.seed);
+        let runs_all = self.plan.early_runs.is_some();
+        if runs_all {
+            self.run_remaining_jobs(&mut connection).await;
+            if self.finish_webhooks(shared, machines).await {
+                self.run_remaining_jobs(&mut connection).await;
+            }
+        }
+        let since = Instant::now();
         let horizon = (Runtime::seeded(0).now_micros() + AWAITED.as_micros() as u64).cast_signed();
         while since.elapsed() < AWAITED + ANSWER_TIME_MAX {
             let ((_, handle), waits) = (connection.connect().await, since.elapsed() < AWAITED);
-            let until = if waits { horizon } else { i64::MIN };
+            let until = if waits && !runs_all { horizon } else { i64::MIN };
             let left = handle.run(move |databases| async move { pause_when_done(databases.main(), until).await });
             if let Some(left) = left.await.flatten() {
                 sometimes("an application's jobs are awaited");
@@ -65,7 +73,7 @@ async fn pause_when_done(database: &Database, until: i64) -> Option<Vec<(String,
     let waiting = waiting.into_iter().filter(|job| job.kind != JobKind::Schedule || job.error.is_some());
     let waiting = waiting.map(|JobInfo { name, error, .. }| match error {
         Some(error) => (name, format!("it waits for a retry after: {error}")),
-        None => (name, "it was not due by the end of the run; to test it, shorten its delay".to_owned()),
+        None => (name, "it was still waiting when the run ended".to_owned()),
     });
     let failed =
         failed.into_iter().map(|job| (job.name, format!("it was given up: {}", job.error.unwrap_or_default())));

@@ -35,6 +35,8 @@ pub struct Log {
     pub has_lost_commits: bool,
     pub changed_data: bool,
     pub unfinished_jobs: BTreeMap<String, String>,
+    /// As [`Record::exports`].
+    pub exports: BTreeMap<String, bool>,
     /// In the order of their sending, until the checkers have run.
     pub requests: Vec<SentRequest>,
     /// The status and the body that a destination answers to each key.
@@ -53,6 +55,8 @@ pub struct LoggedStep {
     pub session: Session,
     /// One for each attempt of the record.
     pub calls: Vec<Call>,
+    /// The reason that `tx.fail` has given for its refusal.
+    pub reason: Option<String>,
 }
 
 /// What the record leaves out of an attempt.
@@ -70,6 +74,7 @@ impl Log {
         let invariant = |invariant: &file::Invariant| InvariantRecord {
             name: invariant.operation.name.clone(),
             location: location(&invariant.operation),
+            is_final: invariant.is_final,
             ..InvariantRecord::default()
         };
         Log {
@@ -87,6 +92,7 @@ impl Log {
             has_lost_commits: false,
             changed_data: false,
             unfinished_jobs: BTreeMap::new(),
+            exports: BTreeMap::new(),
             requests: Vec::new(),
             decisions: BTreeMap::new(),
             events: Vec::new(),
@@ -102,6 +108,11 @@ impl Log {
     /// True if a logged step is an action.
     pub fn is_action(&self, step: usize) -> bool {
         self.module.as_ref().is_some_and(|module| module.is_action(&self.declared(step).operation))
+    }
+
+    /// True if a logged step is no transaction, but commits by calls of exports: an action, or a webhook.
+    pub fn commits_by_calls(&self, step: usize) -> bool {
+        self.is_action(step) || self.declared(step).webhook.is_some()
     }
 
     /// The declaration of a logged step.
@@ -155,6 +166,7 @@ impl Log {
             changed_data: self.changed_data,
             migration: self.migration.clone(),
             unfinished_jobs: self.unfinished_jobs.clone(),
+            exports: self.exports.clone(),
             events: self.events.clone(),
             routes: (0..self.workload.routes.len()).map(|index| self.route_record(index)).collect(),
             unmatched: self.unmatched_requests(),
@@ -194,6 +206,11 @@ impl Log {
 }
 
 impl LoggedStep {
+    /// Keeps the reason in the body of its last answer.
+    pub fn note_reason(&mut self, body: &Value) {
+        self.reason = body["errors"][0]["extensions"]["reason"].as_str().map(str::to_owned);
+    }
+
     /// The attempts that were answered without an error, each with its version.
     pub fn answers(&self) -> impl Iterator<Item = (&Call, u64)> {
         let attempts = self.calls.iter().zip(&self.record.attempts);

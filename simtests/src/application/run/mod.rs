@@ -4,6 +4,7 @@
 
 mod client;
 mod destination;
+mod early_run;
 mod jobs;
 mod log;
 mod migration;
@@ -11,6 +12,7 @@ mod network;
 mod sender;
 mod setup;
 mod subscriber;
+mod webhook;
 
 pub(super) use destination::SentRequest;
 pub(super) use log::{Call, Log, LoggedStep, location};
@@ -80,11 +82,14 @@ impl Run {
         Ok(run)
     }
 
-    /// Starts the clients of `machines` machines, and the migration.
+    /// Starts the clients of `machines` machines, the early runs of jobs, and the migration.
     pub fn start(&self, shared: &Shared, machines: u64) {
         self.log().began_micros = trace::micros();
         for number in self.plan.clients() {
             madsim::task::spawn(Client::new(self.clone(), shared.clone(), number, machines).run());
+        }
+        if self.plan.early_runs.as_ref().is_some_and(|runs| !runs.is_empty()) {
+            shared.detach(self.clone().run_jobs_early(shared.clone(), machines));
         }
         if self.plan.migration.is_some() {
             madsim::task::spawn(self.clone().migrate_on_time(shared.clone(), machines));
@@ -127,9 +132,10 @@ impl Run {
     }
 
     /// Lets the records of the last step expire. Otherwise the invariants would see that only in a run that a fault
-    /// has prolonged, and the fault would be blamed. A run whose flows wait has spent its idle time on that.
+    /// has prolonged, and the fault would be blamed. A run whose flows wait has spent its idle time on that,
+    /// but a final invariant needs the expiry in any run.
     pub async fn await_expiry(&self) {
-        if self.plan.flows.iter().any(|flow| flow.wait.is_some()) {
+        if self.plan.flows.iter().any(|flow| flow.wait.is_some()) && !self.workload.has_final_invariants() {
             return;
         }
         let lives = self.workload.expiring(self.plan.next_schema()).into_iter().map(|(_, micros)| micros);

@@ -1,6 +1,6 @@
 //! The way of one request to a node and of its answer back, and what a client makes of an answer.
 
-use super::{Call, Run};
+use super::{Call, Run, webhook};
 use crate::application::record::{Attempt, Outcome};
 use crate::client::Shared;
 use crate::client_network::CallFate;
@@ -50,9 +50,13 @@ impl Run {
         fate: CallFate,
     ) -> oneshot::Receiver<Answer> {
         let (answer, answered) = oneshot::channel();
-        let (request, session) = {
-            let logged = &self.log().steps[step];
-            (logged.calls[attempt].request.clone(), logged.session.clone())
+        let (request, session, hook_request) = {
+            let log = self.log();
+            let logged = &log.steps[step];
+            let request = logged.calls[attempt].request.clone();
+            let sent = log.declared(step).webhook.as_ref();
+            let hook_request = sent.map(|sent| webhook::signed_request(sent, &logged.record.variables, &request));
+            (request, logged.session.clone(), hook_request)
         };
         let (run, number) = (self.clone(), handle.number);
         shared.detach(async move {
@@ -60,7 +64,10 @@ impl Run {
                 return;
             }
             let execute = handle.run(move |databases| async move {
-                let response = databases.main().execute(request, &session).await;
+                let response = match hook_request {
+                    Some(hook_request) => webhook::call(databases.main(), hook_request).await,
+                    None => databases.main().execute(request, &session).await,
+                };
                 timeline::schema(number, databases.main().schema_version());
                 response
             });

@@ -1,6 +1,7 @@
 //! What all seeds together exercised. A step that never succeeded, or an invariant that saw no data, proves nothing.
 
 use super::event_counts::EventCounts;
+use super::exports::ExportCoverage;
 use super::routes::RouteCoverage;
 use crate::application::AWAITED_TTL_S_MAX;
 use crate::application::file::{Application, Error, Source, Warning};
@@ -29,6 +30,8 @@ pub struct Coverage {
     pub events: EventCounts,
     /// What the `@destination`s have recorded.
     pub routes: RouteCoverage,
+    /// The exports and hooks that have not run.
+    pub exports: ExportCoverage,
 }
 
 impl Coverage {
@@ -46,6 +49,7 @@ impl Coverage {
             unfinished_jobs: BTreeMap::new(),
             events: EventCounts::default(),
             routes: RouteCoverage::new(calm),
+            exports: ExportCoverage::default(),
         }
     }
 
@@ -59,6 +63,7 @@ impl Coverage {
         self.changed_data |= record.changed_data;
         self.events.add(record);
         self.routes.add(record);
+        self.exports.add(record);
         let migration = record.migration.as_ref();
         self.migrated += u64::from(migration.is_some_and(|it| it.ended_micros.is_some() && it.refusal.is_none()));
         for (sum, step) in self.steps.iter_mut().zip(&record.operations) {
@@ -92,19 +97,25 @@ impl Coverage {
         self.invariants.iter().map(|invariant| invariant.name.as_str()).collect()
     }
 
-    /// What was never exercised, except for the steps, invariants and collections that are named.
+    /// What was never exercised, except for the steps, invariants, collections and exports that are named.
     pub fn gaps(&self, excused: &[String]) -> Vec<String> {
         let steps = self.steps.iter().filter(|step| step.succeeded == 0 && !excused.contains(&step.name));
         let unreached = "no seed reached it; an earlier step ends its flow, or more seeds are needed";
         let steps = steps.map(|step| gap(&never_succeeded(step, unreached), &step.name));
-        let invariants = self.invariants.iter().filter(|one| !one.saw_data && !excused.contains(&one.name));
-        let invariants =
-            invariants.map(|one| gap(&format!("{} ({}) saw only empty data", one.name, one.location), &one.name));
+        let invariants = self.invariants.iter().filter(|one| !excused.contains(&one.name)).filter_map(|one| {
+            let why = match one.commits {
+                0 if self.changed_data => "was never checked: its users were gone, or its answers are unknown",
+                _ if !one.saw_data => "saw only empty data",
+                _ => return None,
+            };
+            Some(gap(&format!("{} ({}) {why}", one.name, one.location), &one.name))
+        });
         let voided = self.voided.iter().filter(|(name, _)| !excused.contains(name));
         let voided = voided.map(|(name, error)| gap(&error.to_string(), name));
         let mut gaps: Vec<String> = voided.chain(steps).chain(invariants).collect();
-        let unrecorded = self.routes.gaps().into_iter().filter(|(_, name)| !excused.iter().any(|it| it == name));
-        gaps.extend(unrecorded.map(|(words, name)| gap(&words, name)));
+        let others = self.routes.gaps().into_iter().chain(self.exports.gaps());
+        let others = others.filter(|(_, name)| !excused.iter().any(|it| it == name));
+        gaps.extend(others.map(|(words, name)| gap(&words, name)));
         if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
             gaps.push("no step succeeded, so nothing was tested".into());
         }
@@ -122,8 +133,10 @@ impl Coverage {
             let (refused, refusal) = (refused(step), commonest_refusal(step).unwrap_or_default());
             rows.push(format!("  {:width$}  {:>9}  {refused:>7}  {refusal}", step.name, step.succeeded));
         }
-        let checked =
-            |one: &InvariantRecord| format!("  {} was checked after {}", one.name, count(one.commits, "commit"));
+        let checked = |one: &InvariantRecord| match one.is_final {
+            true => format!("  {} was checked at the end of {}", one.name, count(one.commits, "seed")),
+            false => format!("  {} was checked after {}", one.name, count(one.commits, "commit")),
+        };
         rows.extend(self.invariants.iter().map(checked));
         rows.extend(self.events.rows());
         rows.extend(self.routes.rows());
@@ -139,6 +152,7 @@ impl Coverage {
         rows.extend(
             self.allowed.iter().map(|(name, seeds)| format!("  {name} was allowed in {}", count(*seeds, "seed"))),
         );
+        rows.extend(never_ran(&self.exports, &self.invariants).map(|words| format!("  {words}")));
         rows.iter().map(|row| printable(row.trim_end())).collect::<Vec<_>>().join("\n")
     }
 
@@ -150,6 +164,13 @@ impl Coverage {
         };
         self.steps.iter().map(step).collect()
     }
+}
+
+/// Names the exports, hooks and invariants that never ran, also those that `--allow` accepts.
+pub fn never_ran(exports: &ExportCoverage, invariants: &[InvariantRecord]) -> Option<String> {
+    let unchecked = invariants.iter().filter(|one| one.commits == 0).map(|one| format!("the invariant {}", one.name));
+    let all = Vec::from_iter(exports.unrun().chain(unchecked));
+    (!all.is_empty()).then(|| printable(&format!("never ran: {}", all.join(", "))))
 }
 
 /// Says that a step never succeeded, and why; `otherwise` is the reason if its counts have none.

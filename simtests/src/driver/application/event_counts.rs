@@ -26,6 +26,8 @@ struct Requests {
     answers: BTreeMap<u16, u64>,
     /// Those that it accepted after an equal one.
     equal: u64,
+    /// The repeats of accepted requests on which it did not act, because it knew their keys.
+    dropped: u64,
 }
 
 impl EventCounts {
@@ -33,7 +35,7 @@ impl EventCounts {
     pub fn add(&mut self, record: &Record) {
         for event in &record.events {
             match &event.kind {
-                EventKind::Commit(_) | EventKind::Call(_) => {}
+                EventKind::Commit(_) | EventKind::Call(_) | EventKind::EarlyRun { .. } => {}
                 EventKind::Job(job) => {
                     let (runs, failures) = self.jobs.entry(job.name.clone()).or_default();
                     *runs += 1;
@@ -52,12 +54,19 @@ impl EventCounts {
     /// Its rows of the last table.
     pub fn rows(&self) -> Vec<String> {
         let mut rows = Vec::new();
-        for (name, Requests { requests, attempts, answers, equal }) in &self.destinations {
+        for (name, Requests { requests, attempts, answers, equal, dropped }) in &self.destinations {
             let answers = Vec::from_iter(answers.iter().map(|(status, times)| format!("{times} with HTTP {status}")));
             let answers = if answers.is_empty() { "none".to_owned() } else { answers.join(", ") };
             let requests = count(*requests, "request");
             let attempts = count(*attempts, "attempt");
             rows.push(format!("  {name} got {requests} in {attempts}, and answered {answers}"));
+            if *dropped > 0 {
+                let dropped = count(*dropped, "repeat");
+                rows.push(format!(
+                    "  {name} dropped {dropped} only by the idempotency key; if the real service ignores keys, declare \
+                     @destination(name: \"{name}\", keys: false)"
+                ));
+            }
             if *equal > 0 {
                 let equal = count(*equal, "request");
                 rows.push(format!(
@@ -87,6 +96,8 @@ impl Requests {
         self.requests += u64::from(attempt.earlier == 0);
         self.attempts += 1;
         self.equal += u64::from(attempt.equals.is_some());
+        let is_accepted = attempt.status.is_some_and(|status| status < 300);
+        self.dropped += u64::from(attempt.is_known && is_accepted && !attempt.target.starts_with("GET"));
         if let Some(status) = attempt.status.filter(|_| !attempt.is_known) {
             *self.answers.entry(status).or_default() += 1;
         }

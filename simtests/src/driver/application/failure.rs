@@ -2,8 +2,8 @@
 
 use super::output::Output;
 use super::{Exit, Stop};
-use crate::application::DestinationFault;
 use crate::application::record::{Blame, Record};
+use crate::application::{DestinationFault, WebhookFaultKind};
 use crate::check::Violation;
 use crate::driver::process::Outputs;
 use crate::driver::{html_report, program, shrink};
@@ -150,6 +150,14 @@ pub(super) fn contents(plan: &Plan) -> String {
     }
     let of_destinations = plan.application.iter().flat_map(|application| &application.destination_faults).flatten();
     kinds.extend(of_destinations.map(DestinationFault::words));
+    if let Some(application) = &plan.application {
+        let early = application.early_runs.iter().flatten();
+        kinds.extend(early.map(|run| format!("early runs of {}", run.schedule.as_deref().unwrap_or("jobs"))));
+        kinds.extend(application.flows.iter().filter_map(|flow| flow.webhook_fault).map(|fault| match fault.kind {
+            WebhookFaultKind::Late => "late webhooks".to_owned(),
+            WebhookFaultKind::Repeated => "repeated webhooks".to_owned(),
+        }));
+    }
     let faults = match kinds.len() {
         0 => "no fault".to_owned(),
         many @ 1..=KINDS_NAMED_MAX => {

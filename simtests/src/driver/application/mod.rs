@@ -4,6 +4,7 @@
 
 mod coverage;
 mod event_counts;
+mod exports;
 mod failure;
 mod migrated;
 mod options;

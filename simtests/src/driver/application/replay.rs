@@ -1,6 +1,7 @@
 //! `replay PLAN [FILES]` for the plan of an application: the same flows and faults, also with corrected files.
 
 use super::coverage;
+use super::exports::ExportCoverage;
 use super::failure;
 use super::migrated::{self, Migrated};
 use super::options;
@@ -51,6 +52,10 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         loaded.module_notes().iter().for_each(|note| output.say(note));
         for (name, reason) in report.application.iter().flat_map(|record| &record.unfinished_jobs) {
             output.say(&printable(&format!("note: a job of {name} was left: {reason}")));
+        }
+        if let Some(record) = &report.application {
+            let exports = ExportCoverage::new(record, loaded.workload(), false);
+            coverage::never_ran(&exports, &record.invariants).iter().for_each(|it| output.say(&format!("note: {it}")));
         }
         let mut migrated = Migrated::default();
         report.application.iter().for_each(|record| migrated.add(plan.seed, record));

@@ -1,6 +1,7 @@
 //! `run FILES`: checks the files on a calm node, runs seeds until one fails, and judges what they exercised.
 
 use super::coverage::{Coverage, READ_ONLY, lasting_records};
+use super::exports::ExportCoverage;
 use super::failure::{self, Failure, Handling, Told};
 use super::migrated::{self, Migrated};
 use super::options::{ApplicationOptions, Input};
@@ -62,7 +63,10 @@ impl<'a> Search<'a> {
         self.output.progress("running @setup and the invariants on a calm node");
         let plan = loaded.calm_plan();
         let report = process::run(&plan, Duration::from_secs(self.run.limit_s), &Outputs::default());
-        let mut coverage = Coverage::new(&report.application.clone().unwrap_or_default());
+        let calm = report.application.clone().unwrap_or_default();
+        let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
+        let mut coverage = Coverage::new(&calm);
+        coverage.exports = ExportCoverage::new(&calm, loaded.workload(), is_generated);
         for warning in loaded.workload().warnings() {
             self.output.warning(&warning);
             coverage.note(warning);
@@ -70,7 +74,6 @@ impl<'a> Search<'a> {
         let mut results = Results::default();
         if report.verdict == Verdict::Pass {
             let excused = self.excused(&coverage)?;
-            let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
             self.announce(&coverage, is_generated);
             for note in lasting_records(loaded.workload(), migrate.as_ref(), self.run.scenario.time) {
                 self.output.say(&note);
@@ -120,12 +123,19 @@ impl<'a> Search<'a> {
 
     /// The names of `--allow coverage:NAME`.
     fn excused(&self, coverage: &Coverage) -> Result<Vec<String>, Stop> {
-        let known = [coverage.steps(), coverage.invariants(), coverage.routes.collections(), vec![READ_ONLY]].concat();
+        let known = [
+            coverage.steps(),
+            coverage.invariants(),
+            coverage.routes.collections(),
+            coverage.exports.names(),
+            vec![READ_ONLY],
+        ]
+        .concat();
         let names = self.options.allow.iter().filter_map(|allowed| allowed.strip_prefix("coverage:"));
         let check = |name: &str| match known.contains(&name) {
             true => Ok(name.to_owned()),
             false => Err(Stop::usage(format!(
-                "--allow coverage:{name}: no step, invariant or collection of requests has this name"
+                "--allow coverage:{name}: no step, invariant, export or collection of requests has this name"
             ))),
         };
         names.map(check).collect()
