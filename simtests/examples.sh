@@ -62,6 +62,13 @@ example hold 10 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .
 [ "$only" = mends ] || length=(--time 3s)
 example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
 only=mends example gift
+example recharge 20 ChargedOnce 'early run +recharge' 'equals request [12]; breaks ChargedOnce'
+example alert 20 PostedOnce 'sent again under the same key .*ignores the key; breaks PostedOnce'
+example coupon 3 EachChargeHasAnOrder '^FAIL EachChargeHasAnOrder .* at the end' 'run +ends +breaks EachChargeHasAnOrder'
+example topup 3 CreditedOnce 'as provider +Paid +sent again' 'breaks CreditedOnce|duplicate: '
+example member 3 AllEnded 'as provider +Started' 'run +ends +breaks AllEnded'
+example invite 3 expect '^FAIL expect:InviteAgain .*refused with UNIQUE_VIOLATION'
+example secret 3 NoSecrets '^FAIL NoSecrets .*it is refused with '
 length=()
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
@@ -169,15 +176,48 @@ exits 1 run open.graphql take.graphql --migrate shut.graphql "${few[@]}" --junit
 says '^FAIL migration:Take .*FORBIDDEN'
 junit migration
 
-# A module is needed, is checked, and what a run leaves of its jobs is told.
+# A module is needed, is checked, and its jobs run whatever their delay.
 exits 2 run booking/*.graphql
 says 'give its module with --functions'
 printf 'export function book() {}\nexport function cancel( {' > broken.js
 exits 2 run booking/*.graphql --functions broken.js
 says '^broken.js:2:'
 sed s/PT2S/PT30M/ booking/app.js > patient.js
-exits 0 run booking/*.graphql --functions patient.js "${calm[@]}"
-says 'a job of release was left in 1 seed: it was not due' '^note: jobs may commit between the steps'
+exits 1 run booking/*.graphql --functions patient.js "${calm[@]}" --minimise-s 0 --failures patient
+says '^note: jobs may commit between the steps' 'early run +release' 'job +release .*breaks SeatsAddUp'
+
+# What never ran fails, and is still named when that is allowed.
+{ cat topup/app.js; echo 'export function unused() {}'; } > unused.js
+head -n 5 topup/workload.graphql > unpaid.graphql
+exits 1 run topup/schema.graphql unpaid.graphql --functions unused.js "${calm[@]}"
+says '^FAIL coverage: the hook payments never ran.*coverage:paymentEvent' '^FAIL coverage: the export unused never ran'
+exits 0 run topup/schema.graphql unpaid.graphql --functions unused.js "${calm[@]}" --allow coverage:paymentEvent --allow coverage:unused
+says '^  never ran: the hook payments, the export unused$'
+
+# An invariant is skipped for a user who is gone, and that is no check.
+head -n 10 secret/schema.graphql > gone.graphql
+cat >> gone.graphql << 'END'
+mutation First @setup { createDoc(data: { draft: false, secret: false }) { commit { version } } }
+mutation Leave { deleteUsers(where: { name: { ne: "<none>" } }) { affectedCount } }
+query Sees @invariant(as: "user", expr: "docs.totalCount == 1") { docs { totalCount } }
+END
+exits 1 run gone.graphql "${calm[@]}"
+says '^  never ran: the invariant Sees$' '^FAIL coverage: Sees .* was never checked'
+
+# A repeat that only its key has stopped is told.
+sed 's/, keys: false//' alert/workload.graphql > keyed.graphql
+exits 0 run alert/schema.graphql keyed.graphql --functions alert/app.js --seed "$(basename alert/failures/*.toml .toml)" --time 3s
+says '^  chat dropped [0-9]+ repeats? only by the idempotency key'
+
+# `refusals` takes a code, or the reason of a tx.fail.
+for refusal in USED_UP REJECTED OTHER; do
+  echo "mutation Checkout @step(refusals: [\"$refusal\"]) { checkout(coupon: 1) }" > $refusal.graphql
+done
+refusing=(coupon/fixed/schema.graphql --functions coupon/fixed/app.js "${calm[@]}" --minimise-s 0 --failures refused)
+exits 0 run USED_UP.graphql "${refusing[@]}"
+exits 0 run REJECTED.graphql "${refusing[@]}"
+exits 1 run OTHER.graphql "${refusing[@]}"
+says '^FAIL expect:Checkout .*refused with USED_UP'
 
 # A job and a trigger that throw are findings too, which --allow accepts.
 sed 's/await tx.admin(DELETE, { id });/if (id) throw new Error("no");/' booking/app.js > throwing.js
