@@ -1,4 +1,4 @@
-//! The language of workloads: operations, with the simulator's five directives.
+//! The language of workloads: operations, with the simulator's directives.
 
 import type { Extension } from '@codemirror/state';
 import { EditorView } from '@codemirror/view';

@@ -161,6 +161,35 @@ fn bad_input_is_reported_once_at_its_position() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
+const PAID: &str = r#"extend schema @hook(name: "paid", run: "paid", secret: "key")
+mutation Paid($n: Int!) @webhook(name: "paid", json: { lines: [{ n: $n }], note: "$n" }) @step(refusals: []) { __typename }"#;
+
+#[test]
+fn a_webhook_has_the_values_of_its_variables_in_its_body() {
+    let application = workload(PAID);
+    let step = &application.flows[0].steps[0];
+    let body = step.webhook.as_ref().unwrap().body(&Variables::from_iter([("n".to_owned(), 3.into())]));
+    assert_eq!(body, r#"{"lines":[{"n":3}],"note":"$n"}"#);
+    assert_eq!(step.refusals, Some(Vec::new()));
+}
+
+#[test]
+fn mistakes_in_a_webhook_are_named() {
+    let cases = [
+        ("@webhook(name: \"paid\"", "@webhook(name: \"payd\"", "no @hook \"payd\". Did you mean paid?"),
+        ("n: $n", "n: $m", "Paid does not declare $m."),
+        ("{ __typename }", "{ deleteSale(by: { id: 1 }) { deletedId } }", "select only { __typename }"),
+        ("json:", "headers: [{ name: \"a\" }], json:", "A header is written as"),
+        ("refusals: []", "expect: \"n > 0\"", "no answer to test"),
+        ("refusals: []", "refusals: [NOT_FOUND]", "texts in double quotes"),
+        ("@step(refusals: [])", "@setup", "give only one"),
+    ];
+    for (old, new, wanted) in cases {
+        let found = errors(&[("s", SCHEMA), ("w", &PAID.replace(old, new))]);
+        assert!(found.starts_with("w:2:") && found.contains(wanted), "{found}");
+    }
+}
+
 #[test]
 fn the_errors_of_all_operations_come_at_once() {
     let found =
