@@ -16,7 +16,21 @@ directive @step(
   retry: StepRetry! = KEY
   "An expression over the answer and the flow's values, which must be true."
   expect: String
+  "The error codes, and reasons of \`tx.fail\`, with which it may be refused. Without the list, it may get any refusal."
+  refusals: [String!]
 ) on QUERY | MUTATION | SUBSCRIPTION
+
+"Makes a step a provider's request to a \`@hook\`, which is at times late or repeated. The step selects only \`__typename\`."
+directive @webhook(
+  "The name of the hook."
+  name: String!
+  "The body. It may use the step's variables."
+  json: DestinationJson!
+  "The headers. In a value, \`$signature\`, \`$secret\` and \`$time\` are replaced."
+  headers: [DestinationHeader!]
+  "The text of which \`$signature\` is the HMAC-SHA256. In it, \`$body\` and \`$time\` are replaced."
+  signed: String! = "$body"
+) on MUTATION
 
 "Keeps the value for later steps of the flow. A null ends the flow."
 directive @export("The name of the value." as: String!) on FIELD
@@ -35,12 +49,14 @@ directive @draw(
   expr: String
 ) on VARIABLE_DEFINITION
 
-"A condition that is true after every commit."
+"A condition that is true after every commit, or at the end of a run."
 directive @invariant(
   "An expression over the answer. Null counts as false."
   expr: String!
   "The role of the caller, and after it any claims. The invariant must hold for each of its users."
   as: String! = "admin"
+  "When it must hold."
+  at: InvariantMoment! = COMMIT
 ) on QUERY
 
 "How a destination of \`tx.send\` or \`ctx.fetch\` answers. On a collection, each request that it accepts also becomes a record."
@@ -53,6 +69,8 @@ directive @destination(
   path: String
   "The usual answer, and then those that it gives at times. The default is 200 with the request's body."
   answers: [DestinationAnswer!]
+  "Whether it acts only once for each \`Idempotency-Key\`. Many chat and mail services ignore that header."
+  keys: Boolean! = true
 ) repeatable on OBJECT | SCHEMA
 
 "A value of \`tx.env\`."
@@ -75,7 +93,7 @@ input DestinationAnswer {
   takesMs: Int
 }
 
-"A header of an answer."
+"A header of an answer or of a webhook."
 input DestinationHeader {
   "Its name."
   name: String!
@@ -94,6 +112,14 @@ enum StepRetry {
   RESEND
   "Ends the flow."
   NEVER
+}
+
+"When an invariant must hold."
+enum InvariantMoment {
+  "After the setup, and after every commit."
+  COMMIT
+  "Once the faults are over, and all flows, webhooks and jobs have ended."
+  END
 }
 
 "A value of the variable's type."
