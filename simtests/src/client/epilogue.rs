@@ -3,22 +3,23 @@
 //! During a run the next write hides a missed wake-up, and no run is long enough for its history to be dropped.
 
 use super::resolve::resolve;
-use super::subscriber::{MESSAGE_ROUND_TRIPS, Subscriber};
+use super::subscriber::Subscriber;
 use super::{Client, Shared, call};
 use crate::check::{Violation, muted_checkers};
 use crate::history::End;
 use crate::node::NodeHandle;
 use crate::rng::Rng;
+use crate::trace;
 use crate::workload::notes::{Feed, Filter, Query, Revision, Subscription, Task, Viewer, Write, draw};
 use crate::workload::{Action, Step, Workload, Workloads};
-use madsim::time::{Instant, sleep};
+use madsim::time::sleep;
 use std::time::Duration;
 
 /// The clock offset that ages all history of a run: more than 15 minutes beyond any wrong clock.
 pub const AGE_MICROS: i64 = 3 * 3_600_000_000;
 /// This long after a commit, every subscriber on a healthy node must have it.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
-/// Every subscriber finds a healthy node and reads its backlog within this time, besides the trips between regions.
+/// Without regions, every subscriber finds a healthy node and reads its backlog within this time.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(90);
 /// A new leader moves the watermark within this time.
 const WATERMARK_TIME: Duration = Duration::from_secs(2);
@@ -146,13 +147,10 @@ impl Epilogue {
         sleep(SETTLE_TIME).await;
         shared.inner().subscribers.silent = 0;
         shared.inner().subscribers.settled = version;
-        // A stream may take a message for each commit, and read each from distant replicas.
-        let messages = shared.with_history(|history| history.note_commits().count()) as u32;
-        let time_max = CATCH_UP_TIME_MAX + shared.inner().round_trip * MESSAGE_ROUND_TRIPS * messages;
-        let since = Instant::now();
+        let since_micros = trace::micros();
         while shared.inner().subscribers.silent < count {
-            if since.elapsed() > time_max {
-                let detail = format!("a subscriber of healed nodes still fails or gets messages after {time_max:?}");
+            if let Some(overdue) = shared.overdue(since_micros, CATCH_UP_TIME_MAX) {
+                let detail = format!("a subscriber of healed nodes still fails or gets messages {overdue}");
                 return Err(Violation::new("liveness", "never-settles", detail));
             }
             sleep(POLL_INTERVAL).await;

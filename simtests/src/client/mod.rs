@@ -4,6 +4,7 @@
 //! A response counts only if the node's power was still on when it arrived.
 
 mod epilogue;
+mod progress;
 mod resolve;
 mod subscriber;
 
@@ -60,6 +61,8 @@ struct Inner {
     detached_requests: usize,
     /// The longest round trip between regions, once the cluster is healed.
     round_trip: Duration,
+    /// The time of the last progress, or the end of a planned pause.
+    progress_micros: u64,
     circumstances: Circumstances,
     subscribers: Subscribers,
     application: Option<Run>,
@@ -228,7 +231,7 @@ impl Client {
             let worked = Duration::from_micros(trace::micros()) - begun;
             let quiet = Duration::from_millis(step.at_ms).saturating_sub(worked);
             if !quiet.is_zero() {
-                sleep(quiet).await;
+                self.shared.pause(quiet).await;
             }
             sleep(Duration::from_micros(step.pause_micros)).await;
             if let Action::Notes(notes::Task::Subscribe(subscription)) = step.action {
@@ -396,6 +399,9 @@ async fn send(
         Some(patience) => timeout(patience, asked).await.map_or((None, true), |reply| (reply, false)),
         None => (asked.await, false),
     };
+    if reply.is_some() {
+        shared.note_progress();
+    }
     let still_on = !handle.is_off();
     let end = match reply {
         Some(Ok(reply)) if still_on => judge(shared, &handle, &step.action, reply),

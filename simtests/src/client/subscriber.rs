@@ -17,7 +17,7 @@ use vivarium_storage::runtime::sometimes;
 /// A healthy node delivers a message that is due well within this time.
 const SILENCE: Duration = Duration::from_millis(500);
 /// Between regions it has so many round trips more, for its reads from distant replicas.
-pub(super) const MESSAGE_ROUND_TRIPS: u32 = 16;
+const MESSAGE_ROUND_TRIPS: u32 = 16;
 /// The pause after a connection has failed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -79,6 +79,10 @@ impl Subscriber {
             }
             match self.record(&handle, Task::Message(viewer, feed, self.token), begun, reply) {
                 End::Done { reply, version } => {
+                    let settled = self.client.shared.inner().subscribers.settled;
+                    if self.token.is_some_and(|token| token < settled && Some(token) < version) {
+                        self.client.shared.note_progress();
+                    }
                     self.token = version;
                     self.implied = Some(if let Feed::Live(_) = feed { reply.data } else { json!({ "result": [] }) });
                 }
@@ -114,6 +118,7 @@ impl Subscriber {
         self.record(handle, task, self.client.shared.moment(), reply);
         self.settled = settled;
         self.client.shared.inner().subscribers.silent += 1;
+        self.client.shared.note_progress();
     }
 
     /// Only the first message of a subscription without a token is a strong read.

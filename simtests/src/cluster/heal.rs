@@ -20,8 +20,6 @@ use vivarium_storage::runtime;
 const PROBES: usize = 20;
 /// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
-/// A client may have 25 online schema changes left, and each takes up to 40 round trips.
-const WORKLOAD_ROUND_TRIPS: u32 = 1_000;
 
 /// When nodes are probed. Each phase probes at most once in a run.
 #[derive(Clone, Copy)]
@@ -183,11 +181,12 @@ impl Cluster {
     }
 
     pub(super) async fn finish_workload(&mut self) -> Result<(), Violation> {
-        let (since, clients) = (now(), self.plan.client_count());
+        let since_micros = trace::micros();
+        let clients = self.plan.client_count();
         while self.shared.finished() < clients || self.shared.detached_requests() > 0 {
             self.poll()?;
-            if now() - since > HANG_TIMEOUT + self.longest_round_trip() * WORKLOAD_ROUND_TRIPS {
-                return Err(Violation::new("liveness", "hangs", "the clients do not finish"));
+            if let Some(overdue) = self.shared.overdue(since_micros, HANG_TIMEOUT) {
+                return Err(Violation::new("liveness", "hangs", format!("the clients have not finished {overdue}")));
             }
             sleep(POLL_INTERVAL).await;
         }

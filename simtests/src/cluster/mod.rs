@@ -55,7 +55,7 @@ use vivarium_consensus::{NodeStatus, Role};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// After healing, all nodes agree on one leader within this time.
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
-/// After this time a start, a stop or the rest of the workload counts as hung.
+/// After this time a start, a stop or, without regions, the rest of the workload counts as hung.
 const HANG_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// A run of several machines.

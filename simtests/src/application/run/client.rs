@@ -65,7 +65,7 @@ impl Client {
         let mut open: Vec<JoinHandle<()>> = Vec::new();
         for (index, planned) in self.run.plan.flows.iter().enumerate().filter(|(_, flow)| flow.client == self.number) {
             sleep(Duration::from_micros(PAUSE_MICROS_MIN)).await;
-            sleep(Duration::from_micros(planned.at_micros).saturating_sub(began.elapsed())).await;
+            self.shared.pause(Duration::from_micros(planned.at_micros).saturating_sub(began.elapsed())).await;
             let opened = self.run_flow(index).await;
             std::mem::replace(&mut open, opened).iter().for_each(JoinHandle::abort);
         }
@@ -90,7 +90,7 @@ impl Client {
             }
             if let Some(wait) = planned.wait.filter(|wait| wait.before == nth) {
                 flow.note(EventKind::Wait { client: self.number, ms: wait.ms });
-                sleep(Duration::from_millis(wait.ms)).await;
+                self.shared.pause(Duration::from_millis(wait.ms)).await;
             }
             if nth > 0 {
                 let pause_micros = planned.pause_micros * pauses.below(1_000) / 1_000;
@@ -152,6 +152,7 @@ impl Flow<'_> {
         let scope = &mut self.sender.scope;
         if !matches!(outcome, Outcome::Unknown { .. }) {
             run.values().learn(operation, scope, &body);
+            self.client.shared.note_progress();
         }
         let has_succeeded = outcome.version().is_some();
         let goes_on = has_succeeded && operation.export(&body["data"], scope);

@@ -32,7 +32,7 @@ impl Client {
         let provider = self.clone();
         self.shared.detach(async move {
             if let Some(delay) = delay(WebhookFaultKind::Late) {
-                sleep(delay).await;
+                provider.shared.pause(delay).await;
             }
             provider.send_webhook(logged).await;
             // A flow does not wait for a late webhook.
@@ -42,7 +42,7 @@ impl Client {
                 provider.send_webhook(logged).await;
             }
             if let Some(delay) = delay(WebhookFaultKind::Repeated) {
-                sleep(delay).await;
+                provider.shared.pause(delay).await;
                 provider.send_webhook(logged).await;
             }
         });
