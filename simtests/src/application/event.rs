@@ -26,7 +26,7 @@ pub enum EventKind {
     Commit(Vec<Queued>),
     /// A job, a schedule or a `then` runs.
     Job(JobRun),
-    /// A `ctx.call` of a step's action commits.
+    /// A `ctx.call` of a step's action commits, or only reads.
     Call(JobRun),
     /// One attempt of a request.
     Request(RequestAttempt),
@@ -85,6 +85,9 @@ pub struct JobRun {
     pub queues: Vec<Queued>,
     /// Why it failed.
     pub error: Option<String>,
+    /// Of a call that only read, the JSON of its result.
+    #[serde(default)]
+    pub read: Option<String>,
 }
 
 /// One attempt to send a request. Its event has the time of its arrival, unless it was lost.
@@ -129,9 +132,14 @@ impl Finding {
 }
 
 impl Record {
-    /// The index of the event at which something was found that is at no step.
+    /// The index of the event at which something was found that is at no step, or at one call of a step's action.
     pub fn event_of(&self, finding: &Finding) -> Option<usize> {
         let name = finding.name();
-        self.events.iter().position(|event| finding.step.is_none() && event.findings.contains(&name))
+        self.events.iter().position(|event| match finding.step {
+            None => event.findings.contains(&name),
+            Some(_) => {
+                matches!(event.kind, EventKind::Call(_)) && event.version.is_some() && event.version == finding.version
+            }
+        })
     }
 }

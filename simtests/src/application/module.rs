@@ -98,7 +98,7 @@ impl Module {
     }
 
     /// The checks that runs with this module leave out.
-    pub(super) fn notes(&self) -> Vec<String> {
+    pub(super) fn notes(&self, workload: &file::Application) -> Vec<String> {
         let mut notes = Vec::new();
         if self.has_computed_destination {
             notes.push(
@@ -107,6 +107,8 @@ impl Module {
         }
         if !self.actions.is_empty() {
             notes.push("an action may commit several times, so the checker `replay` is skipped".to_owned());
+        } else if workload.has_webhooks() {
+            notes.push("a webhook may commit several times, so the checker `replay` is skipped".to_owned());
         } else if self.has_jobs {
             notes.push("jobs may commit between the steps, so the checker `replay` is skipped".to_owned());
         }

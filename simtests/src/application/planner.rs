@@ -100,7 +100,7 @@ impl Loaded {
     /// What a run cannot tell about the module, in lines for the user.
     pub fn module_notes(&self) -> Vec<String> {
         let module = self.given.functions.as_ref().map(|source| Module::of(source, &self.workload));
-        module.map(|module| module.notes()).unwrap_or_default()
+        module.map(|module| module.notes(&self.workload)).unwrap_or_default()
     }
 
     /// The plan of a seed. Where the profile draws no cluster for clients, that of `application` stands in.

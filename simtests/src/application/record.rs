@@ -16,6 +16,8 @@ pub const APPLICATION_CHECKERS: [&str; 7] =
 pub const EXCEPTION: &str = "exception";
 /// The checker that reports files which are valid but cannot be run.
 pub const INPUT: &str = "input";
+/// The caller of a webhook.
+pub const PROVIDER: &str = "provider";
 
 /// One run of an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -256,6 +258,9 @@ pub struct Finding {
     /// If that is a subscription, the index of the message among its attempts.
     #[serde(default)]
     pub attempt: Option<usize>,
+    /// The commit of that step at which it happened, if that is known. An action makes several.
+    #[serde(default)]
+    pub version: Option<u64>,
     /// Other steps that take part: the read and the overwritten write of a lost update, the write that a read missed.
     pub related: Vec<usize>,
     /// `--allow` accepts it, so it does not fail the run.

@@ -279,6 +279,9 @@ pub struct Minimise {
     /// The time budget, such as 15m.
     #[arg(long, value_parser = seconds, default_value = "15m")]
     pub budget: u64,
+    /// The number of parallel runs.
+    #[arg(long, short, default_value_t = 2)]
+    pub jobs: usize,
     /// Where to write the minimised plan; by default next to the original.
     #[arg(long, short)]
     pub output: Option<PathBuf>,

@@ -11,8 +11,6 @@ use crate::verdict::{Report, Verdict};
 use std::fs;
 use std::time::{Duration, Instant};
 
-/// Candidates that run at the same time.
-const JOBS: usize = 2;
 /// A candidate's timeout, as a multiple of the original plan's run time.
 const TIMEOUT_FACTOR: u32 = 4;
 /// The minimum timeout of a candidate.
@@ -26,7 +24,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
         print_failure(&report, "this command");
         return Err("only a failing plan can be minimised".into());
     };
-    let limits = Limits { budget: Duration::from_secs(arguments.budget), jobs: JOBS };
+    let limits = Limits { budget: Duration::from_secs(arguments.budget), jobs: arguments.jobs };
     let Found { small, runs, .. } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
@@ -52,7 +50,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
 /// What a search may use.
 #[derive(Clone, Copy)]
 pub struct Limits {
-    /// No candidate starts after this time.
+    /// The search ends after this time.
     pub budget: Duration,
     /// The number of parallel runs.
     pub jobs: usize,
@@ -79,7 +77,8 @@ pub fn shrink(
     let deadline = Instant::now() + limits.budget;
     let limit = TIMEOUT_MIN.max(TIMEOUT_FACTOR * Duration::from_millis(report.wall_ms));
     let mut runs = 0;
-    let small = minimise::minimise(plan, report.application.as_ref(), |candidates| {
+    let mut record = report.application.clone();
+    let mut small = minimise::minimise(plan, report.application.as_ref(), |candidates| {
         if Instant::now() >= deadline {
             return Trial::Over;
         }
@@ -87,15 +86,29 @@ pub fn shrink(
         process::run_all(candidates.iter().cloned(), limits.jobs, limit, |candidate, report| {
             runs += 1;
             if is_same(&report, violation) {
-                failing.push(candidate.clone());
+                failing.push((candidate.clone(), report.application));
             }
             failing.is_empty() && Instant::now() < deadline
         });
         // The first in order, not in time, so that the result does not depend on the machine's load.
-        let found = candidates.iter().position(|candidate| failing.contains(candidate));
-        found.inspect(|place| progress(&candidates[*place], runs)).map_or(Trial::Holds, Trial::Fails)
+        for (place, candidate) in candidates.iter().enumerate() {
+            if let Some((_, recorded)) = failing.iter_mut().find(|(failed, _)| failed == candidate) {
+                record = recorded.take();
+                progress(candidate, runs);
+                return Trial::Fails(place);
+            }
+        }
+        Trial::Holds
     });
-    Found { small, runs, is_complete: Instant::now() < deadline }
+    let is_complete = Instant::now() < deadline;
+    // A cut may have moved the failure forward. This one run is worth its time even after the budget.
+    if let Some(shorter) = record.and_then(|record| minimise::without_later_flows(&small, &record)) {
+        runs += 1;
+        if is_same(&process::run(&shorter, limit, &Outputs::default()), violation) {
+            small = shorter;
+        }
+    }
+    Found { small, runs, is_complete }
 }
 
 /// True when a run failed as the first one did: the same checker, the same class.

@@ -3,8 +3,8 @@
 
 use super::{Search, Trial};
 use crate::application::event::EventKind;
-use crate::application::record::Record;
-use crate::application::{ApplicationPlan, DestinationFault, DestinationFaultKind};
+use crate::application::record::{Finding, PROVIDER, Record};
+use crate::application::{ApplicationPlan, DestinationFault, DestinationFaultKind, WebhookFault, WebhookFaultKind};
 use crate::plan::{Calls, Messages, Plan};
 use std::collections::BTreeSet;
 
@@ -16,6 +16,8 @@ const NEIGHBOURS: usize = 8;
 const ANSWERS_LOST: u64 = 500;
 /// The length of the 503 that is tried in place of all faults.
 const OVERLOAD_MS: u64 = 1_000;
+/// The delay of the repeat of a webhook that is tried in place of all faults.
+const REPEAT_MS: u64 = 100;
 /// The other random streams with which the last flows are tried.
 const STREAMS: u64 = 6;
 
@@ -27,9 +29,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         let named = at_failure.flat_map(|finding| finding.step.iter().chain(&finding.related));
         let involved = named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
         let involved = with_twins(&self.plan, &involved);
-        let until = record.moment_of(verdict).unwrap_or(u64::MAX);
-        let earlier = record.steps.iter().filter(|step| step.begun_micros <= until);
-        let earlier: BTreeSet<usize> = earlier.map(|step| step.flow).collect();
+        let earlier = flows_before(record, verdict);
         // A migration fails at no step, and mostly on any data.
         let nearby: BTreeSet<usize> = match involved.is_empty() {
             false => earlier.iter().rev().take(NEIGHBOURS).chain(&involved).copied().collect(),
@@ -37,15 +37,13 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         };
         let whole = Plan { time_s: 0, ..self.plan.clone() };
         for flows in [&involved, &nearby, &earlier] {
-            let mut candidate = whole.clone();
-            edit(&mut candidate, |application| {
-                let all = std::mem::take(&mut application.flows).into_iter().enumerate();
-                application.flows = all.filter(|(index, _)| flows.contains(index)).map(|(_, flow)| flow).collect();
-            });
+            let candidate = with_only(&whole, flows);
             let calls = candidate.cluster.as_ref().map(|one| one.calls).unwrap_or_default();
             // A partition or a crash may have done no more than lose an answer.
             let losing = Calls { answers_lost: ANSWERS_LOST, ..Calls::default() };
             let mut candidates = vec![calm(&candidate, Calls::default())];
+            candidates
+                .extend(repeated(&whole, record, verdict).map(|it| calm(&with_only(&it, flows), Calls::default())));
             candidates.extend(overloaded(&candidates[0], record, &involved));
             candidates.extend([losing, calls].map(|calls| calm(&candidate, calls)));
             candidates.push(candidate);
@@ -144,6 +142,27 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     }
 }
 
+/// The plan without the flows that began after its failure, if it has any. `record` is that of its run.
+pub fn without_later_flows(plan: &Plan, record: &Record) -> Option<Plan> {
+    let verdict = record.findings.iter().find(|finding| !finding.is_allowed)?;
+    Some(with_only(plan, &flows_before(record, verdict))).filter(|shorter| shorter != plan)
+}
+
+/// The flows that had begun when this was found.
+fn flows_before(record: &Record, finding: &Finding) -> BTreeSet<usize> {
+    let until = record.moment_of(finding).unwrap_or(u64::MAX);
+    record.steps.iter().filter(|step| step.begun_micros <= until).map(|step| step.flow).collect()
+}
+
+fn with_only(plan: &Plan, flows: &BTreeSet<usize>) -> Plan {
+    let mut plan = plan.clone();
+    edit(&mut plan, |application| {
+        let all = std::mem::take(&mut application.flows).into_iter().enumerate();
+        application.flows = all.filter(|(index, _)| flows.contains(index)).map(|(_, flow)| flow).collect();
+    });
+    plan
+}
+
 fn edit(plan: &mut Plan, change: impl FnOnce(&mut ApplicationPlan)) {
     if let Some(application) = &mut plan.application {
         change(application);
@@ -170,6 +189,17 @@ fn overloaded(plan: &Plan, record: &Record, flows: &BTreeSet<usize>) -> Option<P
     let fault = DestinationFault { destination, at_ms, lasts_ms: OVERLOAD_MS, kind: DestinationFaultKind::Overloaded };
     let mut plan = plan.clone();
     edit(&mut plan, |application| application.destination_faults = Some(vec![fault]));
+    Some(plan)
+}
+
+/// A crash may have done no more than make a provider send a webhook again. So the webhook of the verdict is repeated.
+fn repeated(plan: &Plan, record: &Record, verdict: &Finding) -> Option<Plan> {
+    let index = verdict.step?;
+    let flow = record.steps.get(index).filter(|step| step.caller == PROVIDER)?.flow;
+    let step = record.steps[..index].iter().filter(|earlier| earlier.flow == flow).count();
+    let fault = WebhookFault { step, kind: WebhookFaultKind::Repeated, ms: REPEAT_MS };
+    let mut plan = plan.clone();
+    plan.application.as_mut()?.flows.get_mut(flow)?.webhook_fault = Some(fault);
     Some(plan)
 }
 

@@ -5,6 +5,8 @@
 mod application;
 mod cut;
 
+pub use application::without_later_flows;
+
 use crate::application::record::Record;
 use crate::nemesis::Fault;
 use crate::plan::{Calls, Messages, Plan};

@@ -33,7 +33,8 @@ pub(super) fn choose(
         }
     }
     let mut lines = Vec::from_iter(chosen.iter().filter_map(|index| line(record, *index)));
-    if let Some((verdict, line)) = verdict.zip(lines.iter_mut().find(|line| line.event == found)) {
+    let stepless = verdict.filter(|verdict| verdict.step.is_none());
+    if let Some((verdict, line)) = stepless.zip(lines.iter_mut().find(|line| line.event == found)) {
         line.finding = match verdict.checker.as_str() {
             "invariant" => cut(&format!("breaks {}", verdict.subject)),
             checker => format!("fails {checker}"),
@@ -69,6 +70,7 @@ pub(super) fn line(record: &Record, index: usize) -> Option<Line> {
         EventKind::Job(job) => job_words(job),
         EventKind::Call(call) => {
             let [_, export, argument, note] = job_words(call);
+            let note = call.read.as_ref().map_or(note, |result| format!("only reads; returns {}", shown(result)));
             let client = event.steps.first().and_then(|step| record.steps.get(*step)).map_or(0, |step| step.client);
             [client_name(record, event, client), format!("calls {export}"), argument, note]
         }

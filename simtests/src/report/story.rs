@@ -5,7 +5,7 @@
 use super::page_data::FaultSpan;
 use super::{describe, event_lines};
 use crate::application::record::{
-    Attempt, Blame, Cause, Finding, InvariantVerdict, Outcome, Record, StepKind, StepRecord,
+    Attempt, Blame, Cause, Finding, InvariantVerdict, Outcome, PROVIDER, Record, StepKind, StepRecord,
 };
 use crate::check::Violation;
 use serde::Serialize;
@@ -24,6 +24,8 @@ const TEXT_CHARS_MAX: usize = 200;
 const WORDS_COLUMNS_MAX: usize = 48;
 /// A slower request says how long it took, since others may have overtaken it.
 pub(super) const SLOW_MICROS: u64 = 100_000;
+/// A webhook that begins this much after its turn in the flow is told as late.
+const LATE_MICROS: u64 = 10_000;
 const COMMITTED_AGAIN: &str = "committed again";
 
 /// The story of a failure.
@@ -81,6 +83,10 @@ impl Story {
         let until = until.max(broken.map(|verdict| verdict.micros)).unwrap_or(u64::MAX);
         let (steps, omitted) = choose_steps(record, finding, until);
         let mut lines: Vec<Line> = steps.iter().flat_map(|step| step_lines(record, *step)).collect();
+        if finding.is_some_and(|finding| finding.step.is_some() && record.event_of(finding).is_some()) {
+            // The client may send the action again after the call that failed.
+            lines.retain(|line| line.micros <= until);
+        }
         lines.extend(finding.and_then(|finding| message_line(record, finding)));
         let (events, omitted_events) = event_lines::choose(record, finding, &steps, until);
         lines.extend(events);
@@ -237,26 +243,29 @@ fn note(step: &StepRecord, nth: usize) -> String {
     let is_repeat = step.attempts[..nth].iter().any(|earlier| earlier.committed.is_some());
     let committed = if is_repeat { COMMITTED_AGAIN } else { "committed" };
     let took = attempt.ended_micros.saturating_sub(attempt.begun_micros);
+    let delay = attempt.begun_micros.saturating_sub(step.begun_micros);
     match (&attempt.outcome, attempt.committed) {
         (Outcome::Unknown { reason }, Some(_)) => format!("{committed}, but {reason}"),
         (Outcome::Unknown { reason }, None) => reason.clone(),
         (Outcome::Refused { code, message }, _) => format!("refused with {code}: {message}"),
         (Outcome::Succeeded { .. }, Some(_)) if is_repeat => committed.into(),
         (Outcome::Succeeded { .. }, None) if is_repeat => "got the answer of the first".into(),
-        _ if nth == 0 && attempt.begun_micros - step.begun_micros >= SLOW_MICROS => {
-            format!("{} late", describe::time((attempt.begun_micros - step.begun_micros).cast_signed()))
+        _ if nth == 0 && step.caller == PROVIDER && delay >= LATE_MICROS => {
+            format!("arrives {} late", describe::time(delay.cast_signed()))
         }
         _ if took >= SLOW_MICROS => format!("took {}", describe::time(took.cast_signed())),
         _ => String::new(),
     }
 }
 
-/// Writes each finding at its step, and a broken invariant at the commit `broken`. Returns true if another finding is at the step of the verdict.
+/// Writes each finding at its step or at the call of its action, and a broken invariant at the commit `broken`. Returns true if another finding is at the step of the verdict.
 fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>, broken: Option<u64>) -> bool {
     let verdict = verdict.filter(|verdict| !record.is_at_migration(verdict));
     // The story has a line only for the message of its verdict.
     let at_steps = || record.findings.iter().filter(|one| !record.is_at_migration(one) && one.attempt.is_none());
-    let others = || at_steps().filter(|one| Some(*one) != verdict && one.checker != "invariant");
+    let events = BTreeSet::from_iter(lines.iter().filter_map(|line| line.event));
+    let has_line = |one: &&Finding| record.event_of(one).is_none_or(|event| events.contains(&event));
+    let others = || at_steps().filter(|one| Some(*one) != verdict && one.checker != "invariant").filter(has_line);
     let is_explained =
         verdict.is_some_and(|verdict| others().any(|one| one.step.is_some() && one.step == verdict.step));
     for finding in others().chain(verdict.filter(|_| !is_explained)) {
@@ -266,7 +275,11 @@ fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>, brok
             checker if Some(finding) == verdict => format!("fails {checker}"),
             checker => format!("{}: {}", checker.replace('-', " "), finding.message),
         };
-        let is_its = |line: &&mut Line| line.attempt.is_some_and(|(step, _)| Some(step) == finding.step);
+        let call = finding.step.and_then(|_| record.event_of(finding));
+        let is_its = |line: &&mut Line| match call {
+            Some(_) => line.event == call,
+            None => line.attempt.is_some_and(|(step, _)| Some(step) == finding.step),
+        };
         let is_breaking = |line: &Line| finding.checker == "invariant" && broken.is_some() && line.version == broken;
         if let Some(line) = lines.iter_mut().filter(is_its).max_by_key(|line| is_breaking(line)) {
             if finding.checker == "duplicate" && Some(finding) != verdict && line.note == COMMITTED_AGAIN {

@@ -42,6 +42,7 @@ fn finding(checker: &str, subject: &str, message: &str, step: usize) -> Finding 
         message: message.into(),
         step: Some(step),
         attempt: None,
+        version: None,
         related: Vec::new(),
         is_allowed: false,
     }
@@ -146,6 +147,29 @@ FAIL duplicate:pay (w.graphql:3): twice. Seed 1
   1.010 s  pay       request 2  POST /charges { n: 5 }          answers 200, but the answer was lost
   9.000 s  pay       request 1  sent again under the same key   answers 200; equals request 2; fails duplicate";
     assert_eq!(Story::new(&record.findings[0].violation(), &record, &[]).text("Seed 1"), wanted);
+}
+
+#[test]
+fn an_action_is_blamed_at_the_call_that_commits() {
+    let lost = Outcome::Unknown { reason: "the answer was lost".into() };
+    let order = step(0, "Order", json!({}), &[(10, lost, None), (900, Outcome::Succeeded { version: 900 }, None)]);
+    let read = JobRun { name: "count".into(), read: Some(r#"{"left":1}"#.into()), ..JobRun::default() };
+    let save = JobRun { name: "save".into(), writes: vec!["Order".into()], ..JobRun::default() };
+    let record = Record {
+        steps: vec![order, step(1, "Take", json!({}), &[done(30)]), step(2, "Later", json!({}), &[done(500)])],
+        events: vec![event(20, EventKind::Call(read), 0, None), event(40, EventKind::Call(save), 0, Some(40))],
+        findings: vec![Finding { version: Some(40), ..finding("invariant", "Enough", "-1 is not 0", 0) }],
+        ..Record::default()
+    };
+    let lines = Story::new(&record.findings[0].violation(), &record, &[]).lines;
+    let told = Vec::from_iter(lines.iter().map(|line| format!("{}|{}|{}", line.what, line.note, line.finding)));
+    let wanted = [
+        "Order|the answer was lost|",
+        "calls count|only reads; returns { left: 1 }|",
+        "Take||",
+        "calls save|writes Order|breaks Enough",
+    ];
+    assert_eq!(told, wanted);
 }
 
 #[test]

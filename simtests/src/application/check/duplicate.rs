@@ -38,7 +38,10 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
         if let Some((change, related)) = change {
             let what = commit.part().map_or("it".to_owned(), |(export, _)| format!("its call of {export}"));
             let message = format!("{what} committed twice, and the second commit {change}");
-            findings.insert(place, Finding { related, ..log.finding("duplicate", step, message) });
+            findings.insert(
+                place,
+                Finding { related, version: Some(commit.version), ..log.finding("duplicate", step, message) },
+            );
         }
     }
     Ok(findings.into_values().collect())

@@ -1,6 +1,6 @@
 //! The events of a run: its commits, jobs and expiries, each with the steps that led to it.
 //!
-//! It runs after the other checkers, and ties to its event each broken invariant that no step has caused.
+//! It runs after the other checkers, and ties each broken invariant to its event.
 
 use super::past::{Made, Past, epoch, unreadable};
 use super::requests::{self, Origin};
@@ -10,9 +10,9 @@ use crate::application::run::Log;
 use crate::check::Violation;
 use crate::trace;
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_schema::database::{JobKind, QueueRow, QueueWrites};
+use vivarium_schema::database::{JobKind, QueueRow, QueueWrites, WitnessedCall};
 use vivarium_storage::engine::{Change, ChangeKind};
-use vivarium_storage::runtime::now;
+use vivarium_storage::runtime::{Instant, now};
 use vivarium_storage::{DocumentId, Version};
 
 /// For each version, the records that it wrote in each collection.
@@ -53,7 +53,9 @@ pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation
                         ..JobRun::default()
                     }),
                 };
-                let event = Event::new(*micros, kind, [*step]);
+                // The leader's clock may be behind, and a call must follow those that its action made before.
+                let submitted = queue.filter(|_| matches!(kind, EventKind::Call(_))).map(|queue| queue.submitted);
+                let event = Event::new(submitted.map_or(0, micros_at).max(*micros), kind, [*step]);
                 chronicle.events.push(Event { version: Some(version), ..event });
             }
             (None, Some(queue)) => chronicle.job(queue, version, &writes),
@@ -61,6 +63,7 @@ pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation
         }
     }
     chronicle.fetches(log);
+    chronicle.reads(log);
     chronicle.expiries(log, &writes, &steps);
     log.events.extend(chronicle.events);
     requests::note(log, &chronicle.origins);
@@ -117,6 +120,22 @@ impl Chronicle {
         }
     }
 
+    /// The calls of actions that only read. Each stands before the first commit that it did not see.
+    fn reads(&mut self, log: &Log) {
+        let commits = BTreeMap::from_iter(self.events.iter().filter_map(|event| Some((event.version?, event.micros))));
+        for (index, step) in log.steps.iter().enumerate() {
+            for (sent, attempt) in step.calls.iter().zip(&step.record.attempts) {
+                for read in sent.request.witness.iter().flat_map(|witness| witness.reads()) {
+                    let unseen = commits.range(read.version.0 + 1..).next().map_or(u64::MAX, |(_, micros)| *micros);
+                    let micros = micros_at(read.ended).min(unseen.saturating_sub(1)).max(attempt.begun_micros);
+                    let WitnessedCall { export: name, argument } = read.call;
+                    let call = JobRun { name, argument, read: Some(read.result), ..JobRun::default() };
+                    self.events.push(Event::new(micros, EventKind::Call(call), [index]));
+                }
+            }
+        }
+    }
+
     /// A commit of the queue that is no step's. Most only move the row of a request.
     fn job(&mut self, queue: &QueueWrites, version: u64, writes: &Writes) {
         let origin = queue.taken.as_ref().and_then(|taken| self.origins.get(&taken.job.id));
@@ -139,8 +158,8 @@ impl Chronicle {
         if moved.is_some() && error.is_none() && writes.is_empty() && queues.is_empty() {
             return;
         }
-        let micros = trace::micros().saturating_sub((now() - queue.submitted).as_micros() as u64);
-        let kind = EventKind::Job(JobRun { name, argument, request, writes, queues, error });
+        let micros = micros_at(queue.submitted);
+        let kind = EventKind::Job(JobRun { name, argument, request, writes, queues, error, read: None });
         self.events.push(Event { version: Some(version), ..Event::new(micros, kind, commit.map(|(step, _)| step)) });
     }
 
@@ -170,15 +189,22 @@ impl Chronicle {
     }
 }
 
+/// The time of the run at an earlier instant.
+fn micros_at(instant: Instant) -> u64 {
+    trace::micros().saturating_sub((now() - instant).as_micros() as u64)
+}
+
 fn tie_invariants(Log { findings, invariants, events, .. }: &mut Log) {
     for invariant in invariants.iter_mut().filter(|invariant| !invariant.is_final) {
         let Some(verdict) = invariant.verdicts.first_mut() else { continue };
         let finding = findings.iter_mut().find(|it| it.checker == "invariant" && it.subject == invariant.name);
         let event = events.iter_mut().find(|event| event.version == Some(verdict.version));
-        if let Some((finding, event)) = finding.filter(|finding| finding.step.is_none()).zip(event) {
+        let Some((finding, event)) = finding.zip(event) else { continue };
+        finding.version = event.version;
+        verdict.micros = event.micros;
+        if finding.step.is_none() {
             event.findings.push(finding.name());
             finding.related.clone_from(&event.steps);
-            verdict.micros = event.micros;
         }
     }
 }

@@ -72,6 +72,7 @@ pub(super) async fn check(past: &mut Past<'_>, log: &Log, dir: &Path) -> Result<
         message,
         step,
         attempt: None,
+        version: None,
         related: Vec::new(),
         is_allowed: false,
     }))

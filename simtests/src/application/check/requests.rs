@@ -94,6 +94,7 @@ fn report(log: &mut Log, checker: &str, sent: &SentRequest, event: &mut Event, m
         message,
         step: None,
         attempt: None,
+        version: None,
         related: event.steps.clone(),
         is_allowed: false,
     };

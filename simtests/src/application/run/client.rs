@@ -8,7 +8,7 @@ use super::{LoggedStep, Run, Sender};
 use crate::application::event::{Event, EventKind};
 use crate::application::file::{self, Retry, Step, Variables};
 use crate::application::planner::flow_named;
-use crate::application::record::{Finding, Outcome, StepKind, StepRecord};
+use crate::application::record::{Finding, Outcome, PROVIDER, StepKind, StepRecord};
 use crate::client::{self, Shared};
 use crate::client_network::{CallFate, Delivery};
 use crate::client_policy::ATTEMPTS_MAX;
@@ -31,8 +31,6 @@ const PATIENCE_MS: (u64, u64) = (1_000, 8_000);
 const BACKOFF_MS_MAX: u64 = 1_000;
 /// How long the subscriptions of a client's last flow stay open.
 const LINGER: Duration = Duration::from_secs(1);
-/// The caller of a webhook.
-const PROVIDER: &str = "provider";
 
 #[derive(Clone)]
 pub(super) struct Client {

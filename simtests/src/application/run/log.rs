@@ -145,7 +145,7 @@ impl Log {
         let mut findings: Vec<Finding> = first.cloned().collect();
         for finding in &mut findings {
             let names = [finding.checker.clone(), finding.name()];
-            finding.is_allowed = Blame::of(&finding.checker) == Blame::Application
+            finding.is_allowed |= Blame::of(&finding.checker) == Blame::Application
                 && self.plan.allow.iter().any(|allowed| names.contains(allowed));
         }
         findings.sort_by_key(|finding| {
@@ -229,6 +229,7 @@ impl Finding {
             message,
             step: None,
             attempt: None,
+            version: None,
             related: Vec::new(),
             is_allowed: false,
         }

@@ -46,6 +46,7 @@ impl Run {
             message,
             step: None,
             attempt: None,
+            version: None,
             related: Vec::new(),
             is_allowed: false,
         });
