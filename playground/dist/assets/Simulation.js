@@ -81,6 +81,9 @@ directive @env(
   value: String!
 ) repeatable on SCHEMA
 
+"The workload only guesses what functions need, so \`coverage\` accepts a call that is always refused."
+directive @guessed on SCHEMA
+
 "An answer of a destination."
 input DestinationAnswer {
   "Its HTTP status."

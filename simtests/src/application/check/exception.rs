@@ -6,7 +6,7 @@ use crate::application::event::{Event, EventKind};
 use crate::application::file::Source;
 use crate::application::module::own_frame;
 use crate::application::record::{EXCEPTION, Finding, Outcome};
-use crate::application::run::Log;
+use crate::application::run::{Log, LoggedStep};
 use std::sync::{Mutex, PoisonError};
 use vivarium_schema::database::{Exception, LogLine, observe_exceptions};
 
@@ -23,26 +23,38 @@ pub(super) fn note(log: &mut Log) {
     let Some(module) = &log.plan.functions else { return };
     let thrown = THROWN.lock().unwrap_or_else(PoisonError::into_inner);
     let mut findings: Vec<Finding> = Vec::new();
+    // No real destination need give the answers that the simulator has made up.
+    let guesses_answers = log.workload.is_guessed && log.workload.routes.is_empty();
     for (index, step) in log.steps.iter().enumerate() {
         for attempt in &step.record.attempts {
             let Outcome::Refused { code, message } = &attempt.outcome else { continue };
             let cause = thrown.iter().find(|it| !it.is_in_job && is_reported_as(&it.line, code, message));
-            findings.extend(cause.map(|it| Finding { step: Some(index), ..finding(module, &it.line) }));
+            let is_allowed = guesses_answers && has_fetched(step);
+            findings.extend(cause.map(|it| Finding { step: Some(index), is_allowed, ..finding(module, &it.line) }));
         }
     }
     for Exception { line, .. } in thrown.iter().filter(|exception| exception.is_in_job) {
         let message = format!("in a job: {}", line.text);
         let mut found = Finding { message, ..finding(module, line) };
-        if findings.iter().any(|earlier| earlier.subject == found.subject) {
+        if findings.iter().any(|earlier| earlier.subject == found.subject && !earlier.is_allowed) {
             continue;
         }
         if let Some(event) = log.events.iter_mut().find(|event| has_failed_with(event, &line.text)) {
             event.findings.push(found.name());
             found.related.clone_from(&event.steps);
+            let has_answer = matches!(&event.kind, EventKind::Job(job) if job.request.is_some());
+            found.is_allowed = guesses_answers && has_answer;
         }
         findings.push(found);
     }
+    // Only the first finding of an export is reported, so one that is allowed must not hide another.
+    findings.sort_by_key(|finding| finding.is_allowed);
     log.findings.extend(findings);
+}
+
+/// Whether the action of a step has sent a request.
+fn has_fetched(step: &LoggedStep) -> bool {
+    step.calls.iter().flat_map(|call| &call.request.witness).any(|witness| !witness.requests().is_empty())
 }
 
 fn has_failed_with(event: &Event, text: &str) -> bool {

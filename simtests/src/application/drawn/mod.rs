@@ -119,7 +119,8 @@ impl Drawn {
     fn load(&self) -> Loaded {
         let source = |name: &str, text| Source { name: name.to_owned(), text };
         let schema = source(SCHEMA, self.first.sdl());
-        let generated = init::generate(std::slice::from_ref(&schema)).expect("the compiler has accepted the schema");
+        let generated =
+            init::of_collections(std::slice::from_ref(&schema)).expect("the compiler has accepted the schema");
         let steps = self.first.text(|feature| &feature.steps);
         // A migration keeps the module, so that has the exports of both schemas.
         let mut both = self.next.clone().unwrap_or_default();

@@ -15,6 +15,7 @@ use vivarium_schema::{Catalog, plan, sdl};
 
 const DESTINATION: &str = "destination";
 const ENV: &str = "env";
+const GUESSED: &str = "guessed";
 /// The deepest nesting of a file, as of a request. It guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 /// The parser's names for tokens, and the reader's.
@@ -40,6 +41,8 @@ pub(crate) struct Definitions<'a> {
     destinations: Vec<(Located<'a, Directive>, Option<String>)>,
     /// Each `@env`, by its name.
     pub(super) env: BTreeMap<String, String>,
+    /// Whether a file has `@guessed`.
+    pub(super) is_guessed: bool,
     /// The object types by name. Those that record requests have their SDL, since a next schema needs them too.
     pub(super) types: BTreeMap<String, Option<String>>,
 }
@@ -57,7 +60,8 @@ impl<'a> Definitions<'a> {
         let file = sources.first().map(|source| source.name.clone()).unwrap_or_default();
         let start = Position { file, line: 1, column: 1 };
         let (schema, operations, fragments, destinations, types) = Default::default();
-        let mut found = Self { schema, operations, fragments, start, destinations, env: BTreeMap::new(), types };
+        let mut found =
+            Self { schema, operations, fragments, start, destinations, env: BTreeMap::new(), is_guessed: false, types };
         let mut errors = Vec::new();
         let mut bytes = 0;
         for (at, source) in sources.iter().enumerate() {
@@ -106,7 +110,7 @@ impl<'a> Definitions<'a> {
         let is_of_workload = |definition: &&Definition| match definition {
             Definition::SchemaExtension(it) => {
                 it.root_operations.is_empty()
-                    && it.directives.iter().all(|each| each.name == DESTINATION || each.name == ENV)
+                    && it.directives.iter().all(|each| [DESTINATION, ENV, GUESSED].contains(&each.name.as_str()))
             }
             _ => definition.is_executable_definition(),
         };
@@ -134,7 +138,7 @@ impl<'a> Definitions<'a> {
         }
     }
 
-    /// Adds each `@destination` and `@env`. Returns their places, since the server must not see them.
+    /// Adds each `@destination`, `@env` and `@guessed`. Returns their places, since the server must not see them.
     fn add_outside(&mut self, source: &'a Source, at: &Definition, errors: &mut Vec<Error>) -> Vec<Range<usize>> {
         let (owner, location) = match at {
             Definition::ObjectTypeDefinition(object) => (Some(object.name.to_string()), DirectiveLocation::Object),
@@ -151,6 +155,10 @@ impl<'a> Definitions<'a> {
             cuts.push(range(node.location()));
             let text = |argument| Use { source, node }.text(argument).map(str::to_owned);
             self.env.extend(text("name").zip(text("value")));
+        }
+        for node in at.directives().get_all(GUESSED) {
+            cuts.push(range(node.location()));
+            self.is_guessed = true;
         }
         if let Some(owner) = owner {
             let mut sdl = Excerpt::default();

@@ -86,6 +86,8 @@ pub struct Application {
     pub routes: Vec<Route>,
     /// `tx.env`.
     pub env: BTreeMap<String, String>,
+    /// `@guessed`: the calls of functions, and the answers of destinations, are guesses.
+    pub is_guessed: bool,
     /// As [`Definitions::types`].
     types: BTreeMap<String, Option<String>>,
 }
@@ -158,6 +160,17 @@ impl Application {
         self.invariants.iter().any(|invariant| invariant.is_final)
     }
 
+    /// Under `@guessed`, each function with the names of the steps that call it.
+    pub fn guessed_calls(&self) -> BTreeMap<&str, Vec<String>> {
+        let mut calls: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for Step { operation, .. } in self.steps().filter(|_| self.is_guessed) {
+            for root in operation.selected.iter().filter(|root| self.catalog.logic.function(&root.field).is_some()) {
+                calls.entry(&root.field).or_default().push(operation.name.clone());
+            }
+        }
+        calls
+    }
+
     /// The operations of all steps and invariants.
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
         let steps = self.steps().map(|step| &step.operation);
@@ -202,6 +215,7 @@ impl Application {
             schema: definitions.schema.text.clone(),
             routes,
             env: definitions.env.clone(),
+            is_guessed: definitions.is_guessed,
             types: definitions.types.clone(),
             claims: Claim::all(&catalog),
             catalog,

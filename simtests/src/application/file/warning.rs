@@ -86,7 +86,7 @@ impl Application {
             let reason = match (stores, calls) {
                 _ if export.is_id() => continue,
                 (true, _) if is_lost => "of a mutation it follows only the fields of one record",
-                (false, true) => "it does not know what a function does with its arguments",
+                (false, true) if !self.is_guessed => "it does not know what a function does with its arguments",
                 _ => continue,
             };
             let message = format!(

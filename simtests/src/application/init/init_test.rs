@@ -12,6 +12,7 @@ fn the_workloads_of_the_example_schemas_are_valid() {
     for schema in [
         include_str!("../../../../examples/shop/schema.graphql"),
         include_str!("../../../../examples/teams/schema.graphql"),
+        include_str!("../../../../examples/tracker/schema.graphql"),
         include_str!("../../../../schema/tests/golden/everything.graphql"),
     ] {
         let text = generate(&sources(schema)).unwrap();
@@ -31,6 +32,38 @@ fn a_caller_gets_only_the_operations_that_a_rule_can_allow() {
          ListTodosByOwner ListTodosByOwnerAndCreatedAt"
     );
     assert!(application.flows.iter().all(|flow| !flow.name.ends_with("AsPublic")));
+}
+
+#[test]
+fn a_field_that_every_rule_binds_to_the_caller_gets_the_caller() {
+    let text = generate(&sources(include_str!("../../../../examples/chat/vivarium/schema.graphql"))).unwrap();
+    assert!(text.contains(r#"CreatePresenceAsUser($user: ID! @draw(expr: "me"))"#), "{text}");
+    assert!(text.contains("CreateMemberAsUser($team: ID!, $user: ID!)"), "{text}");
+    assert!(
+        text.contains("SetUpPresence($user: ID!) @setup {") && !text.contains("ConnectPresenceUserAsUser"),
+        "{text}"
+    );
+}
+
+#[test]
+fn each_group_gets_a_second_member() {
+    let text = generate(&sources(include_str!("../../../../examples/teams/schema.graphql"))).unwrap();
+    assert!(text.contains("SetUpSecondMembership($user: ID!, $team: ID!, $role: Role!) @setup(times: 3)"), "{text}");
+    assert_eq!(text.matches("SetUpSecond").count(), 1, "{text}");
+}
+
+#[test]
+fn a_function_is_called_with_values_that_exist_and_with_new_ones() {
+    let text = generate(&sources(include_str!("../../../../examples/checkout/schema.graphql"))).unwrap();
+    for part in [
+        r#"sku: products(first: 20) { nodes { sku @export(as: "sku") } }"#,
+        r#"id: orders(first: 20) { nodes { id @export(as: "id") } }"#,
+        "checkout(items: [{ sku: $sku, quantity: $quantity }]) { id }",
+        "$sku: String! @draw(unique: true)\n  $quantity: Int!",
+        r#"mutation JoinClubAsUser @step(as: "user""#,
+    ] {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
 }
 
 #[test]

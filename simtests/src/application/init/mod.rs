@@ -1,5 +1,7 @@
-//! The workload that a schema implies, as a file to edit: the basic operations of each collection and caller.
+//! The workload that a schema implies, as a file to edit: the basic operations of each collection and caller, and a
+//! call of each function.
 
+mod calls;
 mod shape;
 mod traffic;
 mod writer;
@@ -8,7 +10,7 @@ pub use traffic::{Sent, Traffic, Written, from_traffic};
 
 use super::file::{Api, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use std::collections::BTreeSet;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, capitalize};
+use vivarium_schema::catalog::{Collection, Field, FieldKind, RootFunction, capitalize};
 use vivarium_schema::{Catalog, counted};
 use vivarium_storage::CollectionId;
 use writer::{Draft, Writer};
@@ -29,6 +31,13 @@ const HEADER: &str = "\
 # A variable without @draw gets a value that suits the field where it is used.
 ";
 
+const GUESSES: &str = "
+# The schema does not say what functions need, so this workload guesses. Until you remove the next line, it is no failure
+# if a function refuses every call, if another export never runs, or if code throws after a request while no @destination
+# is declared.
+extend schema @guessed
+";
+
 /// The workload for the schema in these files. Their own operations are ignored.
 ///
 /// # Errors
@@ -37,13 +46,37 @@ pub fn generate(sources: &[Source]) -> Result<String, Errors> {
     Ok(workload(&Definitions::parse(sources)?.catalog(None)?))
 }
 
+/// Only the steps of collections, for a workload that has its own for the functions.
+pub(super) fn of_collections(sources: &[Source]) -> Result<String, Errors> {
+    Ok(HEADER.to_owned() + &operations(&Definitions::parse(sources)?.catalog(None)?, &[]))
+}
+
 pub(super) fn workload(catalog: &Catalog) -> String {
+    let logic = &catalog.logic;
+    let guesses = if logic.is_empty() { "" } else { GUESSES };
+    let mut text = format!("{HEADER}{guesses}{}", operations(catalog, &logic.functions));
+    for hook in &logic.hooks {
+        text += &format!(
+            "\n# To call the hook {name}, fill in the body and the signature's header of its sender:\n\
+             # mutation {operation} @webhook(name: \"{name}\", json: {{}}, \
+             headers: [{{ name: \"signature\", value: \"$signature\" }}]) {{ __typename }}\n",
+            name = hook.name,
+            operation = capitalize(&hook.run),
+        );
+    }
+    text
+}
+
+fn operations(catalog: &Catalog, functions: &[RootFunction]) -> String {
     let callers: Vec<_> = Caller::all(catalog).into_iter().map(|caller| (caller.api(catalog), caller)).collect();
     // The operations of each flow with its section, and its rank: the lowest are kept if there are too many.
     let mut all: Vec<(String, usize, Vec<String>)> = Vec::new();
     let order = creation_order(catalog);
     all.extend(setups(catalog, &callers[0].0).into_iter().map(|text| ("Setup".to_owned(), 0, vec![text])));
     let mut names = BTreeSet::new();
+    for (draft, caller) in functions.iter().flat_map(|function| calls::steps(catalog, function, &callers)) {
+        all.push(("Functions".to_owned(), 0, flow(draft, caller, &mut names)));
+    }
     for collection in &catalog.collections {
         let has_records = order.iter().any(|each| each.id == collection.id);
         for (api, caller) in &callers {
@@ -61,7 +94,7 @@ pub(super) fn workload(catalog: &Catalog) -> String {
         operations <= OPERATIONS_MAX
     });
     kept.sort_unstable();
-    let mut text = HEADER.to_owned();
+    let mut text = String::new();
     if kept.len() < all.len() {
         let more = counted(operations - kept.iter().map(|at| all[*at].2.len()).sum::<usize>(), "more operation");
         text += &format!("# A workload has at most {OPERATIONS_MAX} operations, which leaves out {more}.\n");
@@ -87,9 +120,29 @@ fn setups(catalog: &Catalog, api: &Api) -> Vec<String> {
             writer.has_few_keys() || targets(catalog, &collection.fields, 0).iter().any(|id| single.contains(id));
         single.extend(is_single.then_some(collection.id));
         let setup = if is_single { " @setup".to_owned() } else { format!(" @setup(times: {SETUP_RECORDS})") };
-        texts.push(Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) }.text(&setup));
+        let draft = Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) };
+        texts.push(draft.text(&setup));
+        texts.extend(second_members(catalog, collection, draft).filter(|_| !is_single).map(|it| it.text(&setup)));
     }
     texts
+}
+
+/// If the only key of a collection pairs a user with a group, the setup that gives each group a second member. Many rules
+/// let a member act only on others.
+fn second_members(catalog: &Catalog, collection: &Collection, mut first: Draft) -> Option<Draft> {
+    let [key] = Vec::from_iter(collection.keys())[..] else { return None };
+    let [one, other] = &key.elements[..] else { return None };
+    let one = collection.field_at(catalog, &one.path)?;
+    let other = collection.field_at(catalog, &other.path)?;
+    let targets = [one.relation()?.0, other.relation()?.0];
+    let place = |field: &Field| first.variables.iter().position(|it| it.starts_with(&format!("${}:", field.name)));
+    // Each variable is one record ahead of the variable before it, so the reverse order makes other pairs.
+    let distance = place(one)?.abs_diff(place(other)?);
+    if !targets.contains(&catalog.users()?.id) || (2 * distance).is_multiple_of(SETUP_RECORDS) {
+        return None;
+    }
+    first.variables.reverse();
+    Some(Draft { name: format!("SetUpSecond{}", collection.name), ..first })
 }
 
 /// The texts of a step and of its preparation. `names` are those of the steps so far.

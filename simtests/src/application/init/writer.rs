@@ -7,10 +7,10 @@ use crate::application::file::{Api, Caller, Claim, ME, claim};
 use crate::application::values::has_many_values;
 use apollo_compiler::ast::Type;
 use std::collections::BTreeSet;
-use vivarium_schema::Catalog;
 use vivarium_schema::access::{Roles, parameters};
 use vivarium_schema::catalog::AccessOperation::{self, Create, Delete, Link, Read, Update};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Index, IndexElement, Rule, Scalar, capitalize};
+use vivarium_schema::{Catalog, Input};
 
 /// The most fields that a query selects besides `id`, and that an update sets.
 const SELECTED_MAX: usize = 4;
@@ -25,7 +25,7 @@ pub(super) struct Draft {
     pub(super) name: String,
     pub(super) variables: Vec<String>,
     pub(super) body: String,
-    /// The step before it in its flow, which creates the record that it needs.
+    /// The step before it in its flow, which creates or finds the record that it needs.
     pub(super) preparation: Option<Box<Draft>>,
 }
 
@@ -68,7 +68,8 @@ impl<'a> Writer<'a> {
         Writer { catalog, collection, caller, roles: caller.roles(catalog), claims, api }
     }
 
-    /// Whether a key may repeat in the setup, where unique fields get new values and references go round.
+    /// Whether a key may repeat in the setup, where unique fields get new values and references go round. Or whether the
+    /// setup would use up a key that is one reference, so that no step could create a record.
     pub(super) fn has_few_keys(&self) -> bool {
         let varies = |element: &IndexElement| {
             let field = self.collection.field_at(self.catalog, &element.path);
@@ -76,7 +77,21 @@ impl<'a> Writer<'a> {
                 is_open(it) || (it.relation().is_some() && (it.default.is_none() || it.defaults_to_caller()))
             })
         };
-        self.collection.indexes.iter().any(|index| index.unique && !index.elements.iter().any(varies))
+        let is_one_to_one = |index: &Index| {
+            let [element] = &index.elements[..] else { return false };
+            let field = self.collection.field_at(self.catalog, &element.path);
+            field.is_some_and(|it| it.required && it.relation().is_some())
+        };
+        let mut keys = self.collection.indexes.iter().filter(|index| index.unique);
+        keys.any(|index| !index.elements.iter().any(varies) || is_one_to_one(index))
+    }
+
+    /// Whether the caller can list records, and read this field of them.
+    pub(super) fn can_list(&self, field: &str) -> bool {
+        let collection = self.collection;
+        collection.operations.list
+            && self.may(&collection.rules, Read)
+            && self.api.0.type_field(&collection.name, field).is_ok()
     }
 
     /// The most important come first.
@@ -145,6 +160,7 @@ impl<'a> Writer<'a> {
             let is_checked = collection.checks.iter().any(|it| it.field.is_none() && it.predicate.names(&field.name));
             let is_plain = field.auto_increment.is_none() && field.relation().is_none() && !field.defaults_to_caller();
             self.is_needed(field)
+                || (self.must_be_caller(field, Create) && !field.defaults_to_caller())
                 || (is_plain && (is_identity || self.is_key(field) || (is_checked && field.default.is_none())))
         };
         let mut draft = Draft { kind: "mutation", name: format!("Create{}", collection.name), ..Draft::default() };
@@ -242,7 +258,7 @@ impl<'a> Writer<'a> {
 
     fn connect(&self) -> Option<Draft> {
         let is_linked = |field: &&Field| match field.kind {
-            FieldKind::ToOne { .. } => !field.defaults_to_caller(),
+            FieldKind::ToOne { .. } => !field.defaults_to_caller() && !self.must_be_caller(field, Update),
             FieldKind::ManyToMany { target, inverse, .. } => self.catalog.collection(target).is_some_and(|it| {
                 let far_side = inverse.and_then(|inverse| it.field(inverse));
                 self.may(&it.rules, Link)
@@ -275,8 +291,10 @@ impl<'a> Writer<'a> {
     fn assign(&self, input: &str, field: &Field, draft: &mut Draft) -> Option<String> {
         let (name, of) = (&field.name, self.member(input, &field.name)?);
         let variable = if name == ME { "meValue" } else { name };
+        let is_me = self.must_be_caller(field, if input == self.collection.create_type() { Create } else { Update });
+        let me = if is_me { format!(" @draw(expr: \"{ME}\")") } else { String::new() };
         if field.relation().is_some() {
-            draft.variables.push(format!("${variable}: ID!"));
+            draft.variables.push(format!("${variable}: ID!{me}"));
             return Some(format!("{name}: {{ connect: {{ id: ${variable} }} }}"));
         }
         let is_claimed = |claim: &&Claim| claim.fields.contains(&(self.collection.name.clone(), name.clone()));
@@ -293,7 +311,7 @@ impl<'a> Writer<'a> {
         }
         let is_unique =
             self.is_key(field) && is_open(field) && has_many_values(self.catalog, &self.collection.name, name);
-        let draw = if is_unique { " @draw(unique: true)" } else { "" };
+        let draw = if is_unique && !is_me { " @draw(unique: true)" } else { &me };
         draft.variables.push(format!("${variable}: {}{draw}", of.clone().non_null()));
         Some(format!("{name}: ${variable}"))
     }
@@ -322,6 +340,18 @@ impl<'a> Writer<'a> {
             None => field.default.is_some(),
         };
         field.required && field.is_stored() && field.is_written() && !has_default && field.auto_increment.is_none()
+    }
+
+    /// Whether each rule that allows a user this write demands that the field is that user, or its id.
+    fn must_be_caller(&self, field: &Field, operation: AccessOperation) -> bool {
+        let path: &[&str] = match field.kind {
+            FieldKind::ToOne { .. } => &[&field.name, "id", "eq"],
+            FieldKind::Scalar(Scalar::Id | Scalar::String) => &[&field.name, "eq"],
+            _ => return false,
+        };
+        let demands = |rule: &Rule| rule.check.as_ref().or(rule.filter.as_ref()).is_some_and(|it| is_caller(it, path));
+        let rules = &self.collection.rules;
+        self.caller.is_user() && self.may(rules, operation) && self.usable(rules, operation).all(demands)
     }
 
     fn is_key(&self, field: &Field) -> bool {
@@ -361,6 +391,18 @@ impl<'a> Writer<'a> {
                 && rule.operations.contains(&operation)
                 && rule.conditions().flat_map(parameters).all(has)
         })
+    }
+}
+
+/// Whether a condition holds only if its operand at this path is the id of the caller's user.
+fn is_caller(condition: &Input, path: &[&str]) -> bool {
+    match (condition, path) {
+        (Input::String(text), []) => text == "$user.id",
+        (Input::List(conditions), [_, ..]) => conditions.iter().any(|each| is_caller(each, path)),
+        (Input::Object(members), [first, rest @ ..]) => members.iter().any(|(name, member)| {
+            if name == "and" { is_caller(member, path) } else { name == first && is_caller(member, rest) }
+        }),
+        _ => false,
     }
 }
 

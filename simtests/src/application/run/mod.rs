@@ -68,7 +68,10 @@ impl Run {
         if plan.files.iter().any(|file| file.text.contains(canary::CANARY)) {
             canary::arm();
         }
-        let values = Arc::new(Mutex::new(Values::new(&workload, seed)));
+        let values = Values::new(&workload, seed);
+        // Any function that adds to a number would throw at the largest. A migration must take such data all the same.
+        let is_ordinary = workload.is_guessed && plan.migration.is_none();
+        let values = Arc::new(Mutex::new(if is_ordinary { values.without_edges() } else { values }));
         let plan = Arc::new(plan.clone());
         let log = Log::new(plan.clone(), workload.clone());
         if let Some(module) = &log.module {

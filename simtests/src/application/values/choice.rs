@@ -38,7 +38,8 @@ pub(super) struct Choice<'a> {
 impl Choice<'_> {
     pub(super) fn value(&mut self, place: &Place, of: &Type, depth: usize) -> Json {
         let (name, operation) = (of.inner_named_type().as_str(), self.operation);
-        let is_edge = place.usage == Usage::Data && !operation.is_setup && self.rng.chance(1, 10);
+        let may_be_edge = self.values.has_edges && place.usage == Usage::Data && !operation.is_setup;
+        let is_edge = may_be_edge && self.rng.chance(1, 10);
         let field = place.declared(&self.values.catalog).map(|(_, field)| field);
         let is_nullable = !of.is_non_null() && field.is_some_and(|field| !field.required && field.relation().is_none());
         if is_edge && is_nullable && self.rng.chance(1, 2) {

@@ -1,7 +1,7 @@
 //! The values that a field takes: candidates are made up, and kept if its scalar, column type and checks accept them.
 
-use super::pattern;
 use super::place::Place;
+use super::{pattern, upload};
 use crate::application::file::to_json;
 use crate::rng::Rng;
 use serde_json::{Value as Json, json};
@@ -66,10 +66,7 @@ impl<'c> Domain<'c> {
         let half = if number.is_multiple_of(2) { "" } else { ".5" };
         let typed = |value: Value| to_json(self.scalar, &value);
         if self.is_upload {
-            // Most checks of files take a small picture.
-            let bytes = [&b"\x89PNG\r\n\x1a\n"[..], &number.to_be_bytes().repeat(number as usize % 32 + 1)].concat();
-            let base64 = to_json(Scalar::Bytes, &Value::Bytes(bytes));
-            return json!({ "name": format!("{name}-{number}.png"), "type": "image/png", "base64": base64 });
+            return upload::plain(name, number);
         }
         match self.scalar {
             Scalar::Id | Scalar::String => format!("{name}-{number}").into(),
@@ -99,6 +96,9 @@ impl<'c> Domain<'c> {
 
     /// Values near the operands of the checks, for fields that refuse the ordinary ones.
     pub(super) fn suggested(&self, number: u64, rng: &mut Rng) -> Vec<Json> {
+        if self.is_upload {
+            return upload::suggested(&self.name, number, &self.operands);
+        }
         let numeric = |value: Decimal| match self.scalar {
             Scalar::Int | Scalar::Float => to_json(Scalar::Float, &Value::Decimal(value)),
             _ => value.to_string().into(),
@@ -167,9 +167,6 @@ impl<'c> Domain<'c> {
 
     /// Whether the field takes a value. Conditions on other fields are unknown, so they count as met.
     pub(super) fn accepts(&self, json: &Json) -> bool {
-        if self.is_upload {
-            return json.is_object();
-        }
         let Some(value) = self.coerce(json) else { return false };
         let Some(field) = self.field else { return true };
         let Ok(value) = field.fit(value) else { return false };
@@ -188,6 +185,9 @@ impl<'c> Domain<'c> {
     }
 
     fn coerce(&self, json: &Json) -> Option<Value> {
+        if self.is_upload {
+            return upload::stored(json);
+        }
         if let Some(FieldKind::Enum(id)) = self.field.map(|field| field.kind) {
             return Some(Value::Int(self.catalog.enum_type(id)?.value_named(json.as_str()?)?.number));
         }

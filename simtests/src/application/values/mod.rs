@@ -7,6 +7,7 @@ mod claims;
 mod domain;
 mod pattern;
 mod place;
+mod upload;
 mod written;
 
 pub(super) use choice::has_many_values;
@@ -42,6 +43,8 @@ pub struct Values {
     rounds: BTreeMap<String, usize>,
     /// The newest commit version in an answer.
     version: Option<String>,
+    /// Whether data is at times empty, zero or the largest of its type.
+    has_edges: bool,
 }
 
 impl Values {
@@ -49,7 +52,25 @@ impl Values {
     pub fn new(application: &Application, seed: u64) -> Values {
         let (catalog, inputs) = (application.catalog.clone(), Inputs::new(&application.catalog));
         let (written, usual, issued, exhausted, rounds) = Default::default();
-        Values { seed, catalog, inputs, written, usual, issued, exhausted, serial: 0, rounds, version: None }
+        Values {
+            seed,
+            catalog,
+            inputs,
+            written,
+            usual,
+            issued,
+            exhausted,
+            serial: 0,
+            rounds,
+            version: None,
+            has_edges: true,
+        }
+    }
+
+    /// These values, with only ordinary data.
+    #[must_use]
+    pub fn without_edges(self) -> Values {
+        Values { has_edges: false, ..self }
     }
 
     /// Gives the variables their values, adds those to the flow's, and returns the ones to send.

@@ -63,7 +63,7 @@ impl Place {
         let is_value = match field.kind {
             FieldKind::Scalar(scalar) => scalar.name() == of || scalar.filtered_as().name() == of,
             FieldKind::Enum(id) => catalog.enum_type(id).is_some_and(|each| each.name == of),
-            _ => false,
+            _ => field.is_file() && catalog.upload_type.as_deref() == Some(of),
         };
         match field.relation().and_then(|(target, _)| catalog.collection(target)) {
             Some(target) if of == "ID" => lookup(&target.name, "id"),

@@ -59,6 +59,19 @@ fn data_fits_checks_and_has_few_values_and_some_edges() {
 }
 
 #[test]
+fn an_upload_has_the_type_the_size_and_the_name_that_its_check_demands() {
+    let schema = r#"type Paper @collection { id: ID! scan: File! @check(expr: {
+        type: { eq: "application/pdf" }, size: { gt: 3000, lte: 5000000 }, name: { endsWith: ".pdf" } }) }"#;
+    let workload = "mutation Add($scan: Upload!) { createPaper(data: { scan: $scan }) { paper { id } } }";
+    let application = application(schema, workload);
+    let all = draws(&mut Values::new(&application, 1), &application.flows[0].steps[0].operation);
+    assert_eq!(distinct(&all, "/scan/type"), ["application/pdf"]);
+    assert!(distinct(&all, "/scan/name").iter().all(|name| name.ends_with(".pdf")));
+    // `%PDF-` and the rest of 3,001 bytes.
+    assert!(distinct(&all, "/scan/base64").iter().all(|text| text.starts_with("JVBERi") && text.len() == 4004));
+}
+
+#[test]
 fn every_scalar_has_valid_usual_and_unique_values() {
     let fields: String = Scalar::ALL.iter().map(|each| format!(" a{0}: {0}!", each.name())).collect();
     let open = Scalar::ALL.into_iter().filter(|each| !matches!(each, Scalar::Boolean | Scalar::CountryCode));

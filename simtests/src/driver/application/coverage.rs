@@ -125,6 +125,16 @@ impl Coverage {
         gaps
     }
 
+    /// A note for each function of which all guessed calls were refused.
+    pub fn wrong_guesses(&self, workload: &Application) -> Vec<String> {
+        let is_refused = |names: &[String]| self.steps.iter().all(|it| it.succeeded == 0 || !names.contains(&it.name));
+        let refused = workload.guessed_calls().into_iter().filter(|(_, names)| is_refused(names));
+        let note = |(function, names): (&str, Vec<String>)| {
+            format!("note: no call of {function} succeeded. Give {} the values that it needs.", names[0])
+        };
+        refused.map(note).collect()
+    }
+
     /// A table of the steps, and a line for each invariant, exhausted variable, unfinished job and allowed finding.
     pub fn table(&self) -> String {
         let width = self.steps.iter().map(|step| step.name.len()).max().unwrap_or(0).max("step".len());

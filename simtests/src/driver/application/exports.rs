@@ -21,18 +21,19 @@ struct Unrun {
 }
 
 impl ExportCoverage {
-    /// Begins with what one run has left out. A generated workload must call only the root fields.
-    pub fn new(first: &Record, workload: &Application, is_generated: bool) -> ExportCoverage {
+    /// Begins with what one run has left out. A workload with `@guessed` must call only the root fields.
+    pub fn new(first: &Record, workload: &Application) -> ExportCoverage {
+        let is_guessed = workload.is_guessed;
         let logic = &workload.catalog.logic;
         let called = Vec::from_iter(workload.steps().filter_map(|step| Some(&step.webhook.as_ref()?.hook)));
         let mut unrun = Vec::new();
         for hook in logic.hooks.iter().filter(|hook| !called.contains(hook)) {
-            unrun.push(Unrun { export: hook.run.clone(), hook: Some(hook.name.clone()), is_required: !is_generated });
+            unrun.push(Unrun { export: hook.run.clone(), hook: Some(hook.name.clone()), is_required: !is_guessed });
         }
         for (export, has_run) in &first.exports {
             if !has_run && unrun.iter().all(|known| known.export != *export) {
                 let is_mail = logic.mail.as_ref() == Some(export);
-                let is_required = if is_generated { logic.function(export).is_some() } else { !is_mail };
+                let is_required = if is_guessed { logic.function(export).is_some() } else { !is_mail };
                 unrun.push(Unrun { export: export.clone(), hook: None, is_required });
             }
         }

@@ -54,7 +54,7 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
             output.say(&printable(&format!("note: a job of {name} was left: {reason}")));
         }
         if let Some(record) = &report.application {
-            let exports = ExportCoverage::new(record, loaded.workload(), false);
+            let exports = ExportCoverage::new(record, loaded.workload());
             coverage::never_ran(&exports, &record.invariants).iter().for_each(|it| output.say(&format!("note: {it}")));
         }
         let mut migrated = Migrated::default();

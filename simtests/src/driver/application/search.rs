@@ -64,16 +64,17 @@ impl<'a> Search<'a> {
         let plan = loaded.calm_plan();
         let report = process::run(&plan, Duration::from_secs(self.run.limit_s), &Outputs::default());
         let calm = report.application.clone().unwrap_or_default();
-        let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
         let mut coverage = Coverage::new(&calm);
-        coverage.exports = ExportCoverage::new(&calm, loaded.workload(), is_generated);
+        coverage.exports = ExportCoverage::new(&calm, loaded.workload());
         for warning in loaded.workload().warnings() {
             self.output.warning(&warning);
             coverage.note(warning);
         }
         let mut results = Results::default();
         if report.verdict == Verdict::Pass {
-            let excused = self.excused(&coverage)?;
+            let mut excused = self.excused(&coverage)?;
+            excused.extend(loaded.workload().guessed_calls().into_values().flatten());
+            let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
             self.announce(&coverage, is_generated);
             for note in lasting_records(loaded.workload(), migrate.as_ref(), self.run.scenario.time) {
                 self.output.say(&note);
@@ -81,6 +82,7 @@ impl<'a> Search<'a> {
             loaded.module_notes().iter().for_each(|note| self.output.say(note));
             let failures = self.run_seeds(&loaded, &mut coverage);
             if failures.is_empty() {
+                coverage.wrong_guesses(loaded.workload()).iter().for_each(|note| self.output.say(note));
                 results.stopped = self.stopped_steps(&loaded);
                 results.gaps = Some(self.judge(&coverage, &excused, &results.stopped));
             }
