@@ -2,7 +2,7 @@
 
 use crate::check::Violation;
 use crate::history::End;
-use crate::workload::{Action, Reply};
+use crate::workload::{Action, Reply, notes};
 
 /// Error codes that guarantee that nothing was written, besides those that the model predicts.
 const DEFINITE_FAILURES: [&str; 6] = [
@@ -86,6 +86,12 @@ pub fn refuses_version(action: &Action, reply: &Reply) -> bool {
     action.note_task().is_some_and(|task| task.past_version().is_some()) && reply.errors.iter().any(refuses)
 }
 
+/// True if a user's subscription was refused or ended because of its token. The checker `live` judges that.
+pub fn refuses_token(action: &Action, reply: &Reply) -> bool {
+    let is_of_user = matches!(action.note_task(), Some(notes::Task::Message(viewer, ..)) if viewer.user().is_some());
+    is_of_user && reply.errors.iter().any(|(code, _)| code == "UNAUTHENTICATED")
+}
+
 /// Classifies the response to an action.
 pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
@@ -100,7 +106,7 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
             }
         };
     }
-    if refuses_version(action, &reply) {
+    if refuses_version(action, &reply) || refuses_token(action, &reply) {
         return Classification { end: End::Refused(reply), violation: None };
     }
     let schema_says_no = |code: &str| action.depends_on_schema() && SCHEMA_REFUSALS.contains(&code);

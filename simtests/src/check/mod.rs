@@ -29,6 +29,7 @@ pub mod reminders;
 #[cfg(madsim)]
 pub mod replica;
 pub mod resources;
+pub mod room_model;
 pub mod rows;
 pub mod schema_model;
 pub mod search;

@@ -1,6 +1,8 @@
 //! The reference model of the workloads in `workload/notes`: records, access rules and key-value pairs on plain maps.
 
+use super::room_model::RoomState;
 use crate::workload::notes::draw::BUCKETS;
+use crate::workload::notes::room::RoomWrite;
 use crate::workload::notes::{Condition, Filter, Note, Pair, Query, Viewer, Write, pair_key, topic};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -27,6 +29,7 @@ pub struct NoteState {
     folders: BTreeMap<u64, bool>,
     /// The topic of each user.
     users: BTreeMap<u64, u64>,
+    rooms: RoomState,
     /// The value and version of each pair.
     pairs: BTreeMap<Pair, (u64, u64)>,
     /// Each write of a note, oldest first: version, serial and result.
@@ -81,6 +84,12 @@ impl NoteState {
                 }
             }
             Write::User { number, topic } => _ = self.users.insert(number, topic),
+            Write::Room(write) => {
+                if let RoomWrite::Seat { seat, .. } = write {
+                    self.users.entry(seat.user).or_insert(0);
+                }
+                self.rooms.write(write);
+            }
             Write::Put(pair, value, condition) => {
                 let current = self.pairs.get(&pair).map_or(Condition::Absent, |(_, at)| Condition::Version(*at));
                 if condition != Condition::Always && condition != current {
@@ -120,6 +129,8 @@ impl NoteState {
             Query::Count(filter) => json!({ "totalCount": notes(filter).count() }),
             Query::Folders => nodes(self.folders.iter().map(folder).collect()),
             Query::Users => nodes(self.users.iter().map(user).collect()),
+            Query::Room(room) => self.rooms.read(room, viewer.user().expect("only users read one room")),
+            Query::Rooms => self.rooms.read_all(),
             Query::Pair(wanted) => self.page(1, |pair| pair == wanted)["entries"][0].clone(),
             Query::Bucket(bucket) => self.page(usize::MAX, |pair| pair.0 == bucket),
             Query::Page(after) => self.page(2, |pair| pair > after && (pair.0, pair.1 / 4) == (after.0, after.1 / 4)),
@@ -145,7 +156,7 @@ impl NoteState {
         match viewer {
             Viewer::Admin => true,
             Viewer::Guest(topic) => note.topic == topic,
-            Viewer::User(number) => self.users.get(&number) == Some(&note.topic),
+            Viewer::User(number) | Viewer::ExpiringUser { number, .. } => self.users.get(&number) == Some(&note.topic),
         }
     }
 
@@ -182,7 +193,12 @@ impl NoteState {
 }
 
 fn dumped() -> impl Iterator<Item = (String, Query)> {
-    let records = [("allNotes", Query::Notes(Filter::All)), ("folders", Query::Folders), ("users", Query::Users)];
+    let records = [
+        ("allNotes", Query::Notes(Filter::All)),
+        ("folders", Query::Folders),
+        ("users", Query::Users),
+        ("rooms", Query::Rooms),
+    ];
     let buckets = (0..BUCKETS).map(|number| (format!("bucket{number}"), Query::Bucket(number)));
     records.into_iter().map(|(alias, query)| (alias.to_owned(), query)).chain(buckets)
 }

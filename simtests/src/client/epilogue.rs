@@ -125,7 +125,7 @@ impl Epilogue {
             }
         }
         let feed = Feed::Changes(Filter::All);
-        let subscription = Subscription { viewer: Viewer::Admin, feed, messages_max: 3, pause_ms: 0 };
+        let subscription = Subscription { viewer: Viewer::Admin, feed, messages_max: 3, pause_ms: 0, token_life_ms: 0 };
         for token in [self.commits[0], *self.rng.pick(&self.commits)] {
             Subscriber::start(self.client.twin(), subscription, Some(token));
         }
@@ -137,18 +137,16 @@ impl Epilogue {
     /// Waits until every subscriber has recorded that it receives no more messages.
     async fn await_silence(&mut self) -> Result<(), Violation> {
         let shared = self.client.shared.clone();
-        let count = shared.inner().subscribers.tasks.len();
-        if count == 0 {
+        if shared.inner().subscribers.tasks.is_empty() {
             return Ok(());
         }
         // A new version that concerns no subscriber.
         self.call_any(Task::Write(vec![Write::Probe(self.stamp)])).await?;
         let version = shared.with_history(|history| history.acknowledged(|_| true)).unwrap_or(0);
         sleep(SETTLE_TIME).await;
-        shared.inner().subscribers.silent = 0;
         shared.inner().subscribers.settled = version;
         let since_micros = trace::micros();
-        while shared.inner().subscribers.silent < count {
+        while shared.inner().subscribers.recorded.values().any(|recorded| *recorded < version) {
             if let Some(overdue) = shared.overdue(since_micros, CATCH_UP_TIME_MAX) {
                 let detail = format!("a subscriber of healed nodes still fails or gets messages {overdue}");
                 return Err(Violation::new("liveness", "never-settles", detail));
@@ -160,6 +158,7 @@ impl Epilogue {
 
     fn unsubscribe(&self) {
         let tasks = std::mem::take(&mut self.client.shared.inner().subscribers.tasks);
+        self.client.shared.inner().subscribers.recorded.clear();
         tasks.iter().for_each(|task| task.abort());
     }
 

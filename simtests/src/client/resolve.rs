@@ -47,7 +47,7 @@ fn read(call: &Call) -> Option<Read<'_>> {
 fn recall((viewer, query, _, version): Read<'_>, earlier: u64) -> Option<Task> {
     let query = match query {
         // Users have no right to the past, and key-value pairs have none.
-        _ if matches!(viewer, Viewer::User(_)) => return None,
+        _ if viewer.user().is_some() => return None,
         Query::Versions(_) | Query::Pair(_) | Query::Bucket(_) | Query::Page(_) | Query::LeasePairs => return None,
         Query::Leases => Query::CountLeases,
         other => other,

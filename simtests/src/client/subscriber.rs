@@ -4,12 +4,13 @@ use super::{Client, judge};
 use crate::client_network::Delivery;
 use crate::history::{End, Moment};
 use crate::node::{NodeHandle, Pull};
-use crate::workload::notes::{Feed, Subscription, Task};
+use crate::workload::notes::{Feed, Subscription, Task, Viewer};
 use crate::workload::{Action, Reply};
-use crate::{timeline, trace};
+use crate::{answer, timeline, trace};
 use madsim::task::JoinHandle;
 use madsim::time::{sleep, timeout};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use vivarium_storage::runtime::sometimes;
@@ -27,8 +28,8 @@ pub(super) struct Subscribers {
     pub(super) tasks: Vec<JoinHandle<()>>,
     /// A version that was committed long ago. Each subscriber records its silence about it once.
     pub(super) settled: u64,
-    /// How many have done so.
-    pub(super) silent: usize,
+    /// The last such version that each has recorded, by its place in `tasks`. One that has given up has no entry.
+    pub(super) recorded: BTreeMap<usize, u64>,
 }
 
 pub(super) struct Subscriber {
@@ -38,23 +39,34 @@ pub(super) struct Subscriber {
     token: Option<u64>,
     /// What silence means: the last result, or no changes. `None` before a connection's first message.
     implied: Option<Value>,
-    /// The last settled version that it recorded.
-    settled: u64,
+    /// Its place in [`Subscribers::tasks`].
+    place: usize,
+    /// The caller of its present connection.
+    viewer: Viewer,
+    /// Its user was refused although the token had not expired, so it does not connect again.
+    has_given_up: bool,
 }
 
 impl Subscriber {
     /// Runs a subscriber in the background. A stream starts after `token`.
     pub(super) fn start(client: Client, subscription: Subscription, token: Option<u64>) {
         let shared = client.shared.clone();
-        let settled = shared.inner().subscribers.settled;
-        let task = madsim::task::spawn(Subscriber { client, subscription, token, implied: None, settled }.run());
-        shared.inner().subscribers.tasks.push(task);
+        let subscribers = &mut shared.inner().subscribers;
+        let place = subscribers.tasks.len();
+        let viewer = subscription.viewer;
+        let subscriber = Subscriber { client, subscription, token, implied: None, place, viewer, has_given_up: false };
+        subscribers.recorded.insert(place, subscribers.settled);
+        subscribers.tasks.push(madsim::task::spawn(subscriber.run()));
     }
 
     async fn run(mut self) {
         loop {
             if self.follow().await.is_none() {
                 sleep(RETRY_DELAY).await;
+            }
+            if self.has_given_up {
+                self.client.shared.inner().subscribers.recorded.remove(&self.place);
+                return;
             }
             self.implied = None;
             self.token.take_if(|_| matches!(self.subscription.feed, Feed::Live(_)));
@@ -67,8 +79,10 @@ impl Subscriber {
 
     /// Reads one connection. `None` when it failed.
     async fn follow(&mut self) -> Option<()> {
-        let Subscription { viewer, feed, messages_max, pause_ms } = self.subscription;
+        let Subscription { feed, messages_max, pause_ms, .. } = self.subscription;
         let (at, handle) = self.client.connect().await;
+        self.renew_credential();
+        let viewer = self.viewer;
         let mut begun = self.client.shared.moment();
         let pulls = handle.subscribe(&Task::Message(viewer, feed, self.token));
         for _ in 0..messages_max {
@@ -77,7 +91,9 @@ impl Subscriber {
             if fate.answer == Delivery::Lost || handle.is_off() {
                 return None;
             }
-            match self.record(&handle, Task::Message(viewer, feed, self.token), begun, reply) {
+            let task = Task::Message(viewer, feed, self.token);
+            self.has_given_up = answer::refuses_token(&Action::Notes(task.clone()), &reply) && !self.has_expired();
+            match self.record(&handle, task, begun, reply) {
                 End::Done { reply, version } => {
                     let settled = self.client.shared.inner().subscribers.settled;
                     if self.token.is_some_and(|token| token < settled && Some(token) < version) {
@@ -97,6 +113,20 @@ impl Subscriber {
         Some(())
     }
 
+    /// Gets a user's first expiring token, or the next one. They live ever longer, so that the subscriber comes to rest.
+    fn renew_credential(&mut self) {
+        let life_ms = self.subscription.token_life_ms;
+        let Some(number) = self.viewer.user().filter(|_| life_ms > 0) else { return };
+        if self.viewer == self.subscription.viewer || self.has_expired() {
+            self.viewer = Viewer::ExpiringUser { number, until_micros: trace::micros() + life_ms * 1000 };
+            self.subscription.token_life_ms *= 2;
+        }
+    }
+
+    fn has_expired(&self) -> bool {
+        matches!(self.viewer, Viewer::ExpiringUser { until_micros, .. } if until_micros <= trace::micros())
+    }
+
     async fn pull(&mut self, handle: &NodeHandle, pulls: &mpsc::Sender<Pull>) -> Option<Reply> {
         let (pull, mut pulled) = oneshot::channel();
         pulls.try_send(pull).ok()?;
@@ -112,12 +142,12 @@ impl Subscriber {
 
     fn record_silence(&mut self, handle: &NodeHandle) {
         let settled = self.client.shared.inner().subscribers.settled;
-        let (Some(data), Some(token), true) = (&self.implied, self.token, self.settled < settled) else { return };
+        let is_due = self.client.shared.inner().subscribers.recorded[&self.place] < settled;
+        let (Some(data), Some(token), true) = (&self.implied, self.token, is_due) else { return };
         let reply = Reply { data: data.clone(), errors: Vec::new(), version: Some(settled.max(token)) };
-        let task = Task::Silence(self.subscription.viewer, self.subscription.feed, token);
+        let task = Task::Silence(self.viewer, self.subscription.feed, token);
         self.record(handle, task, self.client.shared.moment(), reply);
-        self.settled = settled;
-        self.client.shared.inner().subscribers.silent += 1;
+        self.client.shared.inner().subscribers.recorded.insert(self.place, settled);
         self.client.shared.note_progress();
     }
 

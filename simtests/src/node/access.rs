@@ -127,10 +127,15 @@ async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError
         GrantKind::Rule => edit_schema(database, &format!("\"{name}\", "), "").await?,
     }
     // The snapshot's own version would hide a write that commits right after the revocation.
-    let cell = DatabaseId(database.id().0 + if grant.kind == GrantKind::Rule { 0 } else { REVOCATION_MARKER });
+    let cell = if grant.kind == GrantKind::Rule { database.id() } else { revocation_marker(database) };
     let transaction =
         database.node().begin(Consistency::Strong, now() + TASK_TIME_MAX).await.map_err(TransactionError::from)?;
     Ok(transaction.peek_catalog_version(cell))
+}
+
+/// The cell whose version is that of the database's latest revocation.
+pub(super) fn revocation_marker(database: &Database) -> DatabaseId {
+    DatabaseId(database.id().0 + REVOCATION_MARKER)
 }
 
 async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -> Result<Secret, TransactionError> {

@@ -8,6 +8,7 @@ mod expiry;
 mod live;
 mod past;
 mod stream;
+mod tokens;
 
 use super::Violation;
 use super::certificate::Replay;
@@ -17,5 +18,8 @@ use evidence::Evidence;
 /// The first violation that each checker finds.
 pub fn violations(history: &History, replay: &Replay) -> Vec<Violation> {
     let evidence = Evidence::new(history, replay);
-    [live::check, stream::check, past::check, expiry::check].iter().filter_map(|check| check(&evidence).err()).collect()
+    [live::check, tokens::check, stream::check, past::check, expiry::check]
+        .iter()
+        .filter_map(|check| check(&evidence).err())
+        .collect()
 }

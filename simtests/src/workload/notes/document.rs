@@ -1,5 +1,6 @@
 //! The schema and the GraphQL documents of the tasks.
 
+use super::room;
 use super::task::{Condition, Feed, Filter, Note, Pair, Query, Revision, Task, Write};
 use crate::rng::Rng;
 
@@ -47,11 +48,13 @@ impl Task {
                     fields.map(|(at, field)| format!("w{at}: {field} {{ commit {{ version }} }}")).collect();
                 format!("mutation {{ {} }}", fields.join(" "))
             }
-            Task::Read(_, query) => format!("query {{ result: {} }}", query.field()),
+            Task::Read(_, query) => format!("query{} {{ result: {} }}", query.variables(), query.field()),
             Task::Recall(_, query, version) => {
                 format!("query @asOf(version: \"{version}\") {{ result: {} }}", query.field())
             }
-            Task::Message(_, Feed::Live(query), _) => format!("subscription {{ result: {} }}", query.field()),
+            Task::Message(_, Feed::Live(query), _) => {
+                format!("subscription{} {{ result: {} }}", query.variables(), query.field())
+            }
             Task::Message(_, Feed::Changes(filter), after) => {
                 let after = after.map_or_else(|| "null".into(), |version| format!("\"{version}\""));
                 format!(
@@ -78,6 +81,8 @@ impl Query {
                 format!("folders({ALL}) {{ nodes {{ number open notes({ALL}) {{ nodes {{ stamp }} }} }} }}")
             }
             Query::Users => "users(orderBy: [{ name: ASC }], first: 20) { nodes { name topic } }".into(),
+            Query::Room(number) => room::field(number),
+            Query::Rooms => room::ALL_ROOMS.into(),
             Query::Versions(number) => format!("noteHistory(by: {{ number: {number} }}, first: 200) {}", change(NOTE)),
             Query::Pair(pair) => format!("kv({}) {{ key value version }}", pair.arguments()),
             Query::Bucket(number) => format!("kvs({}) {PAGE}", bucket(number)),
@@ -96,6 +101,10 @@ impl Query {
             }
             Query::LeasePairs => "kvs(bucket: \"leases\") { nodes: entries { stamp: value } }".into(),
         }
+    }
+
+    fn variables(self) -> &'static str {
+        if let Query::Room(_) = self { room::VARIABLES } else { "" }
     }
 }
 
@@ -127,6 +136,7 @@ impl Write {
             Write::User { number, topic: own } => {
                 upsert("User", &format!("name: \"u{number}\""), &format!("topic: \"{}\"", topic(*own)))
             }
+            Write::Room(write) => write.field(),
             Write::Put(pair, value, condition) => {
                 let condition = match condition {
                     Condition::Always => String::new(),
@@ -173,4 +183,17 @@ fn upsert_note(note: &Note) -> String {
     let padding = [(); PADDING_WORDS].map(|()| format!("{:x}", rng.next())).concat();
     let create = format!("number: {number}, serial: {serial}, padding: \"{padding}\", {fields}");
     format!("upsertNote(by: {{ number: {number} }}, create: {{ {create} }}, update: {{ {fields} }})")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_schema::sdl::declare;
+
+    /// A higher level would leave the runs with an older release nothing to upgrade.
+    #[test]
+    fn the_schema_needs_no_higher_level_than_its_leases() {
+        let level = |sdl: &str| declare(sdl, None).unwrap().required_level().unwrap().level;
+        assert_eq!(level(SCHEMA), level(r#"type A @collection @ttl(field: "at") { id: ID! at: DateTime! }"#));
+    }
 }

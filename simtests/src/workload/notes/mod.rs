@@ -4,6 +4,7 @@
 
 mod document;
 pub mod draw;
+pub mod room;
 mod task;
 
 pub use document::{SCHEMA, pair_key, topic};

@@ -1,5 +1,7 @@
 //! The tasks of these workloads, as plan data.
 
+use super::room::RoomWrite;
+use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
 
 /// The stored fields of a note.
@@ -56,6 +58,7 @@ pub enum Write {
         number: u64,
         topic: u64,
     },
+    Room(RoomWrite),
     Put(Pair, u64, Condition),
     Increment(Pair),
     DeletePair(Pair),
@@ -77,8 +80,15 @@ pub enum Viewer {
     Admin,
     /// Sees the topic in its JWT.
     Guest(u64),
-    /// Sees the topic in its user record, which changes.
+    /// Sees the topic in its user record, which changes, and the rooms in which it has an active seat.
     User(u64),
+    /// In histories: a user whose token expires.
+    ExpiringUser {
+        /// As in [`Viewer::User`].
+        number: u64,
+        /// The end of the token, in virtual microseconds.
+        until_micros: u64,
+    },
 }
 
 /// A filter of notes.
@@ -105,6 +115,10 @@ pub enum Query {
     Count(Filter),
     Folders,
     Users,
+    /// The comments of a room, as a user sees them.
+    Room(u64),
+    /// All rooms with their seats and comments, as an admin sees them.
+    Rooms,
     Versions(u64),
     Pair(Pair),
     Bucket(u64),
@@ -136,6 +150,9 @@ pub struct Subscription {
     pub messages_max: u64,
     /// The time that the client takes for each message.
     pub pause_ms: u64,
+    /// The life of a user's first token; 0 if it never expires. Each further token lives twice as long.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub token_life_ms: u64,
 }
 
 /// A variant of the schema. All variants accept the same operations.
@@ -163,6 +180,8 @@ pub enum Task {
     Recall(Viewer, Query, u64),
     /// Applies a schema.
     Revise(Revision),
+    /// Blocks a user for ever. `data` is a version by which that was committed, or null if there is no such user yet.
+    Block(u64),
     /// In plans: starts a subscriber, which runs beside the client's later steps.
     Subscribe(Subscription),
     /// In plans: recalls the read that is this many places before the newest, at its version less the second number.
@@ -180,6 +199,16 @@ pub enum Task {
     ClocksJump,
     /// In histories: from here on a node may take its time from the others, which is behind by the trip of their answers.
     ClockIsOutvoted,
+}
+
+impl Viewer {
+    /// The number of its user record, if it is a user.
+    pub fn user(self) -> Option<u64> {
+        match self {
+            Viewer::User(number) | Viewer::ExpiringUser { number, .. } => Some(number),
+            Viewer::Admin | Viewer::Guest(_) => None,
+        }
+    }
 }
 
 impl Query {
