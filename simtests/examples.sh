@@ -10,7 +10,8 @@ cd "$(dirname "$0")/.."
 [ -n "${VIVARIUM_SIM:-}" ] || simtests/sim --help > /dev/null
 sim=$(realpath -e "${VIVARIUM_SIM:-${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim}")
 from=${2:-$FIRST_SEED} seeds=${3:-$SEEDS_PER_MEND}
-work=$PWD/sim-failures/examples
+root=$PWD
+work=$root/sim-failures/examples
 rm -rf "$work" && mkdir -p "$work" && cp -r examples/sim/* "$work" && cd "$work"
 
 fail() { cat out; echo "examples.sh: $1; see $work" >&2; exit 1; }
@@ -60,13 +61,16 @@ example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*writes Show; breaks SeatsAddUp'
 example hold 10 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
 [ "$only" = mends ] || length=(--time 3s)
+# The mend runs `chase` only after a 402, which few seeds may lack.
+excuses=(--allow coverage:chase)
 example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
+excuses=()
 only=mends example gift
-example recharge 20 ChargedOnce 'early run +recharge' 'equals request [12]; breaks ChargedOnce'
+only=mends example recharge
 example alert 20 PostedOnce 'sent again under the same key .*ignores the key; breaks PostedOnce'
-example coupon 3 EachChargeHasAnOrder '^FAIL EachChargeHasAnOrder .* at the end' 'run +ends +breaks EachChargeHasAnOrder'
-example topup 3 CreditedOnce 'as provider +Paid +sent again' 'breaks CreditedOnce|duplicate: '
-example member 3 AllEnded 'as provider +Started' 'run +ends +breaks AllEnded'
+only=mends example coupon
+example topup 3 CreditedOnce '[(]repeated webhooks[)]' 'as provider +Paid +sent again' 'calls paymentEvent .*duplicate: '
+example member 3 AllEnded 'as provider +Started .* late' 'run +ends +breaks AllEnded'
 example invite 3 expect '^FAIL expect:InviteAgain .*refused with UNIQUE_VIOLATION'
 example secret 3 NoSecrets '^FAIL NoSecrets .*it is refused with '
 length=()
@@ -106,6 +110,13 @@ exits 0 replay voucher/failures/*.toml voucher/fixed/*.graphql
 # Each call of an action is a commit of its step, and its requests reach the destinations.
 exits 1 run gift/*.graphql --functions gift/app.js --time 3s --seeds 10 --jobs 1 --minimise-s 0 --failures gift/failures
 says '^FAIL IssuedOnce ' 'calls saveGift .*writes Gift' 'equals request [0-9]+; breaks IssuedOnce'
+
+# These two are slow to minimise as well.
+unminimised() { exits 1 run "$1"/*.graphql --functions "$1"/app.js --time 3s --seeds 20 --jobs 1 --minimise-s 0 --failures "$1"/failures; }
+unminimised recharge
+says '^FAIL ChargedOnce .*kinds of fault' 'equals request [0-9]+; breaks ChargedOnce'
+unminimised coupon
+says '^FAIL EachChargeHasAnOrder .* at the end' 'run +ends +breaks EachChargeHasAnOrder'
 
 # A typing error that separates a read from its write is named, and does not pass.
 sed 's/as: "seen"/as: "lefy"/; s/ @draw(expr: "seen - n")//; /^query StockAddsUp/,$d' stock/workload.graphql > typo.graphql
@@ -224,7 +235,8 @@ sed 's/await tx.admin(DELETE, { id });/if (id) throw new Error("no");/' booking/
 head -n 3 booking/workload.graphql > unreleased.graphql
 exits 1 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --minimise-s 0 --failures thrown
 says '^FAIL exception:release \(throwing.js:[0-9]+\): in a job: Error: no' 'job +release .*fails exception'
-exits 0 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --allow exception:release
+exits 0 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --allow exception:release \
+  --allow coverage:cancel
 says 'exception:release was allowed in 1 seed'
 # A bundle's source map gives the finding its file.
 printf '{"sources":["src/release.ts"],"mappings":"AAAA%s"}' "$(printf ';AACA%.0s' {1..30})" > throwing.js.map
@@ -262,12 +274,25 @@ says '^FAIL coverage: no request matched the @destination of Charge' '^FAIL cove
 sed 's/ref: String!$/& cnets: Int/' charge/workload.graphql > unrecorded.graphql
 exits 1 run "${charging[@]}"
 says '^FAIL coverage: no request had a value for Charge.cnets '
-exits 0 run "${charging[@]}" --allow coverage:Charge
+exits 0 run "${charging[@]}" --allow coverage:Charge --allow coverage:chase
 
 exits 0 init payment/schema.graphql
 says '^mutation '
 exits 0 run payment/schema.graphql --seeds 3 --time 5s --nodes 1 --profile cluster-calm
 says 'generated operations'
+
+# The schemas that we ship pass as generated, and their functions are called.
+generated() { # generated FUNCTIONS SCHEMA...
+  exits 0 init "${@:2}"
+  mv out generated-workload.graphql
+  exits 0 run "${@:2}" generated-workload.graphql ${1:+--functions "$1"} --seeds 8 --time 10s --nodes 1 --profile cluster-calm
+}
+succeeds() { for step in "$@"; do says "^  $step +[1-9]"; done; }
+generated "$root"/examples/chat/vivarium/{functions.js,schema.graphql}
+# Without its types the module needs no esbuild.
+sed -E "/^import type /d; s/: Functions\['\w+'\]//" "$root"/server/template/app/vivarium/functions.ts > template.js
+generated template.js "$root"/server/template/app/vivarium/schema.graphql
+succeeds AddTaskAsUser
 
 # What `vivarium sim init --from` fetches becomes a workload, which a schema change then breaks.
 python3 -c 'import json
