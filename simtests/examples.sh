@@ -205,6 +205,11 @@ says '^FAIL coverage: the hook payments never ran.*coverage:paymentEvent' '^FAIL
 exits 0 run topup/schema.graphql unpaid.graphql --functions unused.js "${calm[@]}" --allow coverage:paymentEvent --allow coverage:unused
 says '^  never ran: the hook payments, the export unused$'
 
+# A hook that accepts a webhook and writes nothing is named.
+sed 's/const { ref } = /if (!body.includes("paid")) return; &/' topup/app.js > ignoring.js
+exits 0 run topup/*.graphql --functions ignoring.js "${calm[@]}"
+says '^  Paid sent [1-9].* and the hook made 0 commits; if it should write'
+
 # An invariant is skipped for a user who is gone, and that is no check.
 head -n 10 secret/schema.graphql > gone.graphql
 cat >> gone.graphql << 'END'

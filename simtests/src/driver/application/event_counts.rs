@@ -1,7 +1,8 @@
-//! What all seeds together sent to destinations, and how often their jobs ran, records expired and flows waited.
+//! What all seeds together sent to destinations and to hooks, and how often their jobs ran, records expired and flows waited.
 
 use crate::application::Record;
-use crate::application::event::{EventKind, RequestAttempt};
+use crate::application::event::{Event, EventKind, RequestAttempt};
+use crate::application::record::PROVIDER;
 use crate::report::count;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -10,6 +11,8 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub struct EventCounts {
     destinations: BTreeMap<String, Requests>,
+    /// By the name of the step.
+    webhooks: BTreeMap<String, Webhooks>,
     /// How often each ran, and how often it failed.
     jobs: BTreeMap<String, (u64, u64)>,
     expiries: BTreeMap<String, u64>,
@@ -30,9 +33,19 @@ struct Requests {
     dropped: u64,
 }
 
+/// The webhooks of one step.
+#[derive(Default)]
+struct Webhooks {
+    events: u64,
+    deliveries: u64,
+    /// How often the hook has written something.
+    commits: u64,
+}
+
 impl EventCounts {
     /// Adds one seed.
     pub fn add(&mut self, record: &Record) {
+        self.add_webhooks(record);
         for event in &record.events {
             match &event.kind {
                 EventKind::Commit(_) | EventKind::Call(_) | EventKind::EarlyRun { .. } => {}
@@ -51,9 +64,30 @@ impl EventCounts {
         }
     }
 
+    fn add_webhooks(&mut self, record: &Record) {
+        for step in record.steps.iter().filter(|step| step.caller == PROVIDER && !step.attempts.is_empty()) {
+            let webhooks = self.webhooks.entry(step.operation.clone()).or_default();
+            webhooks.events += 1;
+            webhooks.deliveries += step.attempts.len() as u64;
+        }
+        let is_commit = |event: &&Event| matches!(event.kind, EventKind::Call(_)) && event.version.is_some();
+        for step in record.events.iter().filter(is_commit).flat_map(|event| &event.steps) {
+            if let Some(webhooks) = self.webhooks.get_mut(&record.steps[*step].operation) {
+                webhooks.commits += 1;
+            }
+        }
+    }
+
     /// Its rows of the last table.
     pub fn rows(&self) -> Vec<String> {
         let mut rows = Vec::new();
+        for (name, Webhooks { events, deliveries, commits }) in &self.webhooks {
+            let advice = if *commits == 0 { "; if it should write, check the body and the signature" } else { "" };
+            let events = count(*events, "webhook");
+            let attempts = count(*deliveries, "attempt");
+            let commits = count(*commits, "commit");
+            rows.push(format!("  {name} sent {events} in {attempts}, and the hook made {commits}{advice}"));
+        }
         for (name, Requests { requests, attempts, answers, equal, dropped }) in &self.destinations {
             let answers = Vec::from_iter(answers.iter().map(|(status, times)| format!("{times} with HTTP {status}")));
             let answers = if answers.is_empty() { "none".to_owned() } else { answers.join(", ") };
