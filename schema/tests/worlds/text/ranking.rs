@@ -146,8 +146,8 @@ fn what_is_hidden_changes_no_answer() {
     run(async {
         let mut posts = Posts::open(&schema(&INDEXES), 1).await;
         let mut searches = Vec::from_iter((0..10).map(|_| search(&mut posts)));
-        searches
-            .extend([json!({ "text": "stcok", "fields": ["title"] }), json!({ "text": "wave", "fields": ["title"] })]);
+        // A word with one typo is corrected if it is rare, and a word with two only if no record has it.
+        searches.extend(["stcok", "warehuosse", "wave"].map(|text| json!({ "text": text, "fields": ["title"] })));
         let answers = async |posts: &mut Posts| {
             let mut answers = Vec::new();
             for search in &searches {
@@ -156,16 +156,17 @@ fn what_is_hidden_changes_no_answer() {
             answers
         };
         let show = r#"mutation {
-            createPost(data: { no: 998, open: true, title: "stock wave", team: { connect: { name: "red" } } }) { post { no } }
+            createPost(data: { no: 998, open: true, title: "stock wave warehouses", team: { connect: { name: "red" } } }) { post { no } }
         }"#;
         posts.ask(Caller::Admin, show, Json::Null).await;
         let before = answers(&mut posts).await;
         assert!(before.iter().all(|answer| !answer.to_string().contains("secret")), "{before:?}");
         assert_ne!(before[10]["posts"]["totalCount"], 0, "the typo is corrected");
+        assert_ne!(before[11]["posts"]["totalCount"], 0, "the two typos are corrected");
         posts.change(|post| !post.is_open).await;
         let hide = r#"mutation {
             secrets: updatePosts(where: { no: { gt: 0 } }, data: { secret: "wave stcok" }, maxAffected: 100) { affectedCount }
-            createPost(data: { no: 999, open: false, title: "stcok wave", team: { connect: { name: "red" } } }) { post { no } }
+            createPost(data: { no: 999, open: false, title: "stcok wave warehuosse", team: { connect: { name: "red" } } }) { post { no } }
         }"#;
         posts.ask(Caller::Admin, hide, Json::Null).await;
         assert_eq!(answers(&mut posts).await, before);
