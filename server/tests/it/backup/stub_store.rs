@@ -59,6 +59,7 @@ pub enum Fault {
 }
 
 pub struct Request {
+    /// The method and the target. A space follows each, so that a fault can name a whole target.
     pub line: String,
     pub headers: BTreeMap<String, String>,
     body: Vec<u8>,
@@ -98,7 +99,7 @@ fn respond(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
             stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
         }
         let body = head.read_body(&mut input)?;
-        let mut request = Request { line: head.line.replace("%2F", "/"), headers: head.headers, body };
+        let mut request = Request { line: head.line.replace("%2F", "/") + " ", headers: head.headers, body };
         let mut state = state.lock().unwrap();
         let fault = state.fault.filter(|(requests, _)| request.line.contains(requests)).map(|(_, fault)| fault);
         state.faults_met += usize::from(fault.is_some());
