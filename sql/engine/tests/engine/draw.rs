@@ -149,6 +149,10 @@ impl Draw {
         let distinct = self.pick(&["", "", "", "DISTINCT "]);
         // If a condition fixes the grouped column, PostgreSQL 15 takes a total for a duplicate of its group. 18 does not.
         let distinct = if grouping.contains("ROLLUP") && !condition.is_empty() { "" } else { distinct };
+        // For the same reason it does not sort by that column, although the total has a null there.
+        if grouping.contains("ROLLUP") && condition.contains(&format!("{} = ", outputs[0])) {
+            grouping = grouping.replace("ROLLUP ", "");
+        }
         format!("SELECT {distinct}{} FROM {from}{condition}{grouping}", outputs.join(", "))
     }
 
