@@ -32,7 +32,7 @@ use vivarium_backup::{BackupStatus, ErrorKind, Location, Plain, RestoredArchive,
 use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::{Request, Session};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{Runtime, sometimes};
+use vivarium_storage::runtime::{Runtime, disable_buggify, sometimes};
 use writer::{Writer, claim_of};
 
 const NAME: &str = "drill";
@@ -72,6 +72,8 @@ struct Run<'a> {
 pub async fn run_drill(plan: &Plan, machines: Vec<&mut Machine>, base: &Path) -> Result<(), Violation> {
     let Some(drill) = &plan.drill else { return Ok(()) };
     timeline::stage("drill");
+    // The checker knows only the drill's own faults. A single node has had no healing that would end the others.
+    disable_buggify();
     let rng = Rc::new(RefCell::new(Rng::stream(plan.seed, "nodes of the drill")));
     let nodes = Nodes { shared: Shared::default(), machines: machines.len(), rng };
     let backups = Backups::new(nodes.clone(), base.join("drill"), plan);
