@@ -142,7 +142,9 @@ impl Insert {
             }
             target.check_nulls(cells, |filled| *filled == Filled::Not)?;
         }
-        if let (Some(conflict), None) = (&self.conflict, target.table.links) {
+        if let Some(conflict) = &self.conflict
+            && target.table.links.is_none()
+        {
             return conflict.write(target, execution, rows, log).map(NewRows::Records);
         }
         let numbers = rows.iter_mut().filter_map(|row| row.numbers.take()).flatten().collect();

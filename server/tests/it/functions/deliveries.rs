@@ -108,7 +108,8 @@ fn a_restored_copy_sends_nothing_until_it_is_resumed() {
 
 #[test]
 fn the_mail_function_takes_the_place_of_the_mail_hook_and_stores_no_token() {
-    let (hook, keys) = (crate::harness::provider::Provider::new(), crate::harness::TestDir::new());
+    let hook = crate::harness::provider::Provider::new();
+    let keys = crate::harness::TestDir::new();
     let secret = keys.write("secret", SIGNING_KEY);
     let app =
         Application::with(&format!("[auth]\nmail_hook = {:?}\nmail_hook_secret_file = {secret:?}", hook.url()), &[]);

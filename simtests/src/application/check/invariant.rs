@@ -116,7 +116,7 @@ async fn follow(
             let answer = past.answer(version, &viewer.request, &viewer.session).await?;
             let is_judged = match &answer {
                 Answer::Data(_) => true,
-                Answer::Refused { code, .. } => !is_excused(past, log, invariant, viewer, (version, code)).await?,
+                Answer::Refused { code, .. } => !is_excused(past, log, invariant, viewer, version, code).await?,
                 // The replay has ended early, and a bucket has no other past.
                 Answer::Unknown => continue,
             };
@@ -180,7 +180,8 @@ async fn is_excused(
     log: &Log,
     invariant: &Invariant,
     viewer: &Viewer,
-    (version, code): (u64, &str),
+    version: u64,
+    code: &str,
 ) -> Result<bool, Violation> {
     if log.migration.is_some() && super::migration::INVALID.contains(&code) {
         return Ok(true);
