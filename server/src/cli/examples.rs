@@ -31,8 +31,8 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Serve it from a cluster of three nodes", "demo --nodes 3"),
     ]),
     ("init", [
-        ("Write a small app with sign-in and a live list", "init my-app"),
-        ("In the root of an app: add the folder vivarium/, or renew the client in it", "init ."),
+        ("Create a small app with sign-in and a live list", "init my-app"),
+        ("Add the folder vivarium/ to the app in this folder, or update its client library", "init ."),
     ]),
     ("dev", [
         ("Serve vivarium/schema.graphql, with Vite beside it", "dev -- vite"),

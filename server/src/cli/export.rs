@@ -34,10 +34,10 @@ pub struct Export {
     /// The output file (with --all, a folder) [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Write CSV with a header row, and every text exactly
+    /// Write CSV with a header row, and leave every text unchanged
     #[arg(long)]
     csv: bool,
-    /// Write CSV for a spreadsheet: a text that it would evaluate as a formula gets a ' before it
+    /// Write CSV for a spreadsheet, with a ' before each text that looks like a formula
     #[arg(long)]
     spreadsheet: bool,
     /// Include record ids, so that an import preserves them

@@ -26,7 +26,7 @@ pub enum Key {
     Create(Create),
     /// List the keys of the cluster and of one database, without their tokens
     List(List),
-    /// Give a key a new token; the old one stays valid for 24 hours
+    /// Give a key a new token; the old token stays valid for 24 hours
     Rotate(Rotate),
     /// Revoke a key on all nodes
     Revoke(Selection),
@@ -39,7 +39,7 @@ pub enum Key {
 pub struct Create {
     /// The key's name
     name: String,
-    /// A role: admin, monitor, @backup, @forward, or one used in the schema's rules; may be repeated
+    /// A role: admin, monitor, @backup, @forward, or a role from the schema's rules; may be repeated
     #[arg(long = "role", value_name = "ROLE", required = true, value_delimiter = ',')]
     roles: Vec<String>,
     /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin keys, otherwise 90d]

@@ -65,7 +65,7 @@ struct Cli {
 
 const AFTER_HELP: &str = "\
 Start with `vivarium demo`, or with `vivarium init FOLDER` for an app of your own.
-For options and examples, run `vivarium COMMAND --help`.
+For a summary of a command, run `vivarium COMMAND -h`. With --help, it lists every option.
 
 Exit codes:
   0  success
@@ -84,7 +84,7 @@ enum Command {
     Serve(serve::Serve),
     /// Start a server with sample data, in its own data folder
     Demo(demo::Demo),
-    /// Write a new app, add Vivarium to an app, or renew its client
+    /// Create a new app, add Vivarium to an existing app, or update an app's client library
     Init(init::Init),
     /// Develop an app: serve the folder vivarium/, and run the app's own command beside it
     Dev(dev::Dev),
@@ -125,17 +125,17 @@ enum Command {
     Export(export::Export),
     /// Back up a running server, or a stopped server's data folder, to one file
     Backup(backup::Backup),
-    /// Restore a backup into a new data folder, or chosen collections into a running database
+    /// Restore a backup into a new data folder, or restore chosen collections into a running database
     Restore(restore::Restore),
-    /// Bring back a dropped collection or field; without a name, list those that can come back
+    /// Bring back a dropped collection or field, or list what can be brought back
     Undrop(undrop::Undrop),
-    /// Delete records for good, with their cascades and their history
+    /// Delete records permanently, with their history and the records that their deletion cascades to
     Erase(erase::Erase),
     /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
     /// Free the disk space of deleted data on a running node, and remove the bytes of erased records
     Compact(compact::Compact),
-    /// Show how an operation would be executed
+    /// Show how a GraphQL operation would be executed
     Explain(explain::Explain),
     /// List and cancel the running operations of a node
     #[command(subcommand)]
@@ -149,7 +149,7 @@ enum Command {
     Sim(sim::Sim),
     /// Print a shell completion script
     Completion(manual::Completion),
-    /// Print the manual page, or write one for each command
+    /// Print the manual page, or write a page for each command
     Man(manual::Manual),
 }
 

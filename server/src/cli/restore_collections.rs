@@ -26,7 +26,7 @@ pub(super) struct CollectionArgs {
     /// Restore only this collection, or a field as Post.title, into a running database; may be repeated
     #[arg(long = "collection", value_name = "NAME", conflicts_with = "data")]
     pub names: Vec<String>,
-    /// With --collection: go on although today's rules may show the data to more callers than before
+    /// With --collection: continue even if the current access rules may show the data to more callers than before
     #[arg(long, requires = "names")]
     accept_access: bool,
     /// With --collection: print JSON

@@ -30,10 +30,10 @@ const LISTED_MAX: usize = 20;
 /// The options for restoring one database as a copy.
 #[derive(Args)]
 pub(super) struct DatabaseArgs {
-    /// Restore only the database of --database, as a new one with this name in a running cluster
+    /// Restore only the database that --database names, as a new database with this name in a running cluster
     #[arg(long = "as", value_name = "NEW", conflicts_with_all = ["data", "names", "without_erasures"])]
     pub new_name: Option<String>,
-    /// With --as: its byte quota, such as 10GiB, or `none` [default: the quota of its source]
+    /// With --as: the new database's byte quota, such as 10GiB, or `none` [default: the quota of the source database]
     #[arg(long, value_name = "SIZE", requires = "new_name", value_parser = quantity::bytes)]
     bytes: Option<Limit>,
 }

@@ -18,7 +18,7 @@ use vivarium_storage::{DatabaseId, Version};
 /// The options for later erasures.
 #[derive(Args)]
 pub(super) struct ErasureArgs {
-    /// Erase again what this newer backup records as erased [default with --at: the same continuous backup]
+    /// Leave out the records that this newer backup lists as erased [default with --at: the same continuous backup]
     #[arg(long, value_name = "NEWER", conflicts_with = "names")]
     erasures_from: Option<PathBuf>,
     /// With --at: also bring back the records that were erased later

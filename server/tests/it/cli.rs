@@ -121,6 +121,19 @@ fn empty_environment_variables_are_ignored() {
 }
 
 #[test]
+fn the_short_help_of_the_demo_has_only_the_common_options() {
+    let short = succeed(&["demo", "-h"]);
+    let long = succeed(&["demo", "--help"]);
+    for option in ["--data <", "--listen <", "--sql-listen <", "--nodes <", "--regions <", "--with-key"] {
+        assert!(short.contains(option), "{option}: {short}");
+    }
+    for option in ["--tls-key <", "--cluster-listen <", "--encryption-key-file <"] {
+        assert!(!short.contains(option), "{option}: {short}");
+        assert!(long.contains(option), "{option}: {long}");
+    }
+}
+
+#[test]
 fn a_wrong_schema_is_shown_with_carets() {
     let test_dir = TestDir::new();
     let server = Server::start(&["--data", &test_dir.text("data")]);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug, Default, Deserialize, clap::Args)]
 #[serde(deny_unknown_fields, default)]
 pub struct EncryptionFlags {
-    /// The master keys of @encrypted fields, one per line; the first encrypts
+    /// The master keys of @encrypted fields, one per line; new values are encrypted with the first key
     #[arg(long = "encryption-key-file", env = "VIVARIUM_ENCRYPTION_KEY_FILE", hide_env_values = true)]
     #[arg(id = "encryption_key_file", value_name = "FILE", help_heading = "Encryption")]
     key_file: Option<PathBuf>,

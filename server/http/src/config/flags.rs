@@ -23,10 +23,11 @@ pub struct ServeFlags {
     /// A schema file to apply at startup; breaking changes and data loss are refused
     #[arg(long, env = "VIVARIUM_SCHEMA", value_name = "FILE", help_heading = "Schema")]
     pub schema: Option<PathBuf>,
-    /// The JavaScript or TypeScript module of the schema's functions, applied with it [default: the applied module stays]
+    /// The JavaScript or TypeScript module with the schema's functions; it is applied together with the schema
+    /// [default: keep the current module]
     #[arg(long, env = "VIVARIUM_FUNCTIONS", value_name = "FILE", help_heading = "Schema")]
     pub functions: Option<PathBuf>,
-    /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
+    /// Allow breaking changes and data loss in this type or field, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE", help_heading = "Schema")]
     pub accept: Vec<String>,
     /// Development mode: apply the schema file and the module whenever they change, allow localhost origins, and require
@@ -69,11 +70,11 @@ pub struct ServeFlags {
     /// Simulate a long link to the node at this cluster address, with a round trip in milliseconds
     #[arg(long, hide = true, value_name = "HOST:PORT=MS[/BYTES_PER_SECOND]", value_parser = super::cluster::link_delay)]
     pub delay_link: Vec<(String, LinkDelay)>,
-    /// How many nodes vote: 3, 5 or 7, the same at every node [default: 7]
+    /// The most nodes that may vote: 3, 5 or 7. Give every node the same value [default: 7]
     #[arg(long, env = "VIVARIUM_VOTERS_MAX", value_name = "COUNT", help_heading = "Cluster")]
     pub voters_max: Option<usize>,
-    /// The cluster addresses of all nodes. With the join token, a new node joins them, or creates the cluster if all
-    /// are new
+    /// The cluster addresses of all nodes. With the join token, a new node joins their cluster, or creates the
+    /// cluster if all nodes are new
     #[arg(long, env = "VIVARIUM_JOIN", value_name = "HOST:PORT,...", value_delimiter = ',', help_heading = "Cluster")]
     pub join: Vec<String>,
     /// The join token, for --join

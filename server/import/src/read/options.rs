@@ -21,7 +21,7 @@ pub struct ReadOptions {
     /// A cell value that means null; '' for empty cells. May be repeated
     #[arg(long, value_name = "WORD", help_heading = "File format")]
     pub null: Vec<String>,
-    /// The decimal separator: `.` or `,`. The other one then separates thousands
+    /// The decimal separator: `.` or `,`. The other character then separates thousands
     #[arg(long, value_name = "CHARACTER", value_parser = decimal, help_heading = "File format")]
     pub decimal: Option<char>,
     /// The order of day and month in dates such as 3/4/2024
@@ -40,8 +40,8 @@ pub struct ReadOptions {
     /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
     #[arg(long, value_name = "NAME", help_heading = "File format")]
     pub encoding: Option<String>,
-    /// Where the records are, if the JSON is an object around them: a list such as `result.items`, `users.*` for
-    /// objects under their ids, or `.` for the object itself [default: detected]
+    /// The path to the records inside a JSON object: `result.items` for a list, `users.*` for records that are keyed by
+    /// their ids, or `.` if the object itself is the record [default: detected]
     #[arg(long, value_name = "MEMBER", help_heading = "File format")]
     pub records: Option<String>,
     /// Remove the ' that `export --spreadsheet` writes before formulas; --spreadsheet=false keeps it
@@ -54,10 +54,10 @@ pub struct ReadOptions {
         help_heading = "File format"
     )]
     pub spreadsheet: Option<bool>,
-    /// A quote within quotes is written \", as MySQL does, and a backslash \\
+    /// In quoted cells, read \" as a quote and \\ as a backslash, as MySQL writes them
     #[arg(long, help_heading = "File format")]
     pub backslash_escapes: bool,
-    /// A line may have fewer cells than the header: the missing ones at its end are empty
+    /// Allow lines with fewer cells than the header, and treat the missing cells as empty
     #[arg(long, help_heading = "File format")]
     pub short_rows: bool,
 }

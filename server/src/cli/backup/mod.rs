@@ -90,7 +90,8 @@ struct Verify {
 /// The arguments that name a backup to read.
 #[derive(Args)]
 pub(super) struct BackupInput {
-    /// The backup file, or the folder of a continuous backup, either also as s3://BUCKET/PATH; `-` for standard input
+    /// The backup file or the folder of a continuous backup, as a local path or as s3://BUCKET/PATH; `-` for standard
+    /// input
     pub file: PathBuf,
     /// Decrypt the backup with this age identity file; may be repeated
     #[arg(long, value_name = "FILE")]

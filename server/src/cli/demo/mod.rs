@@ -11,7 +11,7 @@ use crate::module_file::ModuleFile;
 use crate::schema_file::SchemaFile;
 use crate::serve;
 use crate::terminal::{CliError, Exit, output};
-use clap::Args;
+use clap::{Arg, Args};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -35,6 +35,9 @@ const TODOS_SCHEMA: &str = include_str!("../../../demo/todos.graphql");
 /// The query that the demo suggests.
 const FIRST_QUERY: &str = "{ products(first: 2, orderBy: { price: DESC }) { nodes { title price } } }";
 
+/// The options that a first run may need. The short help shows no others.
+const COMMON_OPTIONS: &[&str] = &["data", "listen", "sql-listen", "nodes", "regions", "with-key"];
+
 /// The shop's records, in the order in which they are imported.
 const RECORDS: &[(&str, &str)] = &[
     ("Category", include_str!("../../../demo/shop/Category.jsonl")),
@@ -53,7 +56,8 @@ const RECORDS: &[(&str, &str)] = &[
     mut_arg("log_filter", |filter| filter.help("Log levels, such as \"info,vivarium_consensus=debug\" [default: info, \
                                                 without the steps of a start and a stop]")),
     mut_arg("schema", |schema| schema.hide(true)),
-    mut_arg("accept", |accept| accept.hide(true))
+    mut_arg("accept", |accept| accept.hide(true)),
+    mut_args(place_in_help)
 )]
 pub struct Demo {
     #[command(flatten)]
@@ -61,7 +65,7 @@ pub struct Demo {
     /// Start this many nodes as separate processes, on consecutive ports starting at --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
-    /// Put the nodes into 2 or 3 regions with delayed links between them; there is at least one node for each
+    /// Put the nodes into 2 or 3 regions with delayed links between them; each region gets at least one node
     #[arg(long, value_name = "REGIONS", value_parser = clap::value_parser!(u16).range(2..=i64::from(regions::REGIONS_MAX)))]
     regions: Option<u16>,
     /// Require an admin key, and print it. This allows plain HTTP on 0.0.0.0, as a container needs
@@ -109,6 +113,16 @@ impl Demo {
             Ok(Some(greeting(address, &data)))
         };
         serve::run(settings, Some(schema), Some(Box::new(after_start)))
+    }
+}
+
+/// Puts the common options first. The others appear only in `--help`, under one heading that a beginner can skip.
+fn place_in_help(option: Arg) -> Arg {
+    let is_common = option.get_long().is_some_and(|name| COMMON_OPTIONS.contains(&name));
+    if is_common {
+        option.help_heading(None::<&'static str>)
+    } else {
+        option.help_heading("Advanced options, as for `vivarium serve`").hide_short_help(true)
     }
 }
 

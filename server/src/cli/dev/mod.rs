@@ -30,17 +30,18 @@ pub struct Dev {
     /// The address for HTTP clients, on this machine; port 0 selects a free port [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS")]
     listen: Option<String>,
-    /// Delete the development data first, and seed it again
+    /// Delete the development data first, and load the seed data again
     #[arg(long)]
     reset: bool,
-    /// Allow the loss of stored values at this schema coordinate, such as "Review.text"; may be repeated
+    /// Allow the loss of stored values in this type or field, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE")]
     accept: Vec<String>,
-    /// The roles whose API is written to api.graphql and graphql.ts [default: user; admin while there are no rules]
+    /// The roles whose API is written to api.graphql and graphql.ts [default: user, or admin if the schema has no
+    /// access rules]
     #[arg(long, value_name = "ROLE,...", value_delimiter = ',')]
     types_as: Vec<String>,
-    /// The app's command, such as vite. It gets the URL in VIVARIUM_URL and VITE_VIVARIUM_URL; when either ends, so
-    /// does the other
+    /// The app's command, such as vite. It gets the server's URL in VIVARIUM_URL and VITE_VIVARIUM_URL. When the
+    /// command ends, the server stops too, and the other way round
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
     /// Which of the processes this is

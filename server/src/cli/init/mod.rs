@@ -16,10 +16,10 @@ use template::File;
 /// The name in the template's `package.json`.
 const TEMPLATE_NAME: &str = "vivarium-app";
 
-/// Write a new app, add Vivarium to an app, or renew its client.
+/// Create a new app, add Vivarium to an existing app, or update an app's client library.
 #[derive(Args)]
 pub struct Init {
-    /// A new or empty folder, which gets a small app in React; or the root of an app, with its package.json, which gets
+    /// The app's folder. A new or empty folder gets a small React app. An existing app, which has a package.json, gets
     /// only the folder vivarium/
     folder: PathBuf,
 }
