@@ -240,8 +240,8 @@ impl SchemaFile {
     fn refused_losses(&self, losses: &[Change], plan: &[Change]) -> CliError {
         let printable = |listed: &[Change]| Vec::from_iter(listed.iter().map(changes::Change::from));
         let message = format!(
-            "{}: {}\nTo accept this while `vivarium dev` runs: vivarium schema apply vivarium/ {}\n\
-             To accept this at a start: vivarium dev {}\n\
+            "{}: {}\nTo accept the loss while `vivarium dev` runs: vivarium schema apply vivarium/ {}\n\
+             To accept the loss at the next start: vivarium dev {}\n\
              To delete the development data and seed it again: vivarium dev --reset",
             self.name,
             changes::refusal(&printable(losses), "loses stored values"),

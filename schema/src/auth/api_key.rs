@@ -205,7 +205,7 @@ impl KeyRing {
     /// The newest key of a name. It may have expired.
     pub(crate) fn named(&self, name: &str) -> Result<&ApiKey, ApiError> {
         self.0.iter().find(|key| key.name == name && !key.rotated).ok_or_else(|| {
-            ApiError::new(Code::NotFound, format!("There is no key named {name}: `vivarium key list` shows all."))
+            ApiError::new(Code::NotFound, format!("There is no key named {name}: `vivarium key list` shows all keys."))
         })
     }
 

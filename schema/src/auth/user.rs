@@ -161,7 +161,7 @@ impl Directory<'_> {
             Some(id) => self.by_id(transaction, id).await?,
             None => self.by_login(transaction, name).await?.or(self.by_subject(transaction, name).await?),
         };
-        let message = || format!("There is no user {name}: `vivarium user list` shows all.");
+        let message = || format!("There is no user {name}: `vivarium user list` shows all users.");
         found.ok_or_else(|| ApiError::new(Code::NotFound, message()).into())
     }
 

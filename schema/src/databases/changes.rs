@@ -243,7 +243,10 @@ pub(super) fn create_keys(node: &Node, transaction: &mut Transaction, id: Databa
 /// The database that has this name. It may be an unfinished copy.
 pub(super) fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
     all.iter().find(|info| info.name == name && info.dropped_at.is_none()).cloned().ok_or_else(|| {
-        ApiError::new(Code::NotFound, format!("There is no database named {name}: `vivarium database list` shows all."))
+        ApiError::new(
+            Code::NotFound,
+            format!("There is no database named {name}: `vivarium database list` shows all databases."),
+        )
     })
 }
 

@@ -16,13 +16,13 @@ pub(super) fn output_field(schema: &Schema, owner: &str, given: &str) -> String 
     let has = |owner: &str| output_fields(schema, owner).any(|field| field.name == given);
     let reads = owner == query || owner == subscription;
     if reads && has(mutation) {
-        return " It writes: send it as a mutation.".to_owned();
+        return " This field writes data: send it as a mutation.".to_owned();
     }
     if owner == mutation && has(query) {
-        return " It reads: send it as a query.".to_owned();
+        return " This field reads data: send it as a query.".to_owned();
     }
     if (owner == query || owner == mutation) && has(subscription) {
-        return " It is a stream: send it as a subscription.".to_owned();
+        return " This field is a stream: send it as a subscription.".to_owned();
     }
     // Fields that hold the records of a page, or the record that was written.
     let is_holder = |field: &&FieldDefinition| {
@@ -69,6 +69,7 @@ pub(super) fn argument(schema: &Schema, place: &str, given: &str) -> String {
     let holder = arguments.iter().find(|argument| has_input_field(schema, argument.ty.inner_named_type(), given));
     match holder {
         Some(holder) if meant.is_empty() => format!(" Did you mean {}: {{ {given}: ... }}?", holder.name),
+        None if meant.is_empty() => listed(" Use one of", arguments.iter().map(|argument| argument.name.as_str())),
         _ => meant,
     }
 }

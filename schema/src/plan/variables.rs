@@ -231,7 +231,9 @@ impl Coercion<'_> {
                 self.names_user |= template.names_user();
                 Ok(template.bind(self.caller).map(Cow::into_owned))
             }
-            (None, None) if definition.ty.is_non_null() => Err(self.failure("has no value, but its type needs one")),
+            (None, None) if definition.ty.is_non_null() => {
+                Err(self.failure("is required, but has no value: send a value for it in the request's variables"))
+            }
             (None, None) => Ok(None),
         }
     }

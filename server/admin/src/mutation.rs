@@ -221,7 +221,7 @@ impl RefusedChange {
     fn breaking(changes: Vec<database::Change>) -> RefusedChange {
         let lines: String = changes.iter().map(|change| format!("\n{change}")).collect();
         let reason = format!(
-            "Nothing was applied: this breaks clients or loses data. Accept each change by its coordinate, or force all.{lines}"
+            "Nothing was applied: the new schema breaks clients or loses data. Accept each change by its coordinate, or force all changes.{lines}"
         );
         RefusedChange { reason, changes: changes.into_iter().map(Change::from).collect() }
     }

@@ -14,7 +14,7 @@ use vivarium_schema::counted;
 /// One database, or all that match a pattern.
 #[derive(Args)]
 pub struct Targets {
-    /// Each database whose name matches, such as 'tenant-*', in place of --database
+    /// Act on each database whose name matches this pattern, such as 'tenant-*', instead of --database
     #[arg(long, value_name = "PATTERN")]
     pub databases: Option<String>,
     #[command(flatten)]
@@ -70,7 +70,7 @@ pub(super) fn run(
     }
     let all: Vec<Named> = database::select(client, "name", json!({ "matching": pattern, "active": true }))?;
     if all.is_empty() {
-        let message = format!("No database matches {pattern}: `vivarium database list` shows all.");
+        let message = format!("No database matches {pattern}: `vivarium database list` shows all databases.");
         return Err(CliError::new(Exit::Refused, message));
     }
     let (mut changed, mut failed) = (0, 0);

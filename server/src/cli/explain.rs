@@ -67,8 +67,12 @@ impl Explain {
         let query = query.map_err(|error| CliError::file("read", &self.file, &error))?;
         let variables: Value = match &self.variables {
             None => Value::Null,
-            Some(text) => serde_json::from_str(text)
-                .map_err(|error| CliError::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
+            Some(text) => serde_json::from_str(text).map_err(|error| {
+                CliError::new(
+                    Exit::Usage,
+                    format!("--variables is not JSON: {error}. Write it as in '{{\"first\": 3}}'."),
+                )
+            })?,
         };
         let asked = json!({ "query": query, "variables": variables, "operationName": self.operation_name });
         let explained: ExplainResponse = self.server.client()?.admin(EXPLAIN, &asked)?;

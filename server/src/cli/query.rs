@@ -16,13 +16,13 @@ const UNAUTHORIZED: u16 = 401;
 pub struct Query {
     #[command(flatten)]
     server: ServerArgs,
-    /// The GraphQL operation, or the path of a file with it; `-` for standard input
+    /// The GraphQL operation, or the path of a file that contains it; `-` for standard input
     #[arg(value_name = "OPERATION")]
     operation: String,
     /// The operation's variables: JSON, or the path of a JSON file
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
-    /// The operation to run, if there are several
+    /// The name of the operation to run, if the document has several operations
     #[arg(long, value_name = "NAME")]
     operation_name: Option<String>,
     /// Run with another caller's access: role=ROLE[,ROLE...] or user=LOGIN_OR_ID; for admins only
@@ -109,8 +109,9 @@ impl Query {
 /// Reads the value of `--variables`.
 pub(super) fn parse_variables(given: Option<&str>) -> Result<Value, CliError> {
     let Some(given) = given else { return Ok(Value::Null) };
-    serde_json::from_str(&text(given)?)
-        .map_err(|error| CliError::new(Exit::Usage, format!("--variables is not JSON: {error}.")))
+    serde_json::from_str(&text(given)?).map_err(|error| {
+        CliError::new(Exit::Usage, format!("--variables is not JSON: {error}. Write it as in '{{\"first\": 3}}'."))
+    })
 }
 
 /// Converts the value of `--as` to that of the `Vivarium-As` header.

@@ -25,7 +25,7 @@ pub enum Schema {
     Diff(Diff),
     /// Apply a schema file
     Apply(Apply),
-    /// Take the values of removed fields out of the records
+    /// Delete the stored values of fields that were removed from the schema
     Purge(super::schema_purge::Purge),
     /// List the schemas applied so far, newest first
     History(History),
@@ -68,7 +68,7 @@ pub struct Diff {
     server: ServerArgs,
     /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
-    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: keep the current module]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
     /// Exit with 1 when there are differences
@@ -85,13 +85,13 @@ pub struct Apply {
     targets: Targets,
     /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
-    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: keep the current module]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
     /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
-    /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
+    /// Allow breaking changes and data loss in this type or field, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE")]
     accept: Vec<String>,
     /// Allow all breaking changes and data loss
@@ -396,7 +396,10 @@ fn refusal(result: ChangeResult, files: &Files, accepted: &[String]) -> CliError
         ChangeResult::InvalidSchema { errors } => render_errors(schema, files.module.as_ref(), &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
-            format!("{}\nTo accept all changes: --force", changes::breaking_refusal(accepted, &changes))
+            format!(
+                "{}\nTo accept every change without naming it, use: --force",
+                changes::breaking_refusal(accepted, &changes)
+            )
         }
         ChangeResult::VersionMismatch { expected, found } => format!(
             "The schema is at version {found}, not {expected}: another client changed it. Run `vivarium schema diff` again."

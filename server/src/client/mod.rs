@@ -475,9 +475,14 @@ impl Client {
             }
             (Some(_), _) => "If the server does not use TLS, write the URL with http://.",
             (None, ureq::Error::Protocol(_)) => "If the server uses TLS, write the URL with https://.",
-            (None, _) => "Is the server running? Specify it with --url.",
+            (None, _) => {
+                "Is the server running? Start it with `vivarium serve` or `vivarium dev`. If it has another address, \
+                 pass --url URL."
+            }
         };
-        CliError::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
+        let cause = error.to_string();
+        let cause = cause.trim_start_matches("io: ");
+        CliError::new(exit, format!("Cannot reach {}: {cause}. {advice}", self.target.base))
     }
 
     /// The failure for a response that is not ours.

@@ -70,7 +70,7 @@ pub fn table(changes: &[Change]) -> String {
 /// Why a schema was not applied. `harm` says what the changes do.
 pub fn refusal(changes: &[Change], harm: &str) -> String {
     let width = width(changes);
-    let mut out = format!("Nothing was applied: this {harm}.\n\n");
+    let mut out = format!("Nothing was applied: the new schema {harm}.\n\n");
     for change in changes {
         out.push_str(&format!("  {:<width$}  {}\n", change.coordinate, change.description));
     }
@@ -89,7 +89,7 @@ pub fn accept_options(accepted: &[String], changes: &[Change]) -> String {
 /// Why a schema with breaking changes was not applied, and which options apply it.
 pub fn breaking_refusal(accepted: &[String], changes: &[Change]) -> String {
     let refusal = refusal(changes, "breaks clients or loses data");
-    format!("{refusal}\nTo accept this, if you intend all of it: {}", accept_options(accepted, changes))
+    format!("{refusal}\nTo accept these changes, run the command again with: {}", accept_options(accepted, changes))
 }
 
 fn width(changes: &[Change]) -> usize {

@@ -95,7 +95,8 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
         let name = each.text(argument)?;
         let found = collection.field_named(name).filter(|field| fits(field));
         if found.is_none() {
-            let message = format!("{argument} of @account needs {}.{name} to be {wanted}.", collection.name);
+            let message =
+                format!("@account({argument}:) names the field {}.{name}, which must be {wanted}.", collection.name);
             report.add(each.place(argument), "account", message);
         }
         found.map(|field| field.id)

@@ -125,7 +125,7 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
             let line = diagnostic.line_column_range().map(|range| range.start.line);
             if lines.insert(line) {
                 let text = diagnostic.error.to_string();
-                let text = text.trim_start_matches("syntax error: ").trim_end_matches('.');
+                let text = in_plain_words(text.trim_start_matches("syntax error: ").trim_end_matches('.'));
                 let location = diagnostic.error.location();
                 let around = location.and_then(|span| sdl.split_at_checked(span.offset()));
                 let advice = around.map_or("", |(before, after)| syntax_advice(before, after));
@@ -134,6 +134,20 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
         }
         report.stop_on_errors().expect_err("a document that does not parse has an error")
     })
+}
+
+/// The parser's message, without its own names for tokens.
+fn in_plain_words(message: &str) -> String {
+    const WORDS: [(&str, &str); 7] = [
+        ("expected R_CURLY", "expected a closing }"),
+        ("expected R_PAREN", "expected a closing )"),
+        ("expected R_BRACK", "expected a closing ]"),
+        (", got EOF", ", but the schema ends here"),
+        ("expected Field Definition", "expected a field, such as name: String"),
+        ("expected definition", "expected a definition, such as type or enum"),
+        ("expected a StringValue, Name or OperationDefinition", "expected a definition, such as type or enum"),
+    ];
+    WORDS.iter().fold(message.to_owned(), |text, &(theirs, ours)| text.replace(theirs, ours))
 }
 
 /// What may have been meant at a syntax error, which lies between the two texts.
@@ -146,6 +160,8 @@ fn syntax_advice(before: &str, after: &str) -> &'static str {
         }
     } else if before.ends_with('-') || after.starts_with('-') {
         " Names have letters, digits and _, but no -."
+    } else if after.starts_with(';') {
+        " A schema has no semicolons: remove this one."
     } else {
         ""
     }

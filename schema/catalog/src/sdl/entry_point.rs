@@ -85,7 +85,9 @@ pub fn check_exports(catalog: &Catalog) -> Result<(), Vec<SchemaError>> {
         let message = match &logic.module {
             Some(module) => {
                 let meant = did_you_mean(name, module.exports.iter().map(String::as_str));
-                format!("{} exports no function \"{name}\".{meant}", module.name)
+                let advice =
+                    if meant.is_empty() { format!(" Add `export function {name}` to that file.") } else { meant };
+                format!("{} exports no function \"{name}\".{advice}", module.name)
             }
             None => format!("\"{name}\" needs a JavaScript module that exports it: add --functions FILE."),
         };

@@ -242,9 +242,9 @@ pub(super) fn resolve(
         let Some(at) = shapes.field_named(inside, name) else {
             let message = match *name {
                 "id" => format!("{owner}.id is always indexed and ends every index: remove it from this one."),
-                _ => shapes
-                    .refusal_of_derived(inside, name, "an index")
-                    .unwrap_or_else(|| format!("{owner} has no field \"{name}\" to index.")),
+                _ => shapes.refusal_of_derived(inside, name, "an index").unwrap_or_else(|| {
+                    format!("{owner} has no field \"{name}\" to index: correct the name, or declare the field.")
+                }),
             };
             report.add(place, "index-fields", message);
             return None;

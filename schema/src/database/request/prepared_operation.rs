@@ -61,7 +61,7 @@ impl PreparedOperation {
             .map_err(|failures| with_hint(database, &caller, request, failures))?;
         let (schema, operation) = (&caller.api.generated().schema, &prepared.operation);
         if request.read_only && operation.is_mutation() {
-            let message = "Only queries can be sent with GET: send this with POST.";
+            let message = "Only queries can be sent with GET: send this operation with POST.";
             return Err(vec![ApiError::new(Code::OperationNotAllowed, message)]);
         }
         if request.explain == Some(Explain::Plan)

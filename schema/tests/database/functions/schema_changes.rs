@@ -26,7 +26,10 @@ fn a_bad_module_is_refused_with_its_line() {
                 Some("export function anwser() {}"),
                 "2:3: app.js exports no function \"answer\". Did you mean anwser? [missing-export]",
             ),
-            (Some("\r\nexport const answer = 42;"), "2:3: app.js exports no function \"answer\". [missing-export]"),
+            (
+                Some("\r\nexport const answer = 42;"),
+                "2:3: app.js exports no function \"answer\". Add `export function answer` to that file. [missing-export]",
+            ),
             (
                 Some("\nimport { a } from \"pkg\";"),
                 "2:20: cannot import \"pkg\": bundle all code into one file. [module]",

@@ -442,6 +442,7 @@ fn messages_say_what_may_have_been_meant() {
             ("{ customers(where: { nam: { eq: \"a\" } }) { totalCount } }", "Did you mean name?"),
             ("{ customers(where: { status: { eq: ACTIV } }) { totalCount } }", "Did you mean ACTIVE?"),
             ("{ customers(orderBy: { name: ASC, id: DESC }) { totalCount } }", "Give a list to sort by several"),
+            ("{ __typename @include(condition: true) }", "Use one of if."),
             // Names that exist on another type.
             ("{ customers { name } }", "Did you mean nodes { name }?"),
             ("{ customer(id: \"a\") { name } }", "Did you mean by: { id: ... }?"),

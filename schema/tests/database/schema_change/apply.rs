@@ -324,7 +324,7 @@ fn a_plan_describes_data_effects_and_suggests_renames() {
         assert_snapshot!(plain(&changed("  age: Int\n", "  years: Int!\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
 Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`. Was it renamed? Then write @rename(from: "age") at years.
-Person.years: Adds the field as required, and nothing fills it: refused if there are records, and creates must set it.
+Person.years: Adds the field as required, so every create must set it. This is refused if there are records: make the field optional, or add @default.
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  size: Float\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:

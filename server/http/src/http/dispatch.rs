@@ -185,7 +185,9 @@ fn static_file(service: &HttpService, request: &Request) -> Response {
         None => Some(playground::home(service)),
         Some(path) => playground::below(service, path, request),
     };
-    file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, format!("Not found. Try {}.\n", Route::alternatives(path))))
+    file.unwrap_or_else(|| {
+        text(StatusCode::NOT_FOUND, format!("This path was not found. Try {}.\n", Route::alternatives(path)))
+    })
 }
 
 fn refuse_preflight(context: &RequestContext<'_>) -> Response {

@@ -80,8 +80,10 @@ impl Operation {
             Some(b'{') => {}
             Some(_) => return Err(wrong("The body must be a JSON object with a \"query\".")),
         }
-        let members: Members<'_> = serde_json::from_slice(body)
-            .map_err(|error| wrong(format!("The body is not a GraphQL request in JSON: {error}.")))?;
+        let members: Members<'_> = serde_json::from_slice(body).map_err(|error| {
+            let example = r#"{"query": "{ __typename }"}"#;
+            wrong(format!("The body is not a GraphQL request in JSON: {error}. Send an object such as {example}."))
+        })?;
         let extensions = members.extensions.map(|raw| object("extensions", raw.get())).transpose()?;
         let (want_version, hash, if_preview) = read_extensions(extensions)?;
         let query = members.query.map(|query| string("query", query)).transpose()?;
@@ -135,7 +137,7 @@ fn wrong(message: impl Into<Cow<'static, str>>) -> HttpError {
 }
 
 fn missing_query() -> HttpError {
-    wrong("\"query\" is missing. It must contain a GraphQL document.")
+    wrong(r#"The parameter "query" is missing. Send a GraphQL document in it, as in {"query": "{ __typename }"}."#)
 }
 
 /// Clients without an operation name send an empty one.

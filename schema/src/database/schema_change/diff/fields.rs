@@ -379,7 +379,7 @@ fn added(field: &Field) -> (Safety, &'static str) {
         }
         _ if field.required => (
             Safety::Breaking,
-            "Adds the field as required, and nothing fills it: refused if there are records, and creates must set it.",
+            "Adds the field as required, so every create must set it. This is refused if there are records: make the field optional, or add @default.",
         ),
         FieldKind::ToOne { .. } => (Safety::NeedsBackfill, "Adds the relation and its index."),
         _ => (Safety::Safe, "Adds the field."),
