@@ -134,6 +134,11 @@ describe('shell', () => {
     const watched = await open(chrome, server);
     const { page } = watched;
     await shows(page, 'Operation', 'nodes');
+    // The page loads the tour last, and rightly reports it as missing if the server stops before that.
+    await page.waitForFunction(() => {
+      const loaded = performance.getEntriesByType('resource').map(entry => entry.name);
+      return ['/Tour.js', '/Tour.css'].every(file => loaded.some(name => name.endsWith(file)));
+    });
     await server.stop();
     for (const name of ['Data', 'Schema', 'Indexes']) {
       await page.getByRole('link', { name, exact: true }).click();
