@@ -269,15 +269,40 @@ impl Transaction {
 
     /// Runs scans that each fit into one piece.
     async fn scan_chunks(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
-        if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
-            let mut found = match self.routed(space) {
-                Some(reader) => reader.scan_many(space, scans).await.map_err(|error| self.routed_error(error))?,
-                None => self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?,
-            };
-            found.iter_mut().try_for_each(|rows| self.open_rows(space, rows))?;
-            self.budget.charge(found.iter().map(Vec::len).sum()).await?;
-            return Ok(found);
+        let may_hide = scans.iter().any(|scan| self.may_hide(space, scan));
+        let mut found = match self.routed(space) {
+            Some(reader) if !may_hide => self.scan_replicas_over_writes(reader, space, scans).await?,
+            None if !may_hide && self.writes.is_untouched(space) => {
+                self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?
+            }
+            _ => return self.scan_each(space, scans).await,
+        };
+        found.iter_mut().try_for_each(|rows| self.open_rows(space, rows))?;
+        self.budget.charge(found.iter().map(Vec::len).sum()).await?;
+        Ok(found)
+    }
+
+    /// Sends all scans at once, because each round trip may cross regions, and merges own writes into their rows.
+    async fn scan_replicas_over_writes(
+        &self,
+        reader: RoutedReader<'_>,
+        space: Space,
+        scans: &[Scan],
+    ) -> Result<Vec<Rows>> {
+        if self.writes.is_untouched(space) {
+            return reader.scan_many(space, scans).await.map_err(|error| self.routed_error(error));
         }
+        let widened: Vec<Scan> = scans.iter().map(|scan| self.writes.widened(space, scan)).collect();
+        let stored = reader.scan_many(space, &widened).await.map_err(|error| self.routed_error(error))?;
+        let mut found = Vec::with_capacity(scans.len());
+        for (scan, rows) in scans.iter().zip(stored) {
+            let merged = self.writes.merge(space, scan, rows.into_iter().map(Ok)).take(scan.limit);
+            found.push(merged.collect::<Result<Rows>>()?);
+        }
+        Ok(found)
+    }
+
+    async fn scan_each(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Rows>> {
         let mut found = Vec::with_capacity(scans.len());
         for scan in scans {
             let mut rows = self.scan_visible(space, scan).await?;

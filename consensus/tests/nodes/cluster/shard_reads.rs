@@ -91,6 +91,35 @@ async fn a_unique_entry_and_its_document_take_one_call() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn scans_after_a_write_share_their_calls() {
+    const SCANS: usize = 30;
+    let cluster = spread(2, Replicas::One).await;
+    let node = &cluster.nodes[&2];
+    let ids = Vec::from_iter(ids().take(3 * SCANS));
+    put(node, &ids, 0).await;
+    let mut transaction = begin(node).await;
+    // Each scan asks for two of three entries. The transaction deletes the first entry, and rewrites the last.
+    let mut scans = Vec::new();
+    let mut expected = Vec::new();
+    for first in (0..ids.len()).step_by(3) {
+        transaction.delete(Space::Index, entry_key(first));
+        transaction.put(Space::Index, entry_key(first + 2), ids[0].0.to_vec());
+        let range = KeyRange { start: entry_key(first), end: entry_key(first + 3) };
+        scans.push(Scan { range, reverse: false, limit: 2 });
+        expected.push(vec![ids[first + 1], ids[0]]);
+    }
+
+    let before = node.shard_calls().unwrap();
+    let found = transaction.scan_many(Space::Index, &scans).await.unwrap();
+    let calls = node.shard_calls().unwrap() - before;
+    let found =
+        found.iter().map(|rows| Vec::from_iter(rows.iter().map(|(_, cell)| key::document_id(&cell.value).unwrap())));
+    assert_eq!(Vec::from_iter(found), expected);
+    // Periodic polls of replicas may fall into a read.
+    assert!((1..SCANS as u64 / 3).contains(&calls), "{calls} calls");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn own_writes_are_read_without_a_call() {
     let cluster = spread(2, Replicas::One).await;
     let node = &cluster.nodes[&2];
