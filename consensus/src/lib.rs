@@ -5,6 +5,11 @@
 //! `recovery`, `raft_loop`, `shard_rpc`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`,
 //! `transport`, `disk_health`, `keyring`.
 
+// The cluster of the integration tests names this crate.
+#[cfg(test)]
+#[cfg(not(madsim))]
+extern crate self as vivarium_consensus;
+
 mod address_book;
 mod clocks;
 mod conflict_check;

@@ -7,6 +7,8 @@ mod discovery;
 mod feature_negotiation;
 #[cfg(test)]
 #[cfg(not(madsim))]
+#[path = "../../tests/nodes/cluster/fixture.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the integration tests")]
 mod fixture;
 mod forced_recovery;
 mod founding;

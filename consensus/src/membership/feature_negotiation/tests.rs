@@ -1,14 +1,13 @@
 //! Clusters in which one member is down, hangs, or runs an older release.
 
 use super::*;
-use crate::membership::fixture::{free_address, options, three_voters};
+use crate::membership::fixture::{Cluster, until};
 use crate::rpc::{Response, RpcError};
 use crate::transport::{InboundHandler, ResponseFuture, Transport, TransportOptions};
-use crate::{Node, NodeOptions, Token, join};
-use tempfile::TempDir;
-use vivarium_storage::runtime::{sleep, timeout};
+use crate::{Node, NodeOptions};
+use vivarium_storage::Epoch;
+use vivarium_storage::runtime::timeout;
 use vivarium_storage::wal::GroupId;
-use vivarium_storage::{DataFolder, Epoch};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const NONE: [u64; 0] = [];
@@ -38,85 +37,72 @@ impl InboundHandler for MockPeer {
 }
 
 impl MockPeer {
-    /// Listens at the address of node 3, and waits until `nodes` have connected.
-    async fn start(self, options: &NodeOptions, token: &Token, nodes: &[Node]) -> Transport {
+    /// Listens at the address of node 3, and waits until the running nodes have connected.
+    async fn start(self, cluster: &Cluster) -> Transport {
+        let options = cluster.options(3);
         let is_connected = |node: &Node| node.members().unwrap()[2].connection.as_ref().unwrap().connected;
-        until(async || !nodes.iter().any(is_connected)).await;
+        until("node 3 is disconnected", || async { !cluster.nodes.values().any(is_connected) }).await;
         let options = TransportOptions {
-            cluster: token.cluster,
+            cluster: cluster.token.cluster,
             node: 3,
             epoch: Epoch::default(),
-            secret: token.secret.clone(),
+            secret: cluster.token.secret.clone(),
             listen: options.cluster.as_ref().unwrap().listen.clone(),
             tls: None,
             link_delays: BTreeMap::new(),
             runtime: options.runtime.clone(),
         };
         let transport = Transport::start(options, Arc::new(self)).await.unwrap();
-        until(async || nodes.iter().all(is_connected)).await;
+        until("the mock is connected", || async { cluster.nodes.values().all(is_connected) }).await;
         transport
     }
 }
 
-async fn until(condition: impl AsyncFn() -> bool) {
-    let deadline = now() + WAIT_MAX;
-    while !condition().await {
-        assert!(now() < deadline, "the condition was not met in time");
-        sleep(Duration::from_millis(20)).await;
-    }
-}
-
 async fn until_recorded(node: &Node, level: FeatureLevel) {
-    until(async || read_levels(&node.running().unwrap(), &node.members().unwrap()).await.unwrap().1[2] == level).await;
-}
-
-async fn restart(options: &NodeOptions) -> Node {
-    until(async || DataFolder::open(&options.dir).is_ok()).await;
-    Node::open(options.clone()).await.unwrap()
+    let recorded = || async { read_levels(&node.running().unwrap(), &node.members().unwrap()).await.unwrap().1[2] };
+    until("the level of node 3 is recorded", || async { recorded().await == level }).await;
 }
 
 #[tokio::test]
 async fn a_standalone_node_responds_without_waiting() {
-    let dir = TempDir::new().unwrap();
-    let node = Node::open(NodeOptions { cluster: None, ..options(&dir, 1, "") }).await.unwrap();
+    let unopened = Cluster::unopened(1 << 20);
+    let options = NodeOptions { cluster: None, dir: unopened.dir().join("alone"), ..unopened.options(1) };
+    let node = Node::open(options).await.unwrap();
     assert_eq!(futures_util::FutureExt::now_or_never(node.outdated_members()).unwrap().unwrap(), NONE);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_current_member_that_is_down_hanging_or_not_yet_started_is_not_outdated() {
-    let dir = TempDir::new().unwrap();
-    let (mut nodes, all, token) = three_voters(&dir).await;
-    let fourth = options(&dir, 4, &free_address());
-    let (cluster, member) = (fourth.cluster.as_ref().unwrap(), &all[1].cluster.as_ref().unwrap().listen);
-    join(&fourth.dir, cluster, &token, member, &fourth.runtime, now() + WAIT_MAX).await.unwrap();
-    assert_eq!(nodes[1].outdated_members().await.unwrap(), NONE);
+    let mut cluster = Cluster::of(3).await;
+    cluster.admit().await;
+    let second = &cluster.nodes[&2];
+    until("node 2 knows the fourth member", || async { second.members().unwrap().len() == 4 }).await;
+    assert_eq!(second.outdated_members().await.unwrap(), NONE);
 
-    nodes.pop().unwrap().close().await.unwrap();
-    let hanging = MockPeer::Hanging.start(&all[2], &token, &nodes).await;
-    assert_eq!(timeout(WAIT_MAX, nodes[1].outdated_members()).await.unwrap().unwrap(), NONE);
+    cluster.close(3).await;
+    let hanging = MockPeer::Hanging.start(&cluster).await;
+    assert_eq!(timeout(WAIT_MAX, cluster.nodes[&2].outdated_members()).await.unwrap().unwrap(), NONE);
     hanging.close().await;
 
-    for node in nodes {
-        node.close().await.unwrap();
-    }
-    let survivor = restart(&all[1]).await;
+    cluster.close_all().await;
+    let survivor = cluster.reopen(2).await;
     assert_eq!(survivor.members().unwrap().len(), 4);
     assert_eq!(survivor.outdated_members().await.unwrap(), NONE);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_downgrade_is_detected_and_remembered_until_the_member_is_upgraded() {
-    let dir = TempDir::new().unwrap();
-    let (mut nodes, all, token) = three_voters(&dir).await;
-    nodes.pop().unwrap().close().await.unwrap();
-    let downgraded = MockPeer::Baseline.start(&all[2], &token, &nodes).await;
-    assert_eq!(nodes[0].outdated_members().await.unwrap(), [3]);
-    until_recorded(&nodes[1], FeatureLevel::BASELINE).await;
+    let mut cluster = Cluster::of(3).await;
+    let second = cluster.nodes[&2].clone();
+    cluster.close(3).await;
+    let downgraded = MockPeer::Baseline.start(&cluster).await;
+    assert_eq!(cluster.nodes[&1].outdated_members().await.unwrap(), [3]);
+    until_recorded(&second, FeatureLevel::BASELINE).await;
     downgraded.close().await;
-    assert_eq!(nodes[1].outdated_members().await.unwrap(), [3]);
+    assert_eq!(second.outdated_members().await.unwrap(), [3]);
 
-    let upgraded = restart(&all[2]).await;
-    until_recorded(&nodes[1], FeatureLevel::CURRENT).await;
-    upgraded.close().await.unwrap();
-    assert_eq!(nodes[1].outdated_members().await.unwrap(), NONE);
+    cluster.reopen(3).await;
+    until_recorded(&second, FeatureLevel::CURRENT).await;
+    cluster.close(3).await;
+    assert_eq!(second.outdated_members().await.unwrap(), NONE);
 }

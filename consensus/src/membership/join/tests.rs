@@ -1,23 +1,21 @@
 //! Joining through a member that is being removed, and with an older release.
 
 use super::*;
-use crate::Node;
 use crate::membership::changes::{admit_member, mark_removed, replace_member};
-use crate::membership::fixture::{free_address, options};
+use crate::membership::fixture::{Cluster, free_address, soon, until};
+use crate::{Node, NodeOptions};
 use std::time::Duration;
-use tempfile::TempDir;
 use vivarium_storage::runtime::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leaving_last_voter_still_admits_its_successor() {
-    let dir = TempDir::new().unwrap();
-    let soon = || now() + Duration::from_secs(30);
-    let first = free_address();
-    let (old, new) = (options(&dir, 1, &first), options(&dir, 2, &free_address()));
-    let token = initialise(&old.dir, &old.runtime).unwrap();
-    let leaving = Node::open(old).await.unwrap();
-    let cluster = new.cluster.as_ref().unwrap();
-    let request_id = || join(&new.dir, cluster, &token, &first, &new.runtime, soon());
+    let mut old = Cluster::unopened(1 << 20);
+    let leaving = old.open(1).await;
+    let first = old.address();
+    let cluster = ClusterOptions::new(free_address());
+    let new =
+        NodeOptions { dir: old.path(2), runtime: Runtime::seeded(2), cluster: Some(cluster.clone()), ..old.options(1) };
+    let request_id = || join(&new.dir, &cluster, &old.token, &first, &new.runtime, soon());
     assert_eq!(request_id().await.unwrap(), 2);
     // As if the response had been lost.
     std::fs::remove_file(new.dir.join("identity")).unwrap();
@@ -34,11 +32,9 @@ async fn a_leaving_last_voter_still_admits_its_successor() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_release_below_the_required_level_cannot_join() {
-    let dir = TempDir::new().unwrap();
-    let deadline = now() + Duration::from_secs(30);
-    let options = options(&dir, 1, &free_address());
-    initialise(&options.dir, &options.runtime).unwrap();
-    let node = Node::open(options).await.unwrap();
+    let cluster = Cluster::of(1).await;
+    let node = &cluster.nodes[&1];
+    let deadline = soon();
     let mut transaction = node.begin(crate::Consistency::Strong, deadline).await.unwrap();
     transaction.require_level(FeatureLevel::ACCESS_CONTROL).unwrap();
     transaction.commit(crate::CommitOptions::default(), deadline).await.unwrap();
@@ -51,14 +47,9 @@ async fn a_release_below_the_required_level_cannot_join() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_seventeenth_member_needs_a_new_release_everywhere_and_48_are_the_most() {
-    let dir = TempDir::new().unwrap();
+    let cluster = Cluster::of(1).await;
+    let node = &cluster.nodes[&1];
     let deadline = now() + Duration::from_secs(60);
-    let options = options(&dir, 1, &free_address());
-    initialise(&options.dir, &options.runtime).unwrap();
-    let node = Node::open(options).await.unwrap();
-    while node.members().unwrap()[0].address.is_none() {
-        vivarium_storage::runtime::sleep(Duration::from_millis(20)).await;
-    }
     // The other members never answer, so their recorded levels apply.
     let listeners = [(); 50].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let address = |nth: u8| listeners[usize::from(nth)].local_addr().unwrap().to_string();
@@ -74,9 +65,7 @@ async fn a_seventeenth_member_needs_a_new_release_everywhere_and_48_are_the_most
     replace_member(&running(), 16, [1; 16], &address(1), new, deadline).await.unwrap();
     assert!(admit(17, old).await.unwrap_err().to_string().ends_with("also on the one that joins"));
     assert!(required().await < new, "sixteen nodes can go back");
-    while node.members().unwrap().len() > 16 {
-        vivarium_storage::runtime::sleep(Duration::from_millis(20)).await;
-    }
+    until("the replaced member is gone", || async { node.members().unwrap().len() <= 16 }).await;
     admit(17, new).await.unwrap();
     assert_eq!(required().await, new);
     for nth in 18..=48 {

@@ -1,31 +1,20 @@
 //! Crashes between the steps of a replacement, and the id that the node ends up with.
 
 use super::*;
-use crate::membership::fixture::three_voters;
+use crate::membership::fixture::{Cluster, soon, until};
 use crate::{CommitOptions, Consistency, Node, Role};
 use std::path::Path;
-use tempfile::TempDir;
 use vivarium_storage::runtime::timeout;
 use vivarium_storage::{Epoch, Space};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_crash_after_any_step_yields_the_same_new_id() {
-    let dir = TempDir::new().unwrap();
-    let (mut nodes, options, token) = three_voters(&dir).await;
-    let options = &options[2];
-    let node = nodes.pop().unwrap();
-    node.close().await.unwrap();
-    drop(node);
-    let opened = timeout(Duration::from_secs(10), async {
-        loop {
-            // The node's tasks release the folder lock shortly.
-            match DataFolder::open(&options.dir) {
-                Ok(folder) => return folder,
-                Err(_) => sleep(Duration::from_millis(20)).await,
-            }
-        }
-    });
-    let folder = opened.await.unwrap();
+    let mut voters = Cluster::of(3).await;
+    let options = &voters.options(3);
+    let token = voters.token.clone();
+    voters.close(3).await;
+    voters.until_released(3).await;
+    let folder = DataFolder::open(&options.dir).unwrap();
     let old = folder.identity().unwrap().unwrap();
     let segment = folder.log().join("00000001.log");
     let whole = std::fs::read(&segment).unwrap();
@@ -56,39 +45,36 @@ async fn a_crash_after_any_step_yields_the_same_new_id() {
     }
     replace(&folder, old, cluster, &token, &options.runtime).await.unwrap();
     drop(folder);
-    let back = Node::open(options.clone()).await.unwrap();
-    assert_eq!(back.status().node, 4);
-    for node in nodes.iter().chain([&back]) {
-        node.close().await.unwrap();
-    }
+    assert_eq!(voters.open_replaced(3).await, 4);
+    voters.close_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_restored_from_an_older_copy_is_replaced() {
-    let dir = TempDir::new().unwrap();
-    let (mut nodes, options, _token) = three_voters(&dir).await;
-    let soon = || now() + Duration::from_secs(30);
-    if nodes[0].status().role != Role::Leader {
-        nodes[0].transfer_leadership(Some(1), soon()).await.unwrap();
+    let mut cluster = Cluster::of(3).await;
+    let leader = cluster.nodes[&1].clone();
+    if leader.status().role != Role::Leader {
+        leader.transfer_leadership(Some(1), soon()).await.unwrap();
     }
-    let (folder, copy) = (&options[2].dir, dir.path().join("copy"));
-    close(nodes.pop().unwrap(), folder).await;
+    let folder = &cluster.path(3);
+    let copy = cluster.dir().join("copy");
+    cluster.close(3).await;
+    cluster.until_released(3).await;
     copy_folder(folder, &copy);
-    nodes.push(Node::open(options[2].clone()).await.unwrap());
+    cluster.open(3).await;
     for _ in 0..3 {
-        let mut transaction = nodes[0].begin(Consistency::Strong, soon()).await.unwrap();
+        let mut transaction = leader.begin(Consistency::Strong, soon()).await.unwrap();
         transaction.put(Space::KeyValue, Box::new([7]), vec![7]);
         transaction.commit(CommitOptions::default(), soon()).await.unwrap();
     }
-    let has_all = |node: &Node| node.status().last_index == nodes[0].status().last_index;
-    while !has_all(&nodes[2]) {
-        sleep(Duration::from_millis(5)).await;
-    }
-    close(nodes.pop().unwrap(), folder).await;
+    let has_all = || async { cluster.nodes[&3].status().last_index == leader.status().last_index };
+    until("node 3 has every entry", has_all).await;
+    cluster.close(3).await;
+    cluster.until_released(3).await;
     std::fs::remove_dir_all(folder).unwrap();
     copy_folder(&copy, folder);
 
-    let reason = match Node::open(options[2].clone()).await {
+    let reason = match Node::open(cluster.options(3)).await {
         Ok(node) => {
             let reason = timeout(Duration::from_secs(30), node.stopped()).await.unwrap();
             let _ = node.close().await;
@@ -97,28 +83,9 @@ async fn a_node_restored_from_an_older_copy_is_replaced() {
         Err(error) => error.to_string(),
     };
     assert!(reason.contains("an older copy of the folder") && reason.contains("Start it again"), "{reason}");
-    let back = timeout(Duration::from_secs(30), async {
-        loop {
-            match Node::open(options[2].clone()).await {
-                Ok(node) => return node,
-                Err(_) => sleep(Duration::from_millis(20)).await,
-            }
-        }
-    });
-    let back = back.await.unwrap();
-    assert_eq!(back.status().node, 4);
-    for node in nodes.iter().chain([&back]) {
-        node.close().await.unwrap();
-    }
-}
-
-/// Closes a node, and waits until its folder lock is released.
-async fn close(node: Node, folder: &Path) {
-    node.close().await.unwrap();
-    drop(node);
-    while DataFolder::open(folder).is_err() {
-        sleep(Duration::from_millis(20)).await;
-    }
+    cluster.until_released(3).await;
+    assert_eq!(cluster.open_replaced(3).await, 4);
+    cluster.close_all().await;
 }
 
 fn copy_folder(from: &Path, to: &Path) {

@@ -1,4 +1,4 @@
-//! A cluster that grows by joining.
+//! A cluster of in-process nodes that grows by joining. The unit tests of this crate and the tests of `schema` share it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use vivarium_consensus::{
     initialise, join,
 };
 use vivarium_storage::runtime::{self, Instant, Runtime};
-use vivarium_storage::{Key, Space, StoreOptions, Version, WalOptions};
+use vivarium_storage::{DataFolder, Key, Space, StoreOptions, Version, WalOptions};
 
 pub fn soon() -> Instant {
     runtime::now() + Duration::from_secs(30)
@@ -48,12 +48,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster of one that others may join.
-    pub async fn of_one(segment_bytes: u64) -> Cluster {
+    /// A cluster whose first node has its folder, and is not opened yet.
+    pub fn unopened(segment_bytes: u64) -> Cluster {
         let dir = TempDir::new().unwrap();
         let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();
         let addresses = BTreeMap::from([(1, free_address())]);
-        let mut cluster = Cluster {
+        Cluster {
             dir,
             nodes: BTreeMap::new(),
             token,
@@ -63,7 +63,12 @@ impl Cluster {
             checkpoint_bytes_per_second_max: ClusterOptions::new("").checkpoint_bytes_per_second_max,
             two_phase: TwoPhaseOptions::default(),
             zone: "",
-        };
+        }
+    }
+
+    /// A cluster of one that others may join.
+    pub async fn of_one(segment_bytes: u64) -> Cluster {
+        let mut cluster = Cluster::unopened(segment_bytes);
         cluster.open(1).await;
         let first = cluster.nodes[&1].clone();
         until("the first node says where it is", || async { first.members().unwrap()[0].address.is_some() }).await;
@@ -139,6 +144,17 @@ impl Cluster {
         node
     }
 
+    /// Waits until the tasks of a closed node have ended, and with them its lock on the folder.
+    pub async fn until_released(&self, number: u64) {
+        until("the folder is released", || async { DataFolder::open(&self.path(number)).is_ok() }).await;
+    }
+
+    /// Opens a node that was closed just now.
+    pub async fn reopen(&mut self, number: u64) -> Node {
+        self.until_released(number).await;
+        self.open(number).await
+    }
+
     /// Opens a node that is replaced under a new id, and returns that id.
     pub async fn open_replaced(&mut self, old: u64) -> u64 {
         let node = Node::open(self.options(old)).await.unwrap();
@@ -161,6 +177,12 @@ impl Cluster {
 
     pub async fn close(&mut self, number: u64) {
         self.nodes.remove(&number).unwrap().close().await.unwrap();
+    }
+
+    pub async fn close_all(&mut self) {
+        for node in std::mem::take(&mut self.nodes).into_values() {
+            node.close().await.unwrap();
+        }
     }
 
     /// The node that leads, other than `not`, once it can be read from.
@@ -192,7 +214,7 @@ pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut()
     let deadline = soon();
     while !holds().await {
         assert!(runtime::now() < deadline, "not within 30 s: {what}");
-        runtime::sleep(Duration::from_millis(20)).await;
+        runtime::sleep(Duration::from_millis(2)).await;
     }
 }
 

@@ -4,6 +4,7 @@ mod clock;
 mod damage;
 mod disk_space;
 mod feeds;
+#[allow(dead_code, reason = "shared with the unit tests")]
 mod fixture;
 mod forwarding;
 mod lost_majority;

@@ -42,7 +42,7 @@ impl Host {
     }
 
     pub async fn in_folder(dir: tempfile::TempDir, seed: u64) -> Host {
-        let node = crate::schema_change::cluster::node(&dir.path().join("data"), seed, None).await;
+        let node = crate::schema_change::cluster::node(&dir.path().join("data"), seed).await;
         let databases = Databases::new(node, Limits::default());
         Host { main: databases.open_main().await.unwrap(), databases, _dir: dir }
     }
@@ -50,8 +50,7 @@ impl Host {
     /// A node on which no work for all databases runs by itself.
     pub async fn without_tasks() -> Host {
         let dir = tempfile::tempdir().unwrap();
-        let databases =
-            Databases::new(crate::schema_change::cluster::node(dir.path(), 7, None).await, Limits::default());
+        let databases = Databases::new(crate::schema_change::cluster::node(dir.path(), 7).await, Limits::default());
         Host { main: databases.main().clone(), databases, _dir: dir }
     }
 

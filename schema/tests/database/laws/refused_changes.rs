@@ -96,7 +96,7 @@ fn the_planted_bug_of_a_backfill_in_place_is_found() {
 }
 
 async fn open(folder: &Path, start: u64) -> Database {
-    Database::open(node(folder, start, None).await, DATABASE, Limits::default()).await.unwrap()
+    Database::open(node(folder, start).await, DATABASE, Limits::default()).await.unwrap()
 }
 
 /// The references and links of all items.

@@ -80,7 +80,7 @@ async fn the_leader_resumes_the_change_of_a_dead_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cancelled_call_is_resumed_on_its_node() {
     let dir = tempfile::tempdir().unwrap();
-    let node = node(&dir.path().join("data"), 1, None).await;
+    let node = node(&dir.path().join("data"), 1).await;
     let database = Database::open(node, DATABASE, Limits::default()).await.unwrap();
     database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
     fill(&database).await;
@@ -95,7 +95,7 @@ async fn a_cancelled_call_is_resumed_on_its_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_are_served_while_a_change_resumes() {
     let dir = tempfile::tempdir().unwrap();
-    let first = node(&dir.path().join("data"), 1, None).await;
+    let first = node(&dir.path().join("data"), 1).await;
     let database = Database::open(first.clone(), DATABASE, Limits::default()).await.unwrap();
     database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
     fill(&database).await;
@@ -106,7 +106,7 @@ async fn requests_are_served_while_a_change_resumes() {
     let folder = dir.path().join("data");
     until("its tasks have let the folder go", || async { DataFolder::open(&folder).is_ok() }).await;
 
-    let again = node(&dir.path().join("data"), 2, None).await;
+    let again = node(&dir.path().join("data"), 2).await;
     let database = Database::open(again, DATABASE, Limits::default()).await.unwrap();
     assert_eq!(indexes(&database).await, [false], "it opened before the change was finished");
     let counted = answer(&database, "{ notes { totalCount } }", json!({})).await;
@@ -133,7 +133,7 @@ async fn a_follower_resumes_its_own_change() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_are_served_while_a_legacy_change_resumes() {
     let dir = tempfile::tempdir().unwrap();
-    let node = node(&dir.path().join("data"), 1, None).await;
+    let node = node(&dir.path().join("data"), 1).await;
     let database = Database::open(node.clone(), DATABASE, Limits::default()).await.unwrap();
     database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
     fill(&database).await;
