@@ -17,7 +17,6 @@ mod exact_sum;
 pub mod execute;
 mod feature_level;
 pub mod file;
-mod hex;
 pub mod interactive;
 #[doc(hidden)]
 pub mod internals;
@@ -50,13 +49,13 @@ pub use databases::{
     BackupDatabase, CopyOptions, CopyProgress, DatabasePage, DatabaseSelection, DatabaseStatus, Databases, UploadPage,
     UploadQuota, UploadRequest, UploadState, UploadStep,
 };
-pub use hex::hex;
 pub use percent_encode::{percent_decode, percent_encode};
 pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
 pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, javascript, scalar, sdl, search, spelling};
 pub use vivarium_catalog::{counted, untrusted_json};
+pub use vivarium_storage::hex;
 
 use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, strict, suggest};
 

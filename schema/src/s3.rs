@@ -2,7 +2,7 @@
 //!
 //! It does no I/O and reads no clock. What it returns is sent as it is: the target is in the form that was signed.
 
-use crate::hex::hex;
+use crate::hex;
 use crate::percent_encode::{percent_decode, percent_encode};
 use hmac::{Hmac, Mac};
 use sha2::{Digest, Sha256};

@@ -1,6 +1,7 @@
 //! Sealing, wrapping and their formats.
 
 use super::*;
+use crate::hex;
 use crate::runtime::Runtime;
 use crate::runtime::mutation_testing::assert_killed;
 use crate::{Document, DocumentBuilder, FieldId, Value, Version};
@@ -16,10 +17,6 @@ fn document(text: &str) -> Vec<u8> {
 
 fn seal(key: &DataKey, plain: &[u8], runtime: &Runtime) -> Vec<u8> {
     key.seal_document(Generation(258), PLACE, Document::trusted(plain), runtime)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[test]

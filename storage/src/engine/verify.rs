@@ -118,7 +118,7 @@ pub(super) fn verify_row(table: Table, key: &[u8], value: &Bytes) -> Result<()> 
 
 fn describe(key: Option<&Bytes>) -> String {
     match key {
-        Some(key) => key.iter().map(|byte| format!("{byte:02x}")).collect(),
+        Some(key) => crate::hex(key),
         None => "the start or the end of the table".into(),
     }
 }

@@ -3,10 +3,10 @@
 //! Invariant: `started` is written after the log is durable and before the node sends a message under its number. Until
 //! then, `card` or `founding` accompanies the identity.
 
-use super::text_file::{hex, with_checksum};
+use super::text_file::with_checksum;
 use super::{DataFolder, JOIN_ID_FILE, PEERS_FILE, SECRET_FILE, replacement};
-use crate::Result;
 use crate::disk::{io, sync_folder, write_atomically};
+use crate::{Result, hex};
 use std::path::PathBuf;
 
 const STARTED_FILE: &str = "started";

@@ -1,9 +1,9 @@
 //! The files that tie a folder to its cluster: identity, secret, peer addresses and join id.
 
-use super::text_file::{hex, unhex, with_checksum};
+use super::text_file::{unhex, with_checksum};
 use super::{DataFolder, IDENTITY_FILE, JOIN_ID_FILE, PEERS_FILE, SECRET_FILE};
 use crate::disk::{io, write_atomically, write_private};
-use crate::{Error, Result};
+use crate::{Error, Result, hex};
 use std::collections::BTreeMap;
 
 /// The node that owns a folder. Set once; only a [`Replacement`] changes the number, and a forced recovery the epoch.

@@ -3,10 +3,10 @@
 //! Invariant: once the marker exists, the node never rejoins its peers under the old number. The marker is deleted
 //! last, by the replacement or by a forced recovery.
 
-use super::text_file::{hex, unhex, with_checksum};
+use super::text_file::{unhex, with_checksum};
 use super::{DataFolder, Identity};
-use crate::Result;
 use crate::disk::{io, set_aside, sync_folder, write_atomically};
+use crate::{Result, hex};
 use std::path::PathBuf;
 
 pub(super) const FILE: &str = "replacement";

@@ -32,10 +32,6 @@ pub(super) fn with_checksum(lines: String) -> String {
     format!("{lines}{CHECKSUM}{checksum:08x}\n")
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 pub(super) fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
     if text.len() != 2 * N || !text.is_ascii() {
         return None;

@@ -1,6 +1,7 @@
 //! Keys sort like their values, round-trip, and keep a stable encoding.
 
 use super::*;
+use crate::hex;
 use crate::value::sample::{self, stored, view};
 use crate::{Value, ValueRef};
 use insta::assert_snapshot;
@@ -19,10 +20,6 @@ fn encoded(value: &Value, direction: Direction) -> Vec<u8> {
     let mut out = Vec::new();
     encode_value(value, direction, &mut out);
     out
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Two values, often with a common prefix.

@@ -1,7 +1,7 @@
 //! The root fields of functions, and the input types of their arguments.
 
 use super::definition::{Definition, Form, Member};
-use super::input::literal;
+use super::literal;
 use crate::catalog::{Argument, ArgumentKind, Catalog, Field, FieldKind, List, RootFunction};
 
 /// The fields of `Query`.

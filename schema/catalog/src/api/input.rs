@@ -1,7 +1,8 @@
 //! API types for writes: keys, create and update inputs, and inputs of embedded values.
 
 use super::collection::{target, value_type};
-use super::definition::{Definition, Form, Member, TypeNames, write_text};
+use super::definition::{Definition, Form, Member, TypeNames};
+use super::literal;
 use crate::Input;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Index, Scalar};
 use std::collections::BTreeMap;
@@ -367,41 +368,4 @@ fn relation_inputs(catalog: &Catalog, collection: &Collection, field: &Field) ->
         Definition::new(form, collection.relation_update_type(field), updates),
     ];
     Some(definitions.map(|definition| definition.by(&collection.name)))
-}
-
-/// An input as GraphQL text.
-pub fn literal(value: &Input) -> String {
-    let mut text = String::new();
-    write_literal(value, &mut text);
-    text
-}
-
-fn write_literal(value: &Input, out: &mut String) {
-    match value {
-        Input::Null => out.push_str("null"),
-        Input::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
-        Input::Int(number) => out.push_str(&number.to_string()),
-        Input::Number(number) => out.push_str(number),
-        Input::Coerced(_) => unreachable!("defaults have no variables"),
-        Input::String(text) => write_text(text, out),
-        Input::Enum(name) => out.push_str(name),
-        Input::List(elements) => {
-            out.push('[');
-            for (at, element) in elements.iter().enumerate() {
-                out.push_str(if at == 0 { "" } else { ", " });
-                write_literal(element, out);
-            }
-            out.push(']');
-        }
-        Input::Object(members) => {
-            out.push('{');
-            for (at, (name, member)) in members.iter().enumerate() {
-                out.push_str(if at == 0 { " " } else { ", " });
-                out.push_str(name);
-                out.push_str(": ");
-                write_literal(member, out);
-            }
-            out.push_str(" }");
-        }
-    }
 }

@@ -13,6 +13,7 @@ mod filter;
 mod function;
 mod input;
 mod kv;
+mod literal;
 mod relatives;
 mod root;
 mod search;
@@ -32,7 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use changed_part::changed_part;
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
-pub use input::literal;
+pub use literal::{literal, literal_for_tokens};
 pub use typescript::{Problem, broken_operations, gql_tada, parse_document, typescript};
 
 /// A name collision in the generated API.

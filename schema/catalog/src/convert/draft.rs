@@ -5,7 +5,8 @@
 use super::Product;
 use super::notes::Notes;
 use super::tokens::{self, Token};
-use crate::sdl::{escaped, outline};
+use crate::api::literal;
+use crate::sdl::escaped;
 use crate::{Input, catalog};
 use apollo_compiler::Node;
 use apollo_compiler::ast::{Directive, FieldDefinition, Value};
@@ -249,11 +250,8 @@ impl Field {
         let is_quoted = ["String", "ID", "DateTime"].contains(&self.of.as_str())
             || self.of.starts_with("AWS") && self.of != "AWSTimestamp";
         let is_literal = is_token && (text.parse::<f64>().is_ok() || apollo_compiler::Name::new(text).is_ok());
-        let value = if is_literal && !is_quoted {
-            text.to_owned()
-        } else {
-            outline::literal(&escaped(&Input::String(text.to_owned())))
-        };
+        let value =
+            if is_literal && !is_quoted { text.to_owned() } else { literal(&escaped(&Input::String(text.to_owned()))) };
         self.head.ours.push(format!("@default(value: {value})"));
     }
 
@@ -267,7 +265,7 @@ impl Field {
                 digits.parse::<serde_json::Number>().ok().map(|_| digits.clone())
             }
             [Token { kind: tokens::Kind::Text(text), .. }] => {
-                named(text).or_else(|| Some(outline::literal(&escaped(&Input::String(text.clone())))))
+                named(text).or_else(|| Some(literal(&escaped(&Input::String(text.clone())))))
             }
             _ => None,
         };
@@ -284,7 +282,7 @@ impl Field {
 
 /// A string as a literal of GraphQL.
 pub(super) fn quoted(text: &str) -> String {
-    outline::literal(&Input::String(text.to_owned()))
+    literal(&Input::String(text.to_owned()))
 }
 
 /// The strings or enum values of a value that is one, or a list of them.

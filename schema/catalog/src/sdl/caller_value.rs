@@ -83,7 +83,7 @@ pub fn editable_text(catalog: &Catalog) -> String {
             let Some(directive) = field.directives.get("default") else { continue };
             let Some(written) = directive.arguments.iter().find(|each| each.name == "value") else { continue };
             let Some(span) = written.value.location() else { continue };
-            let value = outline::literal(&escaped(&default::input(&written.value)));
+            let value = crate::api::literal(&escaped(&default::input(&written.value)));
             text.replace_range(span.offset()..span.end_offset(), &value);
         }
     }

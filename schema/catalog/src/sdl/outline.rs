@@ -5,7 +5,8 @@
 pub use super::shared_item::SharedItem;
 
 use super::{SchemaError, default, document};
-use crate::{Input, scalar};
+use crate::Input;
+use crate::api::literal;
 use apollo_compiler::ast;
 use apollo_parser::{Lexer, Token, TokenKind};
 use std::fmt::{self, Display, Write};
@@ -157,7 +158,8 @@ impl Item {
     /// Sets or removes the description.
     pub fn describe(&mut self, description: Option<&str>) {
         let indent = if self.keyword.is_empty() { "  " } else { "" };
-        self.description = description.map_or_else(String::new, |text| format!("{}\n{indent}", quoted(text)));
+        self.description = description
+            .map_or_else(String::new, |text| format!("{}\n{indent}", literal(&Input::String(text.to_owned()))));
     }
 
     /// The first directive of a name.
@@ -248,20 +250,6 @@ impl Display for Directive {
     }
 }
 
-/// An input as a literal of GraphQL.
-pub fn literal(input: &Input) -> String {
-    match input.source() {
-        Input::Null | Input::Coerced(_) => "null".to_owned(),
-        Input::Bool(value) => value.to_string(),
-        Input::Int(value) => value.to_string(),
-        Input::Number(text) | Input::Enum(text) => text.clone(),
-        Input::String(text) => quoted(text),
-        Input::List(items) => format!("[{}]", Vec::from_iter(items.iter().map(literal)).join(", ")),
-        Input::Object(fields) if fields.is_empty() => "{}".to_owned(),
-        Input::Object(fields) => format!("{{ {} }}", members(fields)),
-    }
-}
-
 fn members(fields: &[(String, Input)]) -> String {
     let mut text = String::new();
     for (name, value) in fields {
@@ -269,13 +257,6 @@ fn members(fields: &[(String, Input)]) -> String {
         write!(text, "{comma}{name}: {}", literal(value)).expect("a string takes any text");
     }
     text
-}
-
-/// A JSON string is a valid GraphQL string.
-fn quoted(text: &str) -> String {
-    let mut out = Vec::new();
-    scalar::write_string(text, &mut out);
-    String::from_utf8_lossy(&out).into_owned()
 }
 
 /// Moves the comments in front of a removed item to the text that follows it.

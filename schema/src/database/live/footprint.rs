@@ -120,7 +120,7 @@ impl Guard<'_> {
             let arguments = Arguments::of(catalog, &parameters(filter).into_iter().collect(), principal, user);
             // A rule whose value the caller lacks allows nothing.
             let bound = substitute(filter, &mut |parameter| arguments.get(parameter).cloned().ok_or(()));
-            conditions.extend(bound.ok().as_ref().map(api::literal));
+            conditions.extend(bound.ok().as_ref().map(api::literal_for_tokens));
         }
         Some(conditions)
     }

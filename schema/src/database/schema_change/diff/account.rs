@@ -3,8 +3,8 @@
 use super::Safety;
 use super::effect::Effect;
 use crate::access::grants;
+use crate::api::literal;
 use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner, SignInMethod};
-use crate::sdl::outline::literal;
 use std::collections::BTreeSet;
 use vivarium_storage::FieldId;
 
