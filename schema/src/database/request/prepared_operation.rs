@@ -226,12 +226,17 @@ fn with_hint(
             .prepare(&database.inner.limits, &request.query, request.operation_name.as_deref())
             .is_ok()
     };
-    first.message.push_str(match (caller.policy(), caller.api.catalog.collections.is_empty()) {
+    let hint = match (caller.policy(), caller.api.catalog.collections.is_empty()) {
         (None, true) => {
             " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`."
         }
         (Some(policy), _) if policy.diagnostics && is_valid_for_admins() => {
-            " It exists, but no @access rule opens it to this caller's roles: sign in, or see `vivarium access`."
+            // The name is right, so a similar name would mislead.
+            if let Some(suggestion) = first.message.find(" Did you mean ") {
+                first.message.truncate(suggestion);
+            }
+            " The schema has this name, but no @access rule opens it to this caller's roles. Sign in with a role that \
+             has access: `vivarium access` lists the rules."
         }
         (Some(_), true) => " No access rule opens anything to this caller: sign in, or send a key that has access.",
         // Without diagnostics, the hint must not tell a hidden field from one that does not exist.
@@ -239,6 +244,7 @@ fn with_hint(
             " Either the operation has a mistake, or it needs more than the rules open to a caller who is not signed in."
         }
         _ => "",
-    });
+    };
+    first.message.push_str(hint);
     failures
 }
