@@ -151,16 +151,29 @@ def joined(stream: http.client.HTTPResponse, count: int) -> str:
 
 
 class Receiver(ThreadingHTTPServer):
-    """Takes the requests of functions, on loopback. A folder names a destination, and the configuration its URL."""
+    """Takes the requests of functions, on loopback. A folder names a destination, and the configuration its URL.
+
+    Account mails are kept apart from the other requests, because their tokens differ from run to run.
+    """
 
     def __init__(self, secrets_folder: Path):
         super().__init__(("127.0.0.1", 0), Delivery)
         self.secrets, self.status, self.requests = secrets_folder, 200, dict[str, Json]()
+        self.mailed_tokens: dict[str, str] = {}
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def __exit__(self, *_: object) -> None:
         self.shutdown()
         self.server_close()
+
+    def take_token(self, mail: str) -> str:
+        """Waits for a mail, which is named by its kind and its address."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while mail not in self.mailed_tokens:
+            if time.monotonic() > deadline:
+                raise Broken(f"the mail {mail} does not arrive")
+            time.sleep(0.05)
+        return self.mailed_tokens.pop(mail)
 
     def configure(self, template: str, file: Path) -> list[str | Path]:
         """Returns the options of `serve`."""
@@ -181,7 +194,11 @@ class Delivery(BaseHTTPRequestHandler):
         )
         headers = {name: self.headers[name] for name in ("idempotency-key", "authorization", "content-type", "x-label")}
         request = headers | {"body": body.decode(), "signed": signature.hex() == stamp.get("v1")}
-        self.server.requests[f"{self.command} {self.path}"] = request  # it may come twice
+        if self.path == "/mail":
+            mail = json.loads(body)
+            self.server.mailed_tokens[f"{mail['kind']} {mail['to']}"] = mail["token"]
+        else:
+            self.server.requests[f"{self.command} {self.path}"] = request  # it may come twice
         self.send_response(self.server.status)
         self.send_header("content-length", "6")
         self.end_headers()
@@ -242,6 +259,22 @@ class Client:
             raise Broken(f"{query[:80]} fails: {text[:400]}")
         return json.loads(text)["data"]
 
+    def post(self, path: str, body: Json, caller: str = "public") -> Json:
+        status, _, text = self.server.send("POST", path, body, self.headers(caller))
+        if status >= 300:
+            raise Broken(f"POST {path} answers {status}: {text[:200]}")
+        return json.loads(text)
+
+    def resume_token(self, subscription: str) -> str:
+        """The token in the first message of a change stream of `main`."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=TIMEOUT_S)
+        try:
+            headers = self.headers("admin") | {"content-type": "application/json", "accept": "application/x-ndjson"}
+            connection.request("POST", "/graphql", json.dumps({"query": subscription}), headers)
+            return str(json.loads(next(filter(bytes.strip, connection.getresponse())))["extensions"]["token"])
+        finally:
+            connection.close()
+
     @contextmanager
     def sql(self, database: str, caller: str = "admin") -> Iterator[SqlSession]:
         assert self.server.sql_port
@@ -267,6 +300,9 @@ class Client:
             done = self.binary.run(*question["command"], env=self.environment(caller), cwd=self.folder)
             printed = json.loads(done.stdout) if done.stdout and "--json" in question["command"] else None
             return {"exit": done.returncode, "printed": without(printed, VOLATILE | set(question.get("ignore", [])))}
+        if "mailed" in question:
+            assert self.receiver
+            question = question | {"body": question["body"] | {"token": self.receiver.take_token(question["mailed"])}}
         method, path = question["http"].split(" ", 1)
         status, headers, text = self.server.send(
             method,

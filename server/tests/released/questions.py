@@ -13,6 +13,8 @@ from product import Client, Json
 SAMPLE = Path(__file__).resolve().parent / "sample"
 APP, APP_ADMIN = "/db/app/graphql", "/db/app/admin/graphql"
 STUDIO, STUDIO_ADMIN = "/db/studio/graphql", "/db/studio/admin/graphql"
+CLUB = "/db/club/graphql"
+NDJSON = {"accept": "application/x-ndjson"}
 CHUNK_BYTES = 256 * 1024
 NOTE = "id slug title stars published author { id name } labels(orderBy: [{name: ASC}]) { nodes { name } }"
 READING = "id number text loud real price at day span uuid bytes json country words place { city floor }"
@@ -84,6 +86,7 @@ def reads(client: Client, past: list[Json]) -> Iterator[Json]:
         yield http("GET /kv/carts", caller)
     yield http("POST /auth/sign-in", "public", body=client.credentials["blocked"])
     yield http("POST /auth/sign-in", "public", body=client.credentials["ed"] | {"password": "not the password"})
+    yield command("user credentials ann@example.com --json")
     yield gql(NOTES)
     for moment in past:
         yield gql(f'query @asOf(version: "{moment["version"]}") {NOTES}')
@@ -457,13 +460,16 @@ def studio_reads(client: Client) -> Iterator[Json]:
         yield download("/db/studio", version["work"]["scan"])
     yield gql("{ jobs { id kind name key detail } copies { name } keys { name roles } }", path=STUDIO_ADMIN)
     yield gql("{ grants { role collection field operation } }", path=STUDIO_ADMIN)
-    yield from (http("GET /db/closed/auth/session", caller) for caller in ("admin", "public"))
     yield gql("{ schemaHistory { version sdl } verify { problems } }", path="/db/fleet/admin/graphql")
     for statement in (
         "SELECT * FROM hosts ORDER BY profile <-> '[2,1]' LIMIT 2",
         "SELECT * FROM owners ORDER BY id",
         "SELECT indexdef FROM pg_indexes WHERE indexname = 'by_profile'",
         "SELECT pg_get_constraintdef(oid), obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'in_rack'",
+        "SELECT id, word FROM tasks WHERE NOT done ORDER BY id",
+        "SELECT indexdef FROM pg_indexes WHERE indexname = 'open_tasks'",
+        "SELECT * FROM done_tasks",
+        "SELECT last_value, is_called FROM tickets",
     ):
         yield sql(statement, database="fleet")
 
@@ -483,5 +489,53 @@ def studio_use() -> Iterator[Json]:
         "DELETE FROM racks",
         "INSERT INTO hosts (name, owner_id) SELECT 'n' || n, 1 FROM generate_series(1, 4) n",
         "ALTER TABLE spares ENABLE TRIGGER ALL",
+        "INSERT INTO tasks VALUES (nextval('tickets'), false, 'Ærø-1') RETURNING id",
+        "INSERT INTO tasks VALUES (3, false, 'a-٣')",
+        "UPDATE tasks SET done = NOT done WHERE id <= 2; SELECT id FROM tasks WHERE NOT done ORDER BY id",
     ):
         yield sql(statement, database="fleet")
+
+
+# The databases club and closed
+
+
+def club_reads() -> Iterator[Json]:
+    names = "(first: 9) { nodes { name } }"
+    person = f"email motto favourite {{ name }} rankedNames active{names} idle{names}"
+    people = f"{{ people(first: 9, orderBy: {{email: ASC}}) {{ nodes {{ {person} }} }} }}"
+    yield from (gql(people, path=path) for path in (CLUB, "/db/closed/graphql"))
+    yield gql("{ people { nodes { name } } }", path=CLUB)  # @strict refuses it
+    yield from (gql("{ __typename }", "public", path) for path in (CLUB, "/db/closed/graphql"))
+    yield gql(
+        '{ databaseCopy(name: "closed") { copy { source state closed unencryptedFields } } }', path="/admin/graphql"
+    )
+    yield gql("{ schema { sdl } verify { problems } }", path="/db/club/admin/graphql")
+
+
+def club_use() -> Iterator[Json]:
+    """A contested address gets a reset in place of a verification, and its proof replaces the strangers' data."""
+    yield command("jobs resume --database club")  # A restored database sends no mail before that.
+    yield http("POST /db/club/auth/mail", "public", body={"email": "una@example.com", "kind": "VERIFY"})
+    yield http(
+        "POST /db/club/auth/password",
+        "public",
+        body={"new": "of the owner", "data": {"name": "una"}},
+        mailed="RESET una@example.com",
+        ignore=["token", "expiresAt"],
+    )
+    for relation in ("following", "followers"):  # LINK opens only the first
+        data = f'{{{relation}: {{connect: {{email: "abe@example.com"}}}}}}'
+        yield gql(
+            f'mutation {{ updatePerson(by: {{id: "$user.id"}}, data: {data}) {{ person {{ name motto rankedNames }} }} }}',
+            path=CLUB,
+            headers={"vivarium-as": "user=una%40example.com"},
+        )
+    yield command("database open closed")
+    yield gql("{ __typename }", "public", "/db/closed/graphql")
+
+
+def resumed_streams(token: str) -> Iterator[Json]:
+    """The token is one of `main`, from before the late writes. Another database refuses it."""
+    for field, path in (("noteChanges", "/graphql"), ("doctorChanges", APP)):
+        stream = f'subscription {{ {field}(after: "{token}") {{ kind id }} }}'
+        yield gql(stream, path=path, stream=1, headers=NDJSON, ignore=["oldest"])

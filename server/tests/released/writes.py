@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 import re
 import time
 
 from product import Broken, Client, Json, prefix_of
-from questions import APP, APP_ADMIN, SAMPLE, STUDIO, AppPast, command, sql
+from questions import APP, APP_ADMIN, CLUB, SAMPLE, STUDIO, AppPast, command, sql
 
 LATE = "only-in-the-log"
+# The generator of P-256 as a SubjectPublicKeyInfo, so its private key is 1.
+PASSKEY = bytes.fromhex(
+    "3059301306072a8648ce3d020106082a8648ce3d03010703420004"
+    "6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296"
+    "4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5"
+)
 PUT = "mutation ($b: String!, $k: String!, $v: JSON!, $t: Duration) { putKv(bucket: $b, key: $k, value: $v, ttl: $t) { existed } }"
 
 
@@ -29,6 +36,25 @@ def sign_up(client: Client, user: str) -> None:
     if status >= 300:
         raise Broken(f"{name} cannot sign up: {text}")
     client.credentials[user], client.sessions[user] = credential, json.loads(text)["token"]
+
+
+def base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def add_passkey(client: Client, user: str) -> None:
+    started = client.post("/auth/start", {"passkey": "CREATE"}, user)
+    signed = {"type": "webauthn.create", "challenge": started["options"]["challenge"], "origin": "https://example.com"}
+    credential_id = b"a recorded passkey"
+    # The flags say that the user is present and verified, and that a credential follows the counter and the model.
+    header = hashlib.sha256(b"example.com").digest() + b"\x45" + bytes(4 + 16)
+    response = {
+        "clientDataJSON": base64url(json.dumps(signed).encode()),
+        "authenticatorData": base64url(header + len(credential_id).to_bytes(2, "big") + credential_id),
+        "publicKey": base64url(PASSKEY),
+    }
+    credential = {"id": base64url(credential_id), "response": response}
+    client.post("/auth/finish", {"flow": started["flow"], "credential": credential, "name": "Laptop"}, user)
 
 
 def commit(client: Client, write: str, caller: str = "admin", path: str = "/graphql") -> Json:
@@ -86,6 +112,7 @@ def early_writes(client: Client) -> list[Json]:
     client.credentials["rotated"] = client.command("key", "rotate", "rotated", "--no-grace").strip()
     for name in ("ann", "ed", "blocked"):
         sign_up(client, name)
+    add_passkey(client, "ann")
     client.command("user", "block", "blocked@example.com")
     commit(client, 'updateMember(by: {email: "ed@example.com"}, data: {role: EDITOR})')
     commit(client, 'createLabels(data: [{name: "red"}, {name: "blue"}])')
@@ -305,7 +332,6 @@ def early_studio(client: Client) -> None:
     create_work(client, "Wi-Fi", original={"connect": {"title": "Red sofa"}}, look=[0, 1])
     client.graphql('mutation { queue(key: "early") }', path=STUDIO)
     client.command("database", "create", "branch", "--from", "studio")
-    client.command("database", "create", "closed", "--from", "studio", "--closed")
     client.graphql(
         'mutation ($scan: Upload!) { updateWork(by: {title: "Red sofa"}, data: {scan: $scan}) { __typename } }',
         path=STUDIO,
@@ -319,3 +345,27 @@ def late_studio(client: Client) -> None:
     create_work(client, LATE, original={"connect": {"title": "Wi-Fi"}}, scan=upload(LATE), look=[1, 1])
     client.graphql('mutation { queue(key: "late") }', path=STUDIO)
     execute(client, "ALTER TABLE owners ADD COLUMN late TEXT", "fleet")
+    execute(client, "SELECT setval('tickets', 700)", "fleet")
+
+
+# The databases club and closed
+
+
+def early_club(client: Client) -> None:
+    """The copy is of a moment before a field was encrypted. Two strangers sign up with one address."""
+    assert client.receiver
+    client.command("database", "create", "club")
+    apply = ("schema", "apply", "--functions", SAMPLE / "club.js", "--force", "--database", "club")
+    in_clear = client.server.log.with_suffix(".graphql")
+    in_clear.write_text((SAMPLE / "club.graphql").read_text().replace(" @encrypted", ""))
+    client.command(*apply, in_clear)
+    for name, following in (("zoe", []), ("abe", ["zoe"]), ("max", ["abe", "zoe"])):
+        links = ", ".join(f'{{email: "{each}@example.com"}}' for each in following)
+        data = f'email: "{name}@example.com", name: "{name}", motto: "of {name}", following: {{connect: [{links}]}}'
+        moment = commit(client, f"createPerson(data: {{{data}}})", path=CLUB)
+    client.command(*apply, SAMPLE / "club.graphql")
+    client.command("database", "create", "closed", "--from", "club", "--at", moment["version"])
+    stranger = {"email": "una@example.com", "password": "of a stranger", "data": {"name": "?", "motto": "unproved"}}
+    for kind in ("VERIFY", "RESET"):
+        client.post("/db/club/auth/sign-up", stranger)
+        client.receiver.take_token(f"{kind} una@example.com")
