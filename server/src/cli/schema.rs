@@ -379,7 +379,7 @@ impl Apply {
         output::data(&table(changes))?;
         output::print_info(&if self.dry_run {
             format!("Nothing was applied (dry run). The schema would be at version {version}.")
-        } else if backfilled == 0 {
+        } else if backfilled == "0" {
             format!("The schema is at version {version}.")
         } else {
             format!("The schema is at version {version}. The change processed {}.", counted(backfilled, "record"))
