@@ -11,6 +11,9 @@ use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DocumentId};
 
+/// The entries of each scan that are screened together with those of the other scans.
+const FIRST_ENTRIES_MAX: usize = 64;
+
 impl View<'_> {
     /// Whether the rows that point to the collection's records must be screened.
     pub(super) async fn screens(&mut self, collection: CollectionId) -> Result<bool, TransactionError> {
@@ -42,10 +45,34 @@ impl View<'_> {
         if !self.screens(source.collection()).await? {
             return Ok(self.transaction.scan_many(source.space(), scans).await?);
         }
+        Box::pin(self.screened_entries(source, scans)).await
+    }
+
+    /// Reads and screens the beginnings of all scans together, because each read may be a round trip to another node. A
+    /// search for a typo has hundreds of scans, and most of them find nothing.
+    async fn screened_entries(
+        &mut self,
+        source: ScanSource,
+        scans: &[Scan],
+    ) -> Result<Vec<Vec<(Bytes, Cell)>>, TransactionError> {
+        let beginning = |scan: &Scan| Scan { limit: scan.limit.min(FIRST_ENTRIES_MAX), ..scan.clone() };
+        let mut rests: Vec<Scan> = scans.iter().map(beginning).collect();
+        let beginnings = self.transaction.scan_many(source.space(), &rests).await?;
+        let ids = beginnings.iter().flatten().map(|(key, cell)| source.id(key, cell));
+        let ids = ids.collect::<Result<Vec<_>, TransactionError>>()?;
+        let passing = self.passing(source.collection(), &ids).await?;
+        let mut passes = ids.iter().map(|id| passing.contains(id));
+
         let mut found = Vec::with_capacity(scans.len());
-        for scan in scans {
-            let mut cursor = source.cursor(scan.range.clone(), scan.reverse);
-            found.push(Box::pin(self.screened_rows(source, &mut cursor, scan.limit)).await?);
+        for ((scan, rest), mut rows) in scans.iter().zip(&mut rests).zip(beginnings) {
+            #[expect(clippy::disallowed_methods, reason = "a cursor continues from here")]
+            rest.advance_over(&rows);
+            rows.retain(|_| passes.next() == Some(true));
+            if rows.len() < scan.limit && !rest.range.is_empty() {
+                let mut cursor = source.cursor(rest.range.clone(), scan.reverse);
+                rows.extend(self.screened_rows(source, &mut cursor, scan.limit - rows.len()).await?);
+            }
+            found.push(rows);
         }
         Ok(found)
     }
