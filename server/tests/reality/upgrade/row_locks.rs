@@ -1,4 +1,4 @@
-//! Row locks and foreign keys of SQL sessions at an upgraded node, beside nodes of a release without row locks.
+//! Row locks and foreign keys of SQL sessions at an upgraded node, beside nodes of an earlier release.
 
 use super::{older_release, restart_with};
 use crate::NODES;
@@ -7,12 +7,19 @@ use crate::harness::{BINARY, run};
 use crate::wire::Client;
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
 use std::time::Duration;
 
 const SCHEMA: &str = "type Topic @collection { id: ID! name: String! @unique views: Int }
     type Reply @collection { id: ID! topic: Topic! @relation }";
 const NEW: usize = 2;
 const OLD: usize = 3;
+
+/// The releases before 0.3.0 have no row locks, and all report the version 0.1.0.
+fn older_release_has_row_locks() -> bool {
+    let version = Command::new(older_release()).arg("--version").output().unwrap().stdout;
+    !version.starts_with(b"vivarium 0.1.0")
+}
 
 #[test]
 #[ignore = "needs an earlier release: make upgrade"]
@@ -43,21 +50,27 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
     cluster.with(OLD, |server| server.data(delete, json!({})));
     session.fails("COMMIT", "40001");
     assert_eq!(session.rows("SELECT 1 FROM topics FOR UPDATE SKIP LOCKED"), "1");
-    session.fails("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT", "0A000");
-    session.run("ROLLBACK; BEGIN; SELECT 1 FROM topics FOR UPDATE; UPDATE topics SET views = 1; COMMIT");
-    session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE; COMMIT; BEGIN; SELECT views FROM topics FOR UPDATE");
     let view = r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 7 }) { __typename } }"#;
-    cluster.with(OLD, |server| server.data(view, json!({})));
-    session.fails("COMMIT", "40001");
+    let assert_lock_holds = |session: &mut Client| {
+        session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT");
+        let update = json!({ "query": view.replace('7', "2") });
+        let answer = post(&cluster.endpoint(OLD).unwrap(), "/graphql", &[], &update, Duration::from_secs(1));
+        assert!(answer.is_err(), "the mutation of an older node has not waited");
+        session.run("COMMIT");
+        cluster.with(OLD, |server| server.data(view, json!({})));
+    };
+    if older_release_has_row_locks() {
+        assert_lock_holds(&mut session);
+    } else {
+        session.fails("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT", "0A000");
+        session.run("ROLLBACK; BEGIN; SELECT 1 FROM topics FOR UPDATE; UPDATE topics SET views = 1; COMMIT");
+        session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE; COMMIT; BEGIN; SELECT views FROM topics FOR UPDATE");
+        cluster.with(OLD, |server| server.data(view, json!({})));
+        session.fails("COMMIT", "40001");
+    }
 
     lead(NEW);
-    session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE");
-    let update =
-        json!({ "query": r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 2 }) { __typename } }"# });
-    let answer = post(&cluster.endpoint(OLD).unwrap(), "/graphql", &[], &update, Duration::from_secs(1));
-    assert!(answer.is_err(), "the mutation of an older node has not waited");
-    session.run("COMMIT");
-    cluster.with(OLD, |server| server.data(view, json!({})));
+    assert_lock_holds(&mut session);
 
     session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE");
     lead(OLD);
