@@ -1,13 +1,17 @@
 //! More nodes than replicas: the guards for the last copy of a shard, and two-phase commits.
 
 use super::fixture::{Cluster, read, soon, until, write};
+use std::time::Duration;
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{CommitOptions, Consistency, Error, LogHolder, Moves, Node, recover};
 use vivarium_storage::engine::{Scan, Shard, ShardSet};
+use vivarium_storage::runtime::timeout;
 use vivarium_storage::{Key, KeyRange, Space};
 
 /// Small, so that the log is purged early.
 const SEGMENT_BYTES: u64 = 64 << 10;
+/// Twice as long as a node waits for a silent replica before it answers a request for a snapshot.
+const SNAPSHOT_ANSWER_TIME: Duration = Duration::from_secs(3);
 const KEYS: usize = 100;
 const HOLDER: LogHolder = LogHolder { database: None, id: 1 };
 
@@ -100,7 +104,9 @@ async fn the_log_keeps_what_the_only_replica_of_a_shard_has_missed() {
     cluster.open(joiner).await;
     outgrow_the_log(&leader).await;
     assert!(leader.status().log_bytes > 16 * SEGMENT_BYTES, "the floor holds the log");
-    assert_eq!(cluster.nodes[&joiner].status().applied_index, 0, "no log begins after what a shard has applied");
+    let installs =
+        until("the joiner installs a snapshot", || async { cluster.nodes[&joiner].status().applied_index > 0 });
+    assert!(timeout(SNAPSHOT_ANSWER_TIME, installs).await.is_err(), "no log begins after what a shard has applied");
     cluster.open(down).await;
     until("the log is purged again", || async { leader.status().log_bytes < 16 * SEGMENT_BYTES }).await;
     cluster.until_votes(joiner).await;
