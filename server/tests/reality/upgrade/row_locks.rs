@@ -51,16 +51,17 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
     session.fails("COMMIT", "40001");
     assert_eq!(session.rows("SELECT 1 FROM topics FOR UPDATE SKIP LOCKED"), "1");
     let view = r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 7 }) { __typename } }"#;
-    let assert_lock_holds = |session: &mut Client| {
-        session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT");
-        let update = json!({ "query": view.replace('7', "2") });
+    let assert_lock_holds = |session: &mut Client, locking: &str| {
+        session.run(locking);
+        let update =
+            json!({ "query": r#"mutation { updateTopic(by: { name: "kept" }, data: { views: 2 }) { __typename } }"# });
         let answer = post(&cluster.endpoint(OLD).unwrap(), "/graphql", &[], &update, Duration::from_secs(1));
         assert!(answer.is_err(), "the mutation of an older node has not waited");
         session.run("COMMIT");
         cluster.with(OLD, |server| server.data(view, json!({})));
     };
     if older_release_has_row_locks() {
-        assert_lock_holds(&mut session);
+        assert_lock_holds(&mut session, "BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT");
     } else {
         session.fails("BEGIN; SELECT 1 FROM topics FOR UPDATE NOWAIT", "0A000");
         session.run("ROLLBACK; BEGIN; SELECT 1 FROM topics FOR UPDATE; UPDATE topics SET views = 1; COMMIT");
@@ -70,7 +71,7 @@ fn a_lock_beside_older_nodes_holds_or_fails() {
     }
 
     lead(NEW);
-    assert_lock_holds(&mut session);
+    assert_lock_holds(&mut session, "BEGIN; SELECT 1 FROM topics FOR UPDATE");
 
     session.run("BEGIN; SELECT 1 FROM topics FOR UPDATE");
     lead(OLD);
