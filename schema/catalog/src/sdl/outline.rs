@@ -3,10 +3,10 @@
 //! Invariant: printing reproduces the parsed text, including comments and spacing, except for the changed parts.
 
 pub use super::shared_item::SharedItem;
+pub use crate::api::literal;
 
 use super::{SchemaError, default, document};
 use crate::Input;
-use crate::api::literal;
 use apollo_compiler::ast;
 use apollo_parser::{Lexer, Token, TokenKind};
 use std::fmt::{self, Display, Write};
