@@ -28,6 +28,12 @@ def test_a_mutation_whose_answers_are_lost_commits_once(db: Vivarium) -> None:
     assert len(set(network.sent("idempotency-key"))) == 1
 
 
+@pytest.mark.parametrize("status", [500, 521, 522, 530])
+def test_any_5xx_of_a_proxy_is_retried(db: Vivarium, status: int) -> None:
+    Faulty(httpx.Response(status, text="<html>")).client(db).graphql(CREATE)
+    assert tags(Faulty(httpx.Response(status, text="<html>")).client(db)) == 1
+
+
 def test_a_write_follows_only_the_redirects_that_keep_its_method(db: Vivarium) -> None:
     headers = {"location": "graphql"}
     network = Faulty(httpx.Response(307, headers=headers), httpx.Response(308, headers=headers))

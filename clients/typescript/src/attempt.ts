@@ -5,7 +5,6 @@ import { TIMER_MS_MAX } from './limits.js';
 import { onAbort, throwIfAborted } from './platform.js';
 import type { Session } from './session.js';
 
-/** 502 comes from a proxy whose node is down. */
 const TRANSIENT_STATUSES = [408, 429, 502, 503, 504];
 
 export class Attempt {
@@ -60,6 +59,11 @@ export class Attempt {
     this.release();
     this.controller.abort();
   }
+}
+
+/** Whether a proxy reports that its node is down. Proxies differ in the status: Cloudflare has 520 to 530. */
+export function isProxyFailure(response: Response, text: string): boolean {
+  return response.status >= 500 && !text.includes('"retryable"');
 }
 
 export function isTransient(status: number, errors: ResponseError[] | undefined): boolean {

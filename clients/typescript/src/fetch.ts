@@ -2,7 +2,7 @@
 // Invariant: all attempts of a write have the same idempotency key, and a write that cannot have one is sent once.
 // A write that may have committed ends in its response, an `OutcomeUnknownError`, or the caller's abort.
 
-import { Attempt, askedDelayMs, isTransient } from './attempt.js';
+import { Attempt, askedDelayMs, isProxyFailure, isTransient } from './attempt.js';
 import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
 import { UPLOAD_BYTES_PER_MS_MIN } from './limits.js';
 import { type Interruption, interruptionOf, refusalOf } from './message.js';
@@ -150,7 +150,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     const outcome = await exchange(attempt, call, headers);
     if (attempt.wasRedirected) doubts.add(firstCredential);
     const answer = outcome instanceof NetworkError ? undefined : outcome;
-    const isOffline = !answer || (answer.response.status >= 500 && !answer.text.includes('"retryable"'));
+    const isOffline = !answer || isProxyFailure(answer.response, answer.text);
     session.setStatus(isOffline ? 'offline' : 'online');
     if (answer && refusesVersion(answer) && headers.has('prefer-version') && !call.init.headers.has('prefer-version')) {
       // The database was restored to an earlier state, so the version would be refused until the next write.
@@ -178,7 +178,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     if (!answer || answer.response.status >= 500 || verdict === 'unknown') session.avoid(attempt.node);
     else if (answer.response.headers.has('vivarium-avoid')) session.spare(attempt.node);
     const waits = ordered !== undefined && isOffline;
-    const isFinal = answer && !waits && !isTransient(answer.response.status, answer.errors);
+    const isFinal = answer && !isOffline && !isTransient(answer.response.status, answer.errors);
     if (answer && (verdict === 'committed' || isFinal)) return answer;
     error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
     const delayMs = session.delayMs(failures, askedDelayMs(answer?.response.headers, answer?.errors));

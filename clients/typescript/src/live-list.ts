@@ -6,6 +6,10 @@ import { liveQuery, type Source } from './live-query.js';
 import { PAGED_FORM } from './paged.js';
 import type { Session } from './session.js';
 
+const STRING_OR_COMMENT = /"""[\s\S]*?"""|"(?:\\.|[^"\\])*"|#.*/g;
+/** A definition of the variable is followed by a colon. */
+const FIELD_WITH_AFTER = /(\w+)(?:\s*:\s*\w+)?\s*\([^()]*\$after\b(?!\s*:)/;
+
 interface Edge {
   cursor: string;
   node: { id: unknown };
@@ -24,6 +28,7 @@ export function liveList(
 ) {
   /** The `first` of a page that has an end. */
   const capacity = Math.max(2 * pageSize, 4);
+  const name = pagedField(JSON.parse(bodyOf({})).query);
   // The last page has one more record than it shows, which tells whether there are more.
   const open = (after?: string, before?: string): Page => {
     const body = bodyOf({ first: before ? capacity : pageSize + 1, after, before });
@@ -56,7 +61,7 @@ export function liveList(
   let lastShown: unknown;
   const update = () => {
     const snapshots = pages.map(([, , query]) => query.snapshot);
-    const all = snapshots.map(snapshot => edgesOf(snapshot.value));
+    const all = snapshots.map(snapshot => edgesOf(snapshot.value, name));
     const error = snapshots.find(snapshot => snapshot.error)?.error;
     list.snapshot = { ...list.snapshot, error };
     if (!all.every(areEdges)) {
@@ -99,12 +104,19 @@ function areEdges(edges: Edge[] | undefined): edges is Edge[] {
   return edges?.every(edge => edge?.cursor && edge.node?.id) ?? false;
 }
 
-/** The edges of the first connection outside of lists. It has none if a record above it is null. */
-function edgesOf(value: unknown): Edge[] | undefined {
+/** The alias, or else the name, of the field that takes `$after`. */
+function pagedField(query: string): string | undefined {
+  return FIELD_WITH_AFTER.exec(query.replace(STRING_OR_COMMENT, ' '))?.[1];
+}
+
+/** The edges of the connection `name`, outside of lists. It has none if a record above it is null. */
+function edgesOf(value: unknown, name: string | undefined): Edge[] | undefined {
   if (value === null) return [];
   if (typeof value !== 'object' || Array.isArray(value)) return undefined;
-  const { edges } = value as { edges?: unknown };
-  if (Array.isArray(edges)) return edges;
-  const found = Object.values(value).map(edgesOf);
-  return found.find(edges => edges?.length) ?? found.find(edges => edges);
+  const found = Object.entries(value).map(([key, member]): Edge[] | undefined =>
+    key === name && Array.isArray(member?.edges) ? member.edges : edgesOf(member, name),
+  );
+  // Two records may each have a connection of that name.
+  const filled = found.filter(edges => edges?.length);
+  return filled.find(areEdges) ?? filled[0] ?? found.find(edges => edges);
 }

@@ -60,17 +60,21 @@ export interface ListResult<Node> {
   hasMore: boolean;
 }
 
-/** The type of the nodes of the connection in a result. */
-export type NodeOf<Data> = unknown extends Data
+/** The type of the nodes of the connection in a result. Among several, those count whose edges have a cursor. */
+export type NodeOf<Data> = [NodesUnder<Data, { cursor: unknown }>] extends [never]
+  ? NodesUnder<Data, unknown>
+  : NodesUnder<Data, { cursor: unknown }>;
+
+type NodesUnder<Data, Wanted> = unknown extends Data
   ? unknown
   : Data extends { edges: readonly (infer Edge)[] }
-    ? Edge extends { node: infer Node }
+    ? Edge extends Wanted & { node: infer Node }
       ? Node
       : never
     : Data extends readonly unknown[]
       ? never
       : Data extends object
-        ? { [Key in keyof Data]-?: NodeOf<Data[Key]> }[keyof Data]
+        ? { [Key in keyof Data]-?: NodesUnder<Data[Key], Wanted> }[keyof Data]
         : never;
 
 export type ListVariables<Variables> = Omit<Variables, 'first' | 'after' | 'before'>;

@@ -1,6 +1,6 @@
 // What a connection of a subscription yields and returns, on either transport.
 
-import { askedDelayMs, isTransient } from './attempt.js';
+import { askedDelayMs, isProxyFailure, isTransient } from './attempt.js';
 import { errorOf, type NetworkError, type ResponseError, type Result, VivariumError } from './errors.js';
 
 export interface Message<Data> {
@@ -38,5 +38,7 @@ export function interruptionOf(error: VivariumError | NetworkError, response?: R
 }
 
 export function refusalOf(response: Response, text: string): Interruption {
-  return interruptionOf(errorOf(response, text), response);
+  const interruption = interruptionOf(errorOf(response, text), response);
+  interruption.isTransient ||= isProxyFailure(response, text);
+  return interruption;
 }

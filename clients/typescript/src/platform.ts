@@ -42,8 +42,10 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   return value as T;
 }
 
+type PageEvent = 'online' | 'offline' | 'storage' | 'beforeunload';
+
 /** Listens to an event of a page or a worker, if this is one. Returns a function that ends this. */
-export function listen(type: 'online' | 'offline' | 'storage', listener: () => void): () => void {
+export function listen(type: PageEvent, listener: (event: Event) => void): () => void {
   globalThis.addEventListener?.(type, listener);
   return () => globalThis.removeEventListener?.(type, listener);
 }

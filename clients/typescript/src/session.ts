@@ -190,7 +190,8 @@ export class Session {
   /** Waits before a retry. An abort, another session or the network's return ends the wait early. */
   async pause(delayMs: number, signal?: AbortSignal, error?: Error): Promise<void> {
     if (error) this.options.onRetry?.(error, delayMs);
-    const [ended, end] = deferred();
+    const [ended, resolve] = deferred();
+    const end = () => resolve();
     const timer = setTimeout(end, delayMs);
     const releases = [onAbort(signal, end), this.account.watch(end)];
     // A server that has asked for a delay gets it.

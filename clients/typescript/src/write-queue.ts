@@ -2,6 +2,7 @@
 // Invariant: a write moves ahead only while the first waits for its token, and only if a call of `token` that may have made
 // it is still running although the write's own, later call has ended.
 
+import { listen } from './platform.js';
 import type { Token } from './session.js';
 
 /** By then a call of `token` that later ones have overtaken is taken to await a write, and not to be slow. */
@@ -26,6 +27,8 @@ export interface Place {
   causes: TokenCall[];
   /** The function `token` has called it before its first `await`. */
   isInside: boolean;
+  /** Ends the warning before the page closes. */
+  release(): void;
 }
 
 export class WriteQueue {
@@ -54,12 +57,15 @@ export class WriteQueue {
   join(): Place {
     const during = [...this.calls];
     const causes = during.filter(call => !call.hasReturned || call.mayResume);
-    const place = { during, causes, isInside: during.some(call => !call.hasReturned) };
+    // A listener that stayed would keep the page out of Firefox's back/forward cache.
+    const release = listen('beforeunload', event => event.preventDefault());
+    const place = { during, causes, isInside: during.some(call => !call.hasReturned), release };
     this.places.push(place);
     return place;
   }
 
   leave(place: Place): void {
+    place.release();
     for (const call of place.causes) call.hasWritten ||= this.calls.has(call);
     this.places = this.places.filter(other => other !== place);
     this.advance();

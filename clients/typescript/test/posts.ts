@@ -97,7 +97,9 @@ Object.assign(globalThis, {
   removeEventListener: page.removeEventListener.bind(page),
 });
 
-export const dispatch = (type: 'storage' | 'online' | 'offline') => page.dispatchEvent(new Event(type));
+/** Returns false if a listener has called `preventDefault`. */
+export const dispatch = (type: 'storage' | 'online' | 'offline' | 'beforeunload') =>
+  page.dispatchEvent(new Event(type, { cancelable: true }));
 
 /** A `fetch` whose requests fail while it is offline, and whose responses can be held back. */
 export class Network {

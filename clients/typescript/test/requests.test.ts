@@ -35,6 +35,36 @@ test('a mutation whose answers are lost, cut off and stalled commits once', asyn
   assert.equal(later.at(-1), undefined, 'a query needs no key');
 });
 
+for (const status of [500, 521, 522, 530]) {
+  test(`a query, a mutation and a subscription outlast the ${status} of a proxy`, async t => {
+    const proxy = await FaultyProxy.start(t, server);
+    const db = connect({ url: proxy.url });
+    const text = `status ${status}`;
+    proxy.faults.push({ status });
+    await db.request(Create, { text });
+    proxy.faults.push({ status });
+    assert.equal((await db.request(Count, { text })).notes.totalCount, 1);
+    proxy.faults.push({ status });
+    for await (const _ of db.subscribe('subscription { notes { totalCount } }')) break;
+    assert.equal(proxy.requests.length, 6);
+  });
+}
+
+test('a read draws no random number and reads no date, which Next.js forbids while it prerenders', async t => {
+  const watched = [t.mock.method(crypto, 'getRandomValues'), t.mock.method(Math, 'random'), t.mock.method(Date, 'now')];
+  const used: number[] = [];
+  const fetch = async () => {
+    used.push(...watched.map(({ mock }) => mock.callCount()));
+    return Response.json({ data: {} });
+  };
+  const db = connect({ url: server.origin, fetch });
+  const variables = { ratio: 0.1 + 0.2 };
+  db.live('subscription ($ratio: Float) { a }', variables).get();
+  db.liveList('subscription { a(first: $first, after: $after, before: $before) }', variables).get();
+  await db.request('query ($ratio: Float) { a }', variables);
+  assert.deepEqual(used, [0, 0, 0]);
+});
+
 test('a write follows the redirects that keep its method, and no other', async t => {
   const [proxy, other] = [await FaultyProxy.start(t, server), await FaultyProxy.start(t, server)];
   const db = connect({ url: proxy.url });

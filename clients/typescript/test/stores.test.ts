@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import type { LiveState } from '@vivarium-db/client';
+import type { Document, LiveState } from '@vivarium-db/client';
 import { WebSocket } from 'ws';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { Network, Paged, type Post, Posts, record, Send, startChat, texts } from './posts.js';
@@ -82,6 +82,22 @@ test('a list loses no record between its pages', async t => {
   list.get().loadMore();
   await reaches(({ nodes, hasMore }) => texts(nodes).join('') === '987654321' && !hasMore);
   for (const { nodes } of states) assert.ok('987654321'.includes(texts(nodes).join('')), texts(nodes).join(''));
+});
+
+test('a list shows the connection that takes its cursors, among several', async () => {
+  type Two = { other: { edges: { node: { rank: number } }[] }; own: { edges: { cursor: string; node: Post }[] } };
+  const Both: Document<Two, { room: string }> =
+    `subscription Both($room: String!, $first: Int, $after: String, $before: String) {
+      other: posts(where: { room: { eq: "other" } }, first: 5) { edges { cursor node { id rank } } } # not ($after)
+      own: posts(where: { room: { eq: $room }, text: { ne: ":)" } }, first: $first, after: $after, before: $before) {
+        edges { cursor node { id text } }
+      }
+    }`;
+  const db = open();
+  await db.request(Send, { room: 'other', text: 'other' });
+  await db.request(Send, { room: 'own', text: 'own' });
+  assert.deepEqual(texts((await db.liveList(Both, { room: 'own' }).first()).nodes), ['own']);
+  assert.deepEqual((await db.liveList(Both, { room: 'empty' }).first()).nodes, []);
 });
 
 test('a list loads a further record while its pages are rearranged', async t => {

@@ -37,6 +37,17 @@ test('in a browser, autosaves wait out a time offline and commit in order', asyn
   await reaches(state => state.status === 'online' && state.pendingWrites === 0);
 });
 
+test('a page warns before it closes while a write waits, and only then', async () => {
+  const { network, db } = offline();
+  const warns = () => !dispatch('beforeunload');
+  assert.equal(warns(), false);
+  const write = db.request(Send, { room: 'closing', text: 'a' });
+  assert.equal(warns(), true);
+  network.isOnline = true;
+  await write;
+  assert.equal(warns(), false);
+});
+
 test('in a page, an empty URL is that of the page', () => {
   assert.equal(browser.connect({ url: '' }).url, `${server.origin}/app`);
 });

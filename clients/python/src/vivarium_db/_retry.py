@@ -17,7 +17,6 @@ from .errors import BadUserInputError, NetworkError, OutcomeUnknownError, Respon
 Failure = ResponseError | NetworkError
 
 TRANSIENT_STATUSES = (408, 429, 502, 503, 504)
-"""502 comes from a proxy whose node is down."""
 TRANSACTION_CODES = (
     "AFFECTED_LIMIT_EXCEEDED",
     "CHECK_VIOLATION",
@@ -99,6 +98,8 @@ class Retry:
         if _may_have_committed(self._call, error):
             self._in_doubt.add(credential)
         is_transient = status is None or status in TRANSIENT_STATUSES or _is_retryable(error)
+        # Proxies differ in the status with which they report that a node is down: Cloudflare has 520 to 530.
+        is_transient |= is_foreign and status is not None and status >= 500
         # A proxy may respond with any status while the node of a running subscription restarts.
         is_transient |= is_foreign and not self._is_bounded
         delay = _asked_delay(error, response) + self._backoff()
