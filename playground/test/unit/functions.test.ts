@@ -44,7 +44,7 @@ test('every way to call an export is found', () => {
     { run: 'sendMail', kind: 'mail', collection: 'User' },
     { run: 'audit', kind: 'trigger', collection: 'Order', on: ['CREATED', 'UPDATED', 'DELETED'] },
     { run: 'notify', kind: 'trigger', collection: 'Order', on: ['CREATED'] },
-    { run: 'paid', kind: 'hook', name: 'pay', secret: 'key' },
+    { run: 'paid', kind: 'hook', name: 'pay', methods: ['POST'], secret: 'key' },
     { run: 'audit', kind: 'schedule', every: 'P1D', offset: 'PT3H' },
     { run: 'bill', kind: 'schedule', cron: '0 3 1 * *', timeZone: 'Europe/Berlin' },
   ]);
@@ -55,6 +55,11 @@ test('an action is found with its roles', () => {
   expect(attachmentsOf(acting)).toEqual([
     { run: 'pay', kind: 'mutation', signature: ': String!', roles: ['user'], isAction: true },
   ]);
+});
+
+test('a hook is found with its methods', () => {
+  const hooked = outlineOf('extend schema @hook(name: "feed", run: "feed", secret: "key", methods: [GET])') as Outline;
+  expect(attachmentsOf(hooked)).toEqual([{ run: 'feed', kind: 'hook', name: 'feed', methods: ['GET'], secret: 'key' }]);
 });
 
 test('root types and inputs hold no data', () => {

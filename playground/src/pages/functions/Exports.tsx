@@ -81,7 +81,7 @@ function Attached({ attachment: one }: { attachment: Attachment }) {
         </>
       );
     case 'hook':
-      return <Hook name={one.name} secret={one.secret} />;
+      return <Hook name={one.name} methods={one.methods} secret={one.secret} />;
     case 'schedule':
       if ('cron' in one)
         return (
@@ -125,12 +125,14 @@ function TryButton({ operation, name }: { operation: 'query' | 'mutation'; name:
   );
 }
 
-function Hook({ name, secret }: { name: string; secret?: string }) {
+function Hook({ name, methods, secret }: { name: string; methods: string[]; secret?: string }) {
   const url = urlOf(`/hooks/${encodeURIComponent(name)}`);
   const copy = async () => toast((await copyText(url)) ? 'URL copied.' : 'Could not copy. Select the text.');
   return (
     <>
-      <code class="functions-signature">POST {url}</code>
+      <code class="functions-signature">
+        {methods.join(', ')} {url}
+      </code>
       {secret && (
         <>
           <span class="muted">secret</span> {secret}{' '}

@@ -8,7 +8,7 @@ import { directiveOf, type Outline, ROOTS, wordOf, wordsOf } from '../schema/out
 export type Attachment = { run: string } & (
   | { kind: 'query' | 'mutation'; signature: string; roles: string[]; isAction?: true }
   | { kind: 'trigger'; collection: string; on: string[] }
-  | { kind: 'hook'; name: string; secret?: string }
+  | { kind: 'hook'; name: string; methods: string[]; secret?: string }
   | { kind: 'schedule'; every: string; offset?: string }
   | { kind: 'schedule'; cron: string; timeZone: string }
   | { kind: 'mail'; collection: string }
@@ -54,8 +54,11 @@ function ofSchema({ definitions }: Outline): Attachment[] {
     .flatMap(node => (node.kind === Kind.SCHEMA_EXTENSION ? (node.directives ?? []) : []))
     .flatMap((one): Attachment[] => {
       const run = word(one, 'run') ?? '';
-      if (one.name.value === 'hook')
-        return [{ run, kind: 'hook', name: word(one, 'name') ?? '', secret: word(one, 'secret') }];
+      if (one.name.value === 'hook') {
+        const declared = wordsOf(one, 'methods');
+        const methods = declared.length ? declared : ['POST'];
+        return [{ run, kind: 'hook', name: word(one, 'name') ?? '', methods, secret: word(one, 'secret') }];
+      }
       const cron = word(one, 'cron');
       if (one.name.value === 'schedule' && cron)
         return [{ run, kind: 'schedule', cron, timeZone: word(one, 'timeZone') ?? 'UTC' }];
