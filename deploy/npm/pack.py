@@ -128,10 +128,14 @@ def stage_creator(package: Path, binary: Path, version: str) -> None:
     template = package / "template"
     subprocess.run([binary, "init", template], capture_output=True, check=True)
     (template / ".gitignore").rename(template / "gitignore")
+    for name in ["client", "cli"]:
+        shutil.rmtree(template / "vivarium" / name)
+    settings = template / "pnpm-workspace.yaml"
+    without_link = re.sub(r"(#.*\n)*overrides:\n( .*\n)+", "", settings.read_text(encoding="utf-8"))
+    settings.write_text(without_link, encoding="utf-8")
     for kind in ["dependencies", "devDependencies"]:
         wanted = manifest_of(template)[kind]
         for name in [name for name, source in wanted.items() if source.startswith("file:")]:
-            shutil.rmtree(template / wanted[name].removeprefix("file:"))
             wanted[name] = version
         update_manifest(template, **{kind: wanted})
 

@@ -1,15 +1,12 @@
 #!/usr/bin/env node
 // Runs the binary of this platform's package, and passes on its signals and its exit code.
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { constants } from 'node:os';
 import { join } from 'node:path';
-import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
-
-const PARENT_POLL_MS = 200;
+import { run } from './run.js';
 
 const require = createRequire(import.meta.url);
 /** @type {{ name: string, optionalDependencies: Record<string, string> }} */
@@ -67,20 +64,4 @@ function requireSimulator(binary) {
 const binary = findBinary();
 const words = process.argv.slice(2);
 if (words[0] === 'sim') requireSimulator(binary);
-const isDev = words[0] === 'dev';
-// With this, `vivarium dev` ends even if this process is killed.
-const env = isDev ? { ...process.env, VIVARIUM_PARENT: String(process.pid) } : process.env;
-const child = spawn(binary, words, { stdio: 'inherit', env });
-
-// A terminal sends Ctrl-C to the binary too, and all commands but `dev` take a second one as the order to stop at once.
-const passesInterrupt = isDev || ![0, 1, 2].some(isatty);
-process.on('SIGINT', () => passesInterrupt && child.kill('SIGINT'));
-process.on('SIGTERM', () => child.kill('SIGTERM'));
-process.on('SIGHUP', () => child.kill('SIGHUP'));
-// A package manager passes a signal only to its script's shell, which ends without passing it on.
-if (isDev && process.env.npm_lifecycle_event) {
-  const shell = process.ppid;
-  setInterval(() => process.ppid !== shell && child.kill('SIGTERM'), PARENT_POLL_MS);
-}
-child.on('error', error => fail(`Cannot run ${binary}: ${error.message}. Delete node_modules, and install again.`));
-child.on('exit', (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));
+run(binary, words, error => fail(`Cannot run ${binary}: ${error.message}. Delete node_modules, and install again.`));

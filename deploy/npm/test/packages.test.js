@@ -143,6 +143,8 @@ test('the app has the published packages in place of its own, and the manual', (
   const manifest = JSON.parse(read('package.json'));
   assert.equal(manifest.name, 'app');
   assert.doesNotMatch(read('package.json'), /file:/);
+  assert.doesNotMatch(read('pnpm-workspace.yaml'), /link:/);
+  assert.match(read('.yarnrc.yml'), /nodeLinker/);
   assert.match(read('.gitignore'), /node_modules/);
   assert.deepEqual(['AGENTS.md', 'vivarium/client', 'vivarium/cli'].map(inApp).map(existsSync), [true, false, false]);
   assert.match(read('node_modules/@vivarium-db/cli/docs/llms.txt'), /\]\(guide\/schema\.md\): /);

@@ -16,4 +16,6 @@ node_modules/.bin/biome check --error-on-warnings .
 # The template has no configuration of its own, and takes the client's.
 (cd ../../template/app && ../../tests/template/node_modules/.bin/biome check --error-on-warnings \
     --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)
-node --test --test-reporter spec app.test.js
+tools=$PWD
+(cd ../../template/cli/launcher && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
+node --test --test-reporter spec launcher.test.js app.test.js

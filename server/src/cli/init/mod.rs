@@ -2,12 +2,14 @@
 //!
 //! Invariant: no file of the user is replaced. Only the two packages that an earlier `init` has written are.
 
+mod package_manager;
 mod packages;
 mod template;
 
 use crate::project;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
+use package_manager::PackageManager;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -44,7 +46,8 @@ fn create_app(root: &Path) -> Result<String, CliError> {
     write_missing(&root.join(project::FOLDER), template::DATABASE)?;
     write_missing(root, template::APP)?;
     Ok(format!(
-        "The app is in {}. Start it, with Node 20.19 or later:\n\n{}    npm install\n    npm run dev\n",
+        "The app is in {}. Start it, with Node 20.19 or later:\n\n{}    npm install\n    npm run dev\n\n\
+         You can use pnpm or yarn in place of npm.\n",
         root.display(),
         change_to(root)
     ))
@@ -57,21 +60,23 @@ fn add_to_app(root: &Path) -> Result<String, CliError> {
     if !folder.join(project::SCHEMA).exists() {
         write_missing(&folder, template::DATABASE)?;
     }
+    let manager = PackageManager::of(root);
     if had_client {
         return Ok(format!(
             "The app now has the client of Vivarium {}, and runs this binary. Update its lock file:\n\n{}    \
-             npm install\n",
+             {} install\n",
             env!("CARGO_PKG_VERSION"),
-            change_to(root)
+            change_to(root),
+            manager.name()
         ));
     }
     Ok(format!(
         "The app now has the client in {}, beside its schema. Install it, and start the database with your app:\n\n{}    \
-         npm install ./vivarium/client gql.tada\n    npm install --save-dev ./vivarium/cli esbuild\n    \
-         npx vivarium dev -- npm run dev\n\n\
+         {}\n\n\
          vivarium/.dev/ will hold the data and an admin key. Do not let your development server serve that folder.\n",
         folder.display(),
-        change_to(root)
+        change_to(root),
+        manager.first_commands().join("\n    ")
     ))
 }
 

@@ -16,7 +16,7 @@ const COMMAND: &str = "cli";
 /// The manifest of each package has these words.
 const MARK: &str = "Written by `vivarium init`";
 /// The client's sources are checked where they are developed. An app's own compiler options must not apply to them.
-const SOURCE_HEADER: &str = "// @ts-nocheck\n/* eslint-disable */\n";
+const SOURCE_HEADER: &str = "/* eslint-disable */\n// @ts-nocheck\n";
 
 /// Whether the app has the client already.
 pub fn has_client(root: &Path) -> bool {
@@ -67,9 +67,10 @@ fn renew_client(folder: &Path) -> Result<(), CliError> {
 
 fn renew_command(folder: &Path) -> Result<(), CliError> {
     write_versioned(folder, template::COMMAND)?;
-    let script = folder.join("vivarium.sh");
-    let executable = Permissions::from_mode(0o755);
-    fs::set_permissions(&script, executable).map_err(|error| CliError::file("write", &script, &error))?;
+    for script in ["vivarium.sh", "launcher/vivarium.js"].map(|name| folder.join(name)) {
+        let executable = Permissions::from_mode(0o755);
+        fs::set_permissions(&script, executable).map_err(|error| CliError::file("write", &script, &error))?;
+    }
     let link = folder.join("binary");
     let linked = std::env::current_exe().and_then(fs::canonicalize).and_then(|binary| {
         unless_missing(fs::remove_file(&link))?;

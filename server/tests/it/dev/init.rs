@@ -58,6 +58,26 @@ fn an_existing_app_gets_only_the_folder_vivarium() {
 }
 
 #[test]
+fn the_printed_commands_are_those_of_the_apps_package_manager() {
+    let cases = [
+        ("app/package.json", r#"{ "packageManager": "pnpm@10.0.0" }"#, "pnpm"),
+        ("app/yarn.lock", "", "yarn"),
+        ("app/package-lock.json", "", "npm"),
+        ("pnpm-lock.yaml", "", "pnpm"),
+    ];
+    for (file, text, manager) in cases {
+        let project = empty();
+        fs::create_dir(project.dir.path("app")).unwrap();
+        project.dir.write("app/package.json", "{}");
+        project.dir.write(file, text);
+        let added = project.run(0, &["init", "app"]);
+        assert!(added.contains(&format!(" dev -- {manager} run dev\n")), "{file}: {added}");
+        let renewed = project.run(0, &["init", "app"]);
+        assert!(renewed.contains(&format!("    {manager} install\n")), "{file}: {renewed}");
+    }
+}
+
+#[test]
 fn a_second_init_renews_the_client_and_nothing_else() {
     let project = empty();
     project.run(0, &["init", "."]);
@@ -100,8 +120,16 @@ fn the_apps_command_is_the_binary_that_made_it_or_else_that_of_the_path() {
         std::os::unix::fs::symlink(Path::new("/usr/bin").join(name), tools.join(name)).unwrap();
     }
     let path = std::env::join_paths([script.parent().unwrap(), &tools]).unwrap();
-    let version = || -> Output { Command::new(&script).arg("--version").env("PATH", &path).output().unwrap() };
+    let root = project.dir.path("");
+    let version =
+        || -> Output { Command::new(&script).arg("--version").current_dir(&root).env("PATH", &path).output().unwrap() };
     assert!(version().stdout.starts_with(b"vivarium "));
+    // As pnpm copies it, without the link.
+    let copy = project.dir.path("node_modules/vivarium.sh");
+    fs::copy(&script, &copy).unwrap();
+    let mut in_subfolder = Command::new("/bin/sh");
+    in_subfolder.arg(copy).arg("--version").current_dir(project.dir.path("src")).env("PATH", &path);
+    assert!(in_subfolder.output().unwrap().stdout.starts_with(b"vivarium "));
     fs::rename(project.dir.path("vivarium/cli/binary"), tools.join("vivarium")).unwrap();
     assert!(version().stdout.starts_with(b"vivarium "));
     fs::remove_file(tools.join("vivarium")).unwrap();

@@ -1,0 +1,1 @@
+../../../server/template/cli/launcher/run.js
