@@ -133,6 +133,9 @@ def stage_creator(package: Path, binary: Path, version: str) -> None:
     settings = template / "pnpm-workspace.yaml"
     without_link = re.sub(r"(#.*\n)*overrides:\n( .*\n)+", "", settings.read_text(encoding="utf-8"))
     settings.write_text(without_link, encoding="utf-8")
+    resolutions = manifest_of(template)["resolutions"]
+    del resolutions["@vivarium-db/client"]
+    update_manifest(template, resolutions=resolutions)
     for kind in ["dependencies", "devDependencies"]:
         wanted = manifest_of(template)[kind]
         for name in [name for name, source in wanted.items() if source.startswith("file:")]:

@@ -142,7 +142,7 @@ test('the types cover scalars, enums, unions, interfaces and inputs', async () =
 test('the app has the published packages in place of its own, and the manual', () => {
   const manifest = JSON.parse(read('package.json'));
   assert.equal(manifest.name, 'app');
-  assert.doesNotMatch(read('package.json'), /file:/);
+  assert.doesNotMatch(read('package.json'), /file:|link:/);
   assert.doesNotMatch(read('pnpm-workspace.yaml'), /link:/);
   assert.match(read('.yarnrc.yml'), /nodeLinker/);
   assert.match(read('.gitignore'), /node_modules/);

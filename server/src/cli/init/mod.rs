@@ -63,11 +63,10 @@ fn add_to_app(root: &Path) -> Result<String, CliError> {
     let manager = PackageManager::of(root);
     if had_client {
         return Ok(format!(
-            "The app now has the client of Vivarium {}, and runs this binary. Update its lock file:\n\n{}    \
-             {} install\n",
+            "The app now has the client of Vivarium {}, and runs this binary. Update its lock file:\n\n{}    {}\n",
             env!("CARGO_PKG_VERSION"),
             change_to(root),
-            manager.name()
+            manager.renewal_command()
         ));
     }
     Ok(format!(

@@ -22,15 +22,6 @@ impl PackageManager {
         found.unwrap_or(PackageManager::Npm)
     }
 
-    /// The name of its program.
-    pub fn name(self) -> &'static str {
-        match self {
-            PackageManager::Npm => "npm",
-            PackageManager::Pnpm => "pnpm",
-            PackageManager::Yarn => "yarn",
-        }
-    }
-
     /// The commands that add Vivarium's packages to an app, and start it.
     ///
     /// Each links the client, because frameworks do not compile TypeScript that was copied into `node_modules`.
@@ -52,6 +43,24 @@ impl PackageManager {
                 "yarn add --dev @vivarium-db/cli@file:vivarium/cli/launcher esbuild",
                 "yarn vivarium dev -- yarn run dev",
             ],
+        }
+    }
+
+    /// The command that installs Vivarium's packages after `vivarium init` has replaced them.
+    pub fn renewal_command(self) -> &'static str {
+        match self {
+            PackageManager::Npm => "npm install",
+            PackageManager::Pnpm => "pnpm install",
+            // Yarn 1 would keep its copies of the earlier packages.
+            PackageManager::Yarn => "rm -rf node_modules && yarn install",
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            PackageManager::Npm => "npm",
+            PackageManager::Pnpm => "pnpm",
+            PackageManager::Yarn => "yarn",
         }
     }
 

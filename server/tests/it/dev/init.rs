@@ -73,7 +73,7 @@ fn the_printed_commands_are_those_of_the_apps_package_manager() {
         let added = project.run(0, &["init", "app"]);
         assert!(added.contains(&format!(" dev -- {manager} run dev\n")), "{file}: {added}");
         let renewed = project.run(0, &["init", "app"]);
-        assert!(renewed.contains(&format!("    {manager} install\n")), "{file}: {renewed}");
+        assert!(renewed.contains(&format!(" {manager} install\n")), "{file}: {renewed}");
     }
 }
 
