@@ -27,7 +27,7 @@ pub use http::handlers::{
     AdminError, AdminHandler, AdminOperation, AdminResponse, Handlers, Upload, UploadHandler, UploadReject,
     UploadSummary,
 };
-pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, serve};
+pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, keep_alive, serve};
 pub use metrics::{Metrics, OwnBackupStatus};
 pub use query_stats::{OperationStats, QueryStats};
 pub use running::{Description, Protocol, RunningOperations, SessionDescription, SqlSessions};

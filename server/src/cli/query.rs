@@ -79,10 +79,10 @@ impl Query {
         let body = json!({ "query": query, "variables": variables, "operationName": self.operation_name }).to_string();
         let client = self.server.client()?.with_view_as(self.view_as);
         let answer = client.graphql(body.as_bytes(), None)?;
-        let read: Response = serde_json::from_slice(&answer.body).map_err(|_| {
-            let message = format!("{} did not return a GraphQL response (status {}).", client.url(), answer.status);
-            CliError::new(Exit::Unreachable, message)
-        })?;
+        // A proxy's error may be JSON too.
+        let read = serde_json::from_slice::<Response>(&answer.body).ok();
+        let read = read.filter(|read| read.data.is_some() || !read.errors.is_empty());
+        let read = read.ok_or_else(|| client.not_vivarium(answer.status))?;
         if self.json {
             output::data(&output::escape_controls(&String::from_utf8_lossy(&answer.body)))?;
         } else if let Some(data) = &read.data {

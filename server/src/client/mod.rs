@@ -2,6 +2,7 @@
 
 mod backup;
 mod credential;
+mod kept_alive;
 mod restore;
 mod subscription;
 mod target;
@@ -22,7 +23,7 @@ use target::Target;
 use tokio_rustls::rustls;
 use ureq::RequestBuilder;
 use ureq::config::IpFamily;
-use vivarium_http::{admin_key, https};
+use vivarium_http::{admin_key, https, keep_alive};
 use vivarium_schema::auth::invalid_token;
 use vivarium_storage::runtime::mutant;
 
@@ -40,6 +41,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Enough for an export page of 1,000 large records.
 const ANSWER_BYTES_MAX: u64 = 1 << 30;
+
+/// The advice after a lost response, unless the command has better.
+const MAY_HAVE_TAKEN_EFFECT: &str = "The request may have taken effect.";
 
 /// A server, by its URL. Cheap to clone; clones share connections.
 #[derive(Clone)]
@@ -206,7 +210,7 @@ impl Client {
     /// # Errors
     /// When the server is unreachable or returns an error.
     pub fn admin<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, CliError> {
-        self.ask((query, variables), Some(ANSWER_MAX), "The request may have taken effect.")
+        self.ask((query, variables), Some(ANSWER_MAX), MAY_HAVE_TAKEN_EFFECT)
     }
 
     /// As [`Client::admin`], returning the value of the operation's only root field.
@@ -266,12 +270,12 @@ impl Client {
     /// The status and the JSON of `data`. Not generic, so that it is compiled once.
     fn admin_data(&self, body: &[u8], answer_max: Option<Duration>, advice: &str) -> Result<(u16, String), CliError> {
         let answer = self.send("/admin/graphql", body, None, answer_max).map_err(|error| self.lost(&error, advice))?;
-        let decoded: AdminResponse<'_> =
-            serde_json::from_slice(&answer.body).map_err(|_| self.not_vivarium(answer.status))?;
+        let not_ours = || self.foreign_answer(answer.status, advice);
+        let decoded: AdminResponse<'_> = serde_json::from_slice(&answer.body).map_err(|_| not_ours())?;
         if let Some(error) = decoded.errors.first() {
             return Err(self.refused(error));
         }
-        let data = decoded.data.ok_or_else(|| self.not_vivarium(answer.status))?;
+        let data = decoded.data.ok_or_else(not_ours)?;
         Ok((answer.status, data.get().to_owned()))
     }
 
@@ -406,7 +410,7 @@ impl Client {
 
     fn post(&self, path: &str, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, CliError> {
         self.send(path, body, idempotency_key, Some(ANSWER_MAX))
-            .map_err(|error| self.lost(&error, "The request may have taken effect."))
+            .map_err(|error| self.lost(&error, MAY_HAVE_TAKEN_EFFECT))
     }
 
     fn send(
@@ -420,7 +424,8 @@ impl Client {
         let request = request.config().timeout_global(answer_max).build();
         let mut request = request
             .content_type("application/json")
-            .header("accept", "application/graphql-response+json, application/json;q=0.9");
+            .header("accept", "application/graphql-response+json, application/json;q=0.9")
+            .header("prefer", keep_alive::PREFERENCE);
         if let Some(key) = idempotency_key {
             request = request.header("idempotency-key", key);
         }
@@ -428,6 +433,9 @@ impl Client {
         let retry_after = response.headers().get("retry-after").and_then(|value| value.to_str().ok()?.parse().ok());
         let status = response.status().as_u16();
         let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
+        if response.body().mime_type() == Some(keep_alive::MEDIA_TYPE) {
+            return Ok(kept_alive::unwrap(body)?);
+        }
         Ok(Response { status, retry_after, body })
     }
 
@@ -487,8 +495,17 @@ impl Client {
 
     /// The failure for a response that is not ours.
     pub fn not_vivarium(&self, status: u16) -> CliError {
-        let message =
-            format!("{} returned status {status} and does not look like a Vivarium server.", self.target.base);
+        self.foreign_answer(status, MAY_HAVE_TAKEN_EFFECT)
+    }
+
+    /// As [`Client::not_vivarium`]. A proxy's error is a lost connection, and gets the `advice` for one.
+    fn foreign_answer(&self, status: u16, advice: &str) -> CliError {
+        let url = &self.target.base;
+        let message = if status >= 500 {
+            format!("A proxy at {url} answered with status {status}: the server behind it is down or slow. {advice}")
+        } else {
+            format!("{url} returned status {status} and does not look like a Vivarium server.")
+        };
         CliError::new(Exit::Unreachable, message)
     }
 }

@@ -40,6 +40,6 @@ impl Client {
         }
         let errors = serde_json::from_slice::<AdminResponse<'_>>(&answer.body).map(|refusal| refusal.errors);
         let refusal = errors.unwrap_or_default().first().map(|error| self.refused(error));
-        Err(refusal.unwrap_or_else(|| self.not_vivarium(answer.status)))
+        Err(refusal.unwrap_or_else(|| self.foreign_answer(answer.status, advice)))
     }
 }

@@ -420,3 +420,18 @@ fn the_control_characters_of_a_stored_text_are_printed_escaped() {
     }
     assert_eq!(serde_json::from_str::<Value>(&pretty).unwrap()["createNote"]["note"]["text"], text);
 }
+
+#[test]
+fn the_error_of_a_proxy_gets_the_advice_for_a_lost_connection() {
+    let test_dir = TestDir::new();
+    let schema = test_dir.write("schema.graphql", crate::harness::NOTES);
+    for page in ["<html>Gateway Time-out</html>", r#"{"message":"Endpoint request timed out"}"#] {
+        let proxy = crate::harness::provider::serve(move |stream| {
+            crate::harness::provider::Received::read(stream)?.try_answer("504 Gateway Time-out", page)
+        });
+        let words = fail(3, &["query", "--url", &proxy, "mutation { a }"]);
+        assert!(words.contains("status 504") && words.contains("may have taken effect"), "{words}");
+        let words = fail(3, &["schema", "apply", "--url", &proxy, &schema]);
+        assert!(words.contains("status 504") && words.contains("again"), "{words}");
+    }
+}

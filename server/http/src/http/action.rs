@@ -79,8 +79,13 @@ pub fn run<'a>(
 
 /// Whether a request has `Prefer: respond-async` (RFC 7240).
 pub fn prefers_async(headers: &HeaderMap) -> bool {
+    prefers(headers, RESPOND_ASYNC)
+}
+
+/// Whether the header `Prefer` has this token.
+pub fn prefers(headers: &HeaderMap, preference: &str) -> bool {
     let values = headers.get_all("prefer").into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).any(|each| each.trim().eq_ignore_ascii_case(RESPOND_ASYNC))
+    values.flat_map(|value| value.split(',')).any(|each| each.trim().eq_ignore_ascii_case(preference))
 }
 
 /// 202, for an action that is still running.

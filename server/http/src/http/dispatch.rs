@@ -10,8 +10,8 @@ use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    access, account, admin, backup, bulk, cors, files, graphql, guard, health, hook, host, kv, path_prefix, playground,
-    response_memory, rest, schema, simulation, sql, stream, websocket,
+    access, account, admin, backup, bulk, cors, files, graphql, guard, health, hook, host, keep_alive, kv, path_prefix,
+    playground, response_memory, rest, schema, simulation, sql, stream, websocket,
 };
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -24,17 +24,26 @@ impl Endpoint for HttpService {
     type Output = Response;
 
     async fn call(&self, mut request: Request) -> poem::Result<Response> {
-        path_prefix::remove(&self.options().http.path_prefix, &mut request);
-        let body = BodyDrain::of(&mut request);
-        let client = request.remote_addr().as_socket_addr().copied();
-        let response = response_memory::attach(dispatch(self, &mut request).await, self.stalls(), client).await;
-        // Returns an unread body to the drain.
-        drop(request);
-        if let Some(body) = body {
-            body.drain(self.options().http.arrival_max()).await;
+        if keep_alive::is_preferred(request.headers()) {
+            let service = self.clone();
+            let answering = Box::pin(async move { answer(&service, &mut request).await });
+            return Ok(Box::pin(keep_alive::respond(answering)).await);
         }
-        Ok(response)
+        Ok(answer(self, &mut request).await)
     }
+}
+
+async fn answer(service: &HttpService, request: &mut Request) -> Response {
+    path_prefix::remove(&service.options().http.path_prefix, request);
+    let body = BodyDrain::of(request);
+    let client = request.remote_addr().as_socket_addr().copied();
+    let response = response_memory::attach(dispatch(service, request).await, service.stalls(), client).await;
+    // Returns an unread body to the drain.
+    drop(request.take_body());
+    if let Some(body) = body {
+        body.drain(service.options().http.arrival_max()).await;
+    }
+    response
 }
 
 /// Borrows the request, because every future that owned it would hold a copy.

@@ -29,6 +29,7 @@ pub mod handlers;
 mod health;
 mod hook;
 mod host;
+pub mod keep_alive;
 mod kv;
 mod listener;
 mod memory_metrics;

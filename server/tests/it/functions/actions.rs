@@ -100,6 +100,31 @@ fn a_client_that_prefers_it_is_told_that_its_action_runs_and_asks_again() {
 }
 
 #[test]
+fn a_long_command_keeps_a_proxy_from_timing_out() {
+    let (server, provider, _dir) = start("limits.timeout_ms = 600000");
+    let (sender, has_answer_begun) = std::sync::mpsc::channel();
+    let upstream = server.connect().peer_addr().unwrap();
+    let proxy = crate::harness::provider::serve(move |mut client| {
+        let mut server = TcpStream::connect(upstream)?;
+        let mut requests = client.try_clone()?;
+        let mut to_server = server.try_clone()?;
+        vivarium_storage::runtime::thread("proxy", move || drop(std::io::copy(&mut requests, &mut to_server)));
+        server.peek(&mut [0])?;
+        let _ = sender.send(());
+        std::io::copy(&mut server, &mut client).map(drop)
+    });
+    let mut command = crate::harness::vivarium();
+    let command = command.args(["query", "--url", &proxy, PAY]).stdout(std::process::Stdio::piped()).spawn().unwrap();
+
+    let payment = provider.receive();
+    has_answer_begun.recv().unwrap();
+    payment.answer("200 OK", "paid");
+    let output = command.wait_with_output().unwrap();
+    assert!(output.status.success());
+    assert_eq!(serde_json::from_slice::<Value>(&output.stdout).unwrap(), json!({ "pay": { "text": "paid" } }));
+}
+
+#[test]
 fn an_action_outlives_its_socket() {
     let (server, provider, _dir) = start("");
     let mut socket = Socket::open(&server, None);
