@@ -8,7 +8,7 @@ use vivarium_storage::runtime::mutant;
 
 const EXPOSED: &str = "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, \
                        WWW-Authenticate, Link, Location, Preference-Applied, Vivarium-Avoid, Content-Range, \
-                       Content-Disposition, Accept-Ranges, Vivarium-Region";
+                       Content-Disposition, Accept-Ranges, Vivarium-Region, Date";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
