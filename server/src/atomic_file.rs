@@ -52,7 +52,7 @@ fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), CliE
         }
         let _frozen = (delete_unfinished(), temporary_folder::delete_all());
         // The shell's exit code for a program killed by this signal.
-        std::process::exit(if signal == "SIGINT" { 130 } else { 143 });
+        crate::folder_owner::exit(if signal == "SIGINT" { 130 } else { 143 });
     });
     Ok(())
 }

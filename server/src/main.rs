@@ -9,6 +9,7 @@ mod cli;
 mod client;
 mod disk_space;
 mod disk_stall;
+mod folder_owner;
 mod import;
 mod ip_family;
 mod local_servers;
@@ -29,5 +30,7 @@ mod terminal;
 
 fn main() -> std::process::ExitCode {
     build_kind::disable_planted_bugs();
-    cli::run()
+    let code = cli::run();
+    folder_owner::hand_over_opened();
+    code
 }

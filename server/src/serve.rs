@@ -14,6 +14,7 @@ use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::terminal::{CliError, Exit, output};
 use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -144,7 +145,8 @@ async fn serve(
     // Without its keys the node still replicates and votes. The loader has logged the error, and tries again.
     let _ = listener.refuse_during(keys.load(&node), LOADING_KEYS, &settings.http).await;
     drop(opening);
-    if let Some(mode) = DataFolder::exposed_mode(&settings.data) {
+    if let Some(mode) = DataFolder::exposed_mode(&settings.data).filter(|mode| !is_group_volume(&settings.data, *mode))
+    {
         let (path, mode) = (settings.data.display(), format!("{mode:o}"));
         tracing::warn!(%path, mode, "other users of this machine can read the data folder: close it with `chmod 700`");
     }
@@ -462,9 +464,24 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
             );
             return CliError::new(Exit::Address, message);
         }
+        vivarium_consensus::Error::Storage(error @ Storage::Io { source, .. })
+            if source.kind() == std::io::ErrorKind::PermissionDenied =>
+        {
+            format!(
+                "The data folder {dir} cannot be opened: {error}. Run this command as the folder's owner. If a command \
+                 under `sudo` was killed there, give its files to that owner with `chown -R`."
+            )
+        }
         other => format!("The data folder {dir} cannot be opened: {other}."),
     };
     CliError::new(Exit::Folder, message)
+}
+
+/// Whether the server reaches the folder by its group, and no other user does: Kubernetes mounts a volume so.
+fn is_group_volume(folder: &Path, mode: u32) -> bool {
+    let user = rustix::process::geteuid();
+    let is_foreign = folder.metadata().is_ok_and(|metadata| metadata.uid() != user.as_raw());
+    is_foreign && !user.is_root() && mode & 0o007 == 0
 }
 
 fn url(address: SocketAddr, settings: &Settings) -> String {
@@ -495,7 +512,7 @@ async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<(
     tokio::select! {
         name = signals.next() => {
             tracing::info!(signal = name, "stopping before the data folder is open");
-            std::process::exit(0)
+            crate::folder_owner::exit(0)
         }
         _ = opened => signals,
     }
@@ -514,7 +531,7 @@ async fn supervise(node: Node, data: PathBuf, mut signals: ShutdownSignal, stop:
     stop.send_replace(Some(reason));
     let name = signals.next().await;
     tracing::warn!(signal = name, "stopping immediately");
-    std::process::exit(EXIT_AT_ONCE);
+    crate::folder_owner::exit(EXIT_AT_ONCE);
 }
 
 async fn shutdown_requested(

@@ -9,7 +9,6 @@ use crate::terminal::{CliError, Exit, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 use vivarium_http::admin_key;
 use vivarium_schema::access::{ADMIN, BACKUP, FORWARD, MONITOR};
@@ -187,9 +186,7 @@ impl Create {
         let (token, _) = Token::generate(TokenKind::Key, &Runtime::system());
         let file = dir.join(admin_key::FILE_NAME);
         for (path, line) in [(&file, token.expose()), (&dir.join(admin_key::PENDING_FILE_NAME), &self.name)] {
-            admin_key::write(path, line)
-                .and_then(|()| give_to_owner(path, dir))
-                .map_err(|error| CliError::file("write", path, &error))?;
+            admin_key::write(path, line).map_err(|error| CliError::file("write", path, &error))?;
         }
         if is_new {
             output::print_info(&format!("Created the new data folder {}.", dir.display()));
@@ -309,15 +306,6 @@ impl IssuedKey {
         }
         Ok(())
     }
-}
-
-/// After `sudo vivarium key create`, the account that owns the data folder must be able to read the file.
-fn give_to_owner(path: &Path, dir: &Path) -> std::io::Result<()> {
-    let folder = dir.metadata()?;
-    if rustix::process::geteuid().is_root() && folder.uid() != 0 {
-        lchown(path, Some(folder.uid()), Some(folder.gid()))?;
-    }
-    Ok(())
 }
 
 fn fetch_keys(client: &Client) -> Result<Vec<KeyInfo>, CliError> {

@@ -384,3 +384,35 @@ fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
     let (_, words) = refused(&["--data", &test_dir.text("data")]);
     assert!(words.contains("00000001 copy.log is not a log segment") && words.contains("Move it"), "{words}");
 }
+
+#[test]
+#[ignore = "needs root: make test-privileged"]
+fn privileged_commands_leave_their_files_to_the_owner_of_the_folder() {
+    use std::os::unix::fs::{MetadataExt, lchown, symlink};
+    const NOBODY: u32 = 65_534;
+    let test_dir = TestDir::new();
+    test_dir.serve().stop();
+    let data = test_dir.text("data");
+    assert!(Command::new("chown").args(["-R", &format!("{NOBODY}:{NOBODY}"), &data]).status().unwrap().success());
+
+    // The owner of the folder must not gain what a link in it leads to.
+    std::fs::create_dir(test_dir.path("outside")).unwrap();
+    let secret = test_dir.write("outside/secret", "");
+    for (target, name) in [(secret.clone(), "data/file"), (test_dir.text("outside"), "data/folder")] {
+        symlink(target, test_dir.path(name)).unwrap();
+        lchown(test_dir.path(name), Some(NOBODY), None).unwrap();
+    }
+
+    let out = test_dir.text("all.backup");
+    for command in [
+        &["backup", "--out", &out][..],
+        &["check"],
+        &["key", "create", "second", "--role", "admin"],
+        &["cluster", "init"],
+    ] {
+        succeed(&[command, &["--data", &data]].concat());
+        let roots = Command::new("find").args([&data, "-user", "root"]).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&roots.stdout), "", "after {command:?}");
+    }
+    assert_eq!(Path::new(&secret).metadata().unwrap().uid(), 0);
+}

@@ -7,9 +7,11 @@
 use crate::disk::{io, sync_parent, write_atomically};
 use crate::stray::is_stray;
 use crate::{Error, Result};
+use std::collections::BTreeSet;
 use std::fs::{DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 mod install;
 mod leftovers;
@@ -43,6 +45,8 @@ const IGNORED: [&str; 3] = [LOCK_FILE, "FORMAT.new", "RESTORING.new"];
 /// The permissions of the group and of all others.
 const OTHERS: u32 = 0o077;
 
+static OPENED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
 /// A data folder that this process holds until it is dropped.
 #[derive(Debug)]
 pub struct DataFolder {
@@ -71,6 +75,7 @@ impl DataFolder {
             return Err(Error::Foreign { path: dir.into(), detail });
         }
         let lock = acquire_lock(dir)?;
+        OPENED.lock().unwrap_or_else(PoisonError::into_inner).insert(dir.into());
         if ours {
             check_format(dir)?;
         } else {
@@ -78,6 +83,10 @@ impl DataFolder {
             write_atomically(&dir.join(FORMAT_FILE), format_text().as_bytes())?;
         }
         Ok(DataFolder { dir: dir.into(), _lock: Some(lock) })
+    }
+    /// The folders that this process has held at any time.
+    pub fn opened_by_process() -> BTreeSet<PathBuf> {
+        OPENED.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
     /// Opens `dir` without locking it, to read its atomically written metadata files. `None` if it is not a data
     /// folder.
