@@ -4,7 +4,8 @@ use crate::project;
 use crate::terminal::diagnostic::{self, Diagnostic};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-use vivarium_schema::{Catalog, counted, plan};
+use vivarium_schema::counted;
+use vivarium_schema::plan::SourceChecker;
 
 const EXTENSIONS: [&str; 11] = ["js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "cts", "vue", "svelte", "astro"];
 /// Beside a `package.json`, these folders hold what tools have made.
@@ -51,18 +52,18 @@ impl AppSources {
         AppSources(files)
     }
 
-    /// Checks the documents against the API of a catalog, which is that of `roles`. Returns how many there are.
+    /// Checks the documents against the API of `checker`, which is that of `roles`. Returns how many there are.
     ///
     /// # Errors
     /// The text that shows each invalid one, with its file and line.
-    pub fn check(&self, catalog: &Catalog, roles: &str) -> Result<usize, String> {
+    pub fn check(&self, checker: SourceChecker<'_>, roles: &str) -> Result<usize, String> {
         let read = |file: &SourceFile| {
             let bytes = std::fs::read(&file.path).ok()?;
             let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
             text.contains("graphql").then(|| (file.path.display().to_string(), text))
         };
         let sources = Vec::from_iter(self.0.iter().filter_map(read));
-        let report = plan::check_app(catalog, &Vec::from_iter(sources.iter().map(|(_, text)| text.as_str())));
+        let report = checker.app(&Vec::from_iter(sources.iter().map(|(_, text)| text.as_str())));
         let mut listed = String::new();
         for ((file, text), errors) in sources.iter().zip(&report.errors) {
             listed += &diagnostic::list(file, text, &Vec::from_iter(errors.iter().map(Diagnostic::from)));

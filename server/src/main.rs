@@ -20,6 +20,7 @@ mod project;
 mod reload;
 mod resources;
 mod schema_file;
+mod schema_sync;
 mod serve;
 mod shutdown;
 mod sql_port;

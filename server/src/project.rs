@@ -33,6 +33,17 @@ pub fn data() -> PathBuf {
     path(STATE).join("data")
 }
 
+/// How the user runs this program. In an app, it may be only a command of the package manager that has started it.
+pub fn command() -> &'static str {
+    let agent = std::env::var_os("npm_config_user_agent").unwrap_or_default();
+    match agent.to_string_lossy().split('/').next() {
+        Some("npm") => "npx vivarium",
+        Some("pnpm") => "pnpm vivarium",
+        Some("yarn") => "yarn vivarium",
+        _ => "vivarium",
+    }
+}
+
 /// The address of `vivarium dev` for the project that the working directory is in.
 pub fn running_server() -> Option<SocketAddr> {
     let here = std::env::current_dir().ok()?;

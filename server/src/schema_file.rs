@@ -2,17 +2,18 @@
 
 use crate::module_file::{ModuleFile, render_errors};
 use crate::module_watch::{ModuleWatch, Stamp, stamp};
-use crate::project;
 use crate::terminal::diagnostic::Source;
 use crate::terminal::{CliError, Exit, changes, diagnostic, output, sentence};
+use crate::{project, schema_sync};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_admin::SetupWarnings;
 use vivarium_consensus::Error as NodeError;
 use vivarium_http::config::Settings;
+use vivarium_schema::Database;
 use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
+use vivarium_schema::plan::SourceChecker;
 use vivarium_schema::sdl::SchemaError;
-use vivarium_schema::{Database, plan};
 
 /// The polling interval of `--dev`. A change takes two polls to apply.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -151,7 +152,8 @@ impl SchemaFile {
                 return Ok(());
             }
         }
-        match self.try_apply(database, self.accept.is_empty()).await {
+        let options = ApplyOptions { only_newer: self.accept.is_empty(), ..ApplyOptions::default() };
+        match self.try_apply(database, options).await {
             Err(database::Error::Outdated { version, found }) => {
                 tracing::warn!(
                     schema = self.name,
@@ -166,25 +168,52 @@ impl SchemaFile {
         }
     }
 
-    /// Applies the schema. Idempotent.
+    /// Applies the schema at the start of a server for development. A project's file first gets the change that a crash
+    /// has kept from it. Idempotent.
     ///
     /// # Errors
     /// [`StartError`].
     pub async fn apply(&self, database: &Database) -> Result<(), StartError> {
-        let Err(error) = self.try_apply(database, false).await else { return Ok(()) };
-        Err(self.failure(database, error).await)
+        if !self.is_project {
+            return self.apply_over(database, None).await;
+        }
+
+        schema_sync::guard(database);
+        let sdl = self.write_back(database).await?.unwrap_or_else(|| self.sdl.clone());
+        SchemaFile { sdl, ..self.clone() }.apply_over(database, None).await
     }
 
-    async fn try_apply(&self, database: &Database, only_newer: bool) -> Result<(), database::Error> {
+    /// Applies the schema. If it is at another version than `expected_version`, the error is transient.
+    async fn apply_over(&self, database: &Database, expected_version: Option<u32>) -> Result<(), StartError> {
+        match self.try_apply(database, ApplyOptions { expected_version, ..ApplyOptions::default() }).await {
+            Ok(()) => Ok(()),
+            Err(database::Error::VersionMismatch { .. }) => Err(StartError::Transient(NodeError::Conflict)),
+            Err(error) => Err(self.failure(database, error).await),
+        }
+    }
+
+    /// Writes a change that did not come from a project's file to that file. Returns the file's new text.
+    async fn write_back(&self, database: &Database) -> Result<Option<String>, StartError> {
+        let schema = database.schema().await;
+        let (applied, version) = schema.map_err(|error| StartError::of(error, |error| self.refused(error)))?;
+        if version == 0 {
+            return Ok(None);
+        }
+        tokio::task::block_in_place(|| schema_sync::write_back(&applied)).map_err(StartError::Fatal)
+    }
+
+    async fn try_apply(&self, database: &Database, options: ApplyOptions) -> Result<(), database::Error> {
         let functions = self.module.as_ref().map(ModuleFile::module);
-        let options = ApplyOptions {
-            accept: self.accept.clone(),
-            accepts_lossless: self.is_project,
-            only_newer,
-            functions,
-            ..ApplyOptions::default()
+        let options =
+            ApplyOptions { accept: self.accept.clone(), accepts_lossless: self.is_project, functions, ..options };
+        let applied = if self.is_project {
+            let applying = schema_sync::Applying::begin(&self.sdl);
+            let applied = database.apply_schema(&self.sdl, options).await?;
+            tokio::task::block_in_place(|| applying.commit());
+            applied
+        } else {
+            database.apply_schema(&self.sdl, options).await?
         };
-        let applied = database.apply_schema(&self.sdl, options).await?;
         // The first schema's changes are not listed: everything is new.
         let listed =
             |change: &&Change| applied.version > 1 || change.safety != Safety::Safe || change.coordinate == "schema";
@@ -206,17 +235,18 @@ impl SchemaFile {
             tracing::info!(schema = self.name, version = applied.version, "schema applied");
         }
         if self.is_project {
-            self.print_strict_refusals(database).await;
+            self.print_refused_operations(database).await;
         }
         Ok(())
     }
 
-    /// Prints the operations of the module that will fail because the schema is strict.
-    async fn print_strict_refusals(&self, database: &Database) {
+    /// Prints the operations of the module that the server will refuse.
+    async fn print_refused_operations(&self, database: &Database) {
         let Some(module) = &self.module else { return };
         // A node that cannot read its catalog reports that when it writes the types.
         let Ok(catalog) = database.catalog().await else { return };
-        let errors = plan::check_module(&catalog, &module.module().text);
+        let errors =
+            SourceChecker { whole: &catalog, api: &catalog, limits: database.limits() }.module(&module.module().text);
         if !errors.is_empty() {
             output::print_info(&self.render(&errors));
         }
@@ -231,22 +261,41 @@ impl SchemaFile {
                     Err(error) => error,
                 }
             }
+            error @ database::Error::Schema(_) if self.is_project => {
+                self.write_declarations();
+                error
+            }
             error => error,
         };
         StartError::of(error, |error| self.refused(error))
+    }
+
+    /// Writes the types of a module that is refused, so that its author has those of a function that is still missing.
+    fn write_declarations(&self) {
+        let module = self.module.as_ref().map(ModuleFile::module);
+        if let Some(module) = module.filter(|module| module.name == project::TYPESCRIPT_MODULE)
+            && let Ok(catalog) = vivarium_schema::sdl::declare(&self.sdl, None)
+            && let Err(failure) = crate::cli::dev::types::write_declarations(&catalog, &module.text)
+        {
+            output::print_info(&failure.message);
+        }
     }
 
     /// `vivarium dev` refuses only the `losses`, but `schema apply` needs an option for each breaking change of the `plan`.
     fn refused_losses(&self, losses: &[Change], plan: &[Change]) -> CliError {
         let printable = |listed: &[Change]| Vec::from_iter(listed.iter().map(changes::Change::from));
         let message = format!(
-            "{}: {}\nTo accept the loss while `vivarium dev` runs: vivarium schema apply vivarium/ {}\n\
-             To accept the loss at the next start: vivarium dev {}\n\
-             To delete the development data and seed it again: vivarium dev --reset",
-            self.name,
+            "{name}: {}\n\
+             To keep the data, undo the edit, or replace the file with the applied schema: cp {copy} {name}\n\
+             To accept the loss while `vivarium dev` runs: {vivarium} schema apply vivarium/ {}\n\
+             To accept the loss at the next start: {vivarium} dev {}\n\
+             To delete the development data and seed it again: {vivarium} dev --reset",
             changes::refusal(&printable(losses), "loses stored values"),
             changes::accept_options(&[], &printable(plan)),
             changes::accept_options(&self.accept, &printable(losses)),
+            name = self.name,
+            copy = schema_sync::applied_copy().display(),
+            vivarium = project::command(),
         );
         CliError::new(Exit::Refused, message)
     }
@@ -278,8 +327,21 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
     // The stamps of the files, if `seen` was refused.
     let mut refused = None;
     let mut module = ModuleWatch::new(seen.module.as_ref());
+    // The version of a project's schema that its file was last compared with.
+    let mut compared = None;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        if paths.is_project {
+            match compare_next(&seen, &database, compared).await {
+                Some((version, written)) => {
+                    compared = Some(version);
+                    seen.sdl = written.unwrap_or(seen.sdl);
+                }
+                None if compared.is_none() => continue,
+                None => {}
+            }
+        } else {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
         let stamps = paths.stamps();
         let schema = match tokio::task::block_in_place(|| paths.read_again(&mut module)) {
             Ok(schema) => schema,
@@ -299,7 +361,9 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
             found = Some(schema);
             continue;
         }
-        match schema.apply(&database).await {
+        // A change that the file does not have yet must not be undone.
+        match schema.apply_over(&database, compared).await {
+            Err(StartError::Transient(NodeError::Conflict)) if paths.is_project => continue,
             // `seen` is unchanged, so the next poll retries.
             Err(StartError::Transient(error)) => {
                 tracing::warn!(%error, "the schema cannot be applied now");
@@ -316,4 +380,28 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
         }
         seen = schema;
     }
+}
+
+/// Waits for one poll, or until a project's schema has another version than `compared`. Then it writes that schema
+/// back, and returns its version with the file's new text.
+async fn compare_next(
+    schema: &SchemaFile,
+    database: &Database,
+    compared: Option<u32>,
+) -> Option<(u32, Option<String>)> {
+    let next = tokio::time::timeout(POLL_INTERVAL, database.next_schema_version(compared.unwrap_or(0))).await.ok()?;
+    let failure = match next {
+        Ok(version) => match schema.write_back(database).await {
+            Ok(written) => return Some((version, written)),
+            Err(StartError::Fatal(failure)) => {
+                output::print_info(&failure.message);
+                return Some((version, None));
+            }
+            Err(StartError::Transient(error)) => error.to_string(),
+        },
+        Err(error) => format!("{error:?}"),
+    };
+    tracing::debug!(failure, "the schema cannot be read now");
+    tokio::time::sleep(POLL_INTERVAL).await;
+    None
 }

@@ -2,10 +2,11 @@
 
 use super::functions::Log;
 use super::index_usage::IndexUsage;
+use super::schema_change::SchemaOwner;
 use super::{Counters, Database};
 use crate::write::Sequences;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
 use vivarium_consensus::Node;
 use vivarium_storage::DatabaseId;
 
@@ -22,6 +23,7 @@ pub(crate) struct Lasting {
     pub(super) measured_bytes: AtomicU64,
     /// Whether the warnings of its stored schema are in the server's log.
     pub(super) has_warned: AtomicBool,
+    pub(super) schema_owner: OnceLock<SchemaOwner>,
 }
 
 impl Lasting {
@@ -35,6 +37,7 @@ impl Lasting {
             expired: AtomicU64::new(0),
             measured_bytes: AtomicU64::new(0),
             has_warned: AtomicBool::new(false),
+            schema_owner: OnceLock::new(),
         })
     }
 }

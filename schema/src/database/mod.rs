@@ -63,6 +63,7 @@ use vivarium_storage::meter::{Claim, ClaimSource, RequestMemory};
 use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{Cell, DatabaseId, Space, Version, runtime};
 
+pub use crate::plan::as_of::Moment;
 pub use access_report::AccessReport;
 pub use counters::Counters;
 pub use encryption::EncryptionStatus;
@@ -87,14 +88,13 @@ pub use memory_use::{CacheEntries, SharedMemory};
 pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
 pub use request::response::naming_timeout;
-pub use request::syntax::Moment;
 pub use request::warning_log::log_response_warnings;
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaVersion,
-    apply, first_schema_of, resume,
+    Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaOwner,
+    SchemaVersion, apply, first_schema_of, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};

@@ -292,7 +292,7 @@ impl Interactive {
             let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
             transaction.limit_reads(database.limits().read_limit(deadline));
             if let Some(change) = &change {
-                change.check()?;
+                change.check(&database)?;
                 change.store(&database, &mut transaction, &caller.principal.name).await?;
             }
             let checks = WriteChecks {

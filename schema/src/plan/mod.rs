@@ -5,6 +5,7 @@
 
 mod abstract_type;
 pub(crate) mod aggregate;
+pub(crate) mod as_of;
 pub(crate) mod bind;
 pub(crate) mod bind_write;
 pub(crate) mod bound;
@@ -25,6 +26,7 @@ pub(crate) mod index_usage;
 pub(crate) mod kv;
 mod limits;
 pub(crate) mod lines;
+mod literals;
 mod mutation;
 mod order_by;
 mod paging;
@@ -43,6 +45,6 @@ pub(crate) mod variables;
 pub use document::validate;
 pub use limits::Limits;
 pub use rules::without_commas;
-pub use source_documents::{AppReport, check_app, check_module};
+pub use source_documents::{AppReport, SourceChecker, check_app, check_module};
 
 pub(crate) use tree::Plan;

@@ -1,11 +1,12 @@
 //! Validates the documents that the files of an app pass to `graphql`, with the fragments that they take from each
-//! other. It also finds the operations of an app or a module that a strict schema refuses.
+//! other. It also finds the operations of an app or a module that the server refuses whatever their variables are.
 //!
 //! A fragment is found by its name. Where that does not tell which one is meant, it is left out, and causes no error.
 
 use super::Limits;
 use super::document::PreparedDocument;
 use super::lines::Lines;
+use super::literals::Rehearsal;
 use super::pitfalls::PitfallFinder;
 use super::variables::Variables;
 use crate::api::{self, Problem, parse_document};
@@ -29,6 +30,17 @@ pub struct AppReport {
     pub errors: Vec<Vec<SchemaError>>,
 }
 
+/// The server that the operations of some sources are for.
+#[derive(Clone, Copy)]
+pub struct SourceChecker<'a> {
+    /// The catalog of the database.
+    pub whole: &'a Catalog,
+    /// The catalog of the API that the operations are sent to.
+    pub api: &'a Catalog,
+    /// The server's limits.
+    pub limits: &'a Limits,
+}
+
 struct Document<'s> {
     /// The index of its source.
     source: usize,
@@ -46,53 +58,75 @@ struct Joined<'d, 's> {
     ambiguous: BTreeSet<&'d Name>,
 }
 
-/// Checks the sources of an app against the API of a catalog. Each invalid document gives one error.
+/// As [`SourceChecker::app`], for the API of a catalog under the default limits.
 pub fn check_app(catalog: &Catalog, sources: &[&str]) -> AppReport {
-    let schema = LazyCell::new(|| api::compile(&api::generate(catalog)));
-    let mut all = Vec::new();
-    for (source, text) in sources.iter().enumerate() {
-        all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
-    }
-    let mut errors = vec![Vec::new(); sources.len()];
-    for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(catalog, &schema)) {
-        errors[source].push(error);
-    }
-    for errors in &mut errors {
-        // Each document that has a fragment finds its error.
-        errors.sort_by_key(|error| (error.line, error.column));
-        errors.dedup();
-    }
-    AppReport { documents: all.len(), errors }
+    SourceChecker { whole: catalog, api: catalog, limits: &Limits::default() }.app(sources)
 }
 
-/// One error for each operation of a module that is valid, but that the schema refuses because it is strict.
+/// As [`SourceChecker::module`], under the default limits.
 pub fn check_module(catalog: &Catalog, module: &str) -> Vec<SchemaError> {
-    let schema = LazyCell::new(|| api::compile(&api::generate(catalog)));
-    let operations = literals(module).into_iter().filter(|literal| literal.is_operation && catalog.is_strict);
-    let error = |literal: Literal<'_>| {
-        strict_refusal(catalog, &schema, &literal.value).map(|problem| problem.within(&literal, SchemaError::MODULE))
-    };
-    operations.filter_map(error).collect()
+    SourceChecker { whole: catalog, api: catalog, limits: &Limits::default() }.module(module)
 }
 
-/// Why a strict schema refuses an operation even if each variable has a value. The variables of `@skip` and `@include`
-/// are tried all true, and all false.
-fn strict_refusal(catalog: &Catalog, schema: &Valid<Schema>, text: &str) -> Option<Problem> {
-    if !catalog.is_strict {
-        return None;
+impl SourceChecker<'_> {
+    /// Checks the sources of an app. Each invalid document gives one error.
+    pub fn app(self, sources: &[&str]) -> AppReport {
+        let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
+        let mut all = Vec::new();
+        for (source, text) in sources.iter().enumerate() {
+            all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
+        }
+        let mut errors = vec![Vec::new(); sources.len()];
+        for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(self, &schema)) {
+            errors[source].push(error);
+        }
+        for errors in &mut errors {
+            // Each document that has a fragment finds its error.
+            errors.sort_by_key(|error| (error.line, error.column));
+            errors.dedup();
+        }
+        AppReport { documents: all.len(), errors }
     }
-    let limits = &Limits::default();
-    let sent = text.replace(UNMASK, &" ".repeat(UNMASK.len()));
-    let prepared = PreparedDocument::new(schema, limits, &sent, None).ok()?;
-    let definitions = &prepared.operation.variables;
-    let refusal = [true, false].into_iter().find_map(|holds| {
-        let variables = &Variables::all(definitions, &Input::Bool(holds));
-        let plan = prepared.plan(schema, catalog, limits, variables).ok()?;
-        PitfallFinder { catalog, limits, definitions, variables }.find(&plan).err()
-    })?;
-    let lines = Lines::of(text);
-    let offset = text.char_indices().map(|(at, _)| at).find(|at| refusal.locations.contains(&lines.place(*at)));
-    Some(Problem { text: refusal.message.trim_end_matches('.').to_owned(), offset: offset.unwrap_or_default() })
+
+    /// One error for each operation of a module that is valid, but that the server refuses.
+    pub fn module(self, module: &str) -> Vec<SchemaError> {
+        let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
+        let operations = literals(module).into_iter().filter(|literal| literal.is_operation);
+        let error = |literal: Literal<'_>| {
+            self.refusal(&schema, &literal.value).map(|problem| problem.within(&literal, SchemaError::MODULE))
+        };
+        operations.filter_map(error).collect()
+    }
+
+    /// Why the server refuses a valid operation whatever its variables are.
+    fn refusal(self, schema: &Valid<Schema>, text: &str) -> Option<Problem> {
+        let SourceChecker { whole, api, limits } = self;
+        let sent = text.replace(UNMASK, &" ".repeat(UNMASK.len()));
+        let prepared = &PreparedDocument::new(schema, limits, &sent, None).ok()?;
+
+        // The planner needs the fields that a role's catalog hides.
+        let rehearsal =
+            (!whole.is_restricted).then_some(Rehearsal { whole, catalog: api, schema, limits, prepared, text });
+        rehearsal.and_then(|it| it.refused_literal()).or_else(|| self.strict_refusal(schema, prepared, text))
+    }
+
+    /// Why a strict schema refuses an operation even if each variable has a value. The variables of `@skip` and
+    /// `@include` are tried all true, and all false.
+    fn strict_refusal(self, schema: &Valid<Schema>, prepared: &PreparedDocument, text: &str) -> Option<Problem> {
+        let SourceChecker { api: catalog, limits, .. } = self;
+        if !catalog.is_strict {
+            return None;
+        }
+        let definitions = &prepared.operation.variables;
+        let refusal = [true, false].into_iter().find_map(|holds| {
+            let variables = &Variables::all(definitions, &Input::Bool(holds));
+            let plan = prepared.plan(schema, catalog, limits, variables).ok()?;
+            PitfallFinder { catalog, limits, definitions, variables }.find(&plan).err()
+        })?;
+        let lines = Lines::of(text);
+        let offset = text.char_indices().map(|(at, _)| at).find(|at| refusal.locations.contains(&lines.place(*at)));
+        Some(Problem { text: refusal.message.trim_end_matches('.').to_owned(), offset: offset.unwrap_or_default() })
+    }
 }
 
 impl<'s> Document<'s> {
@@ -147,11 +181,11 @@ impl<'d, 's> Joined<'d, 's> {
     }
 
     /// Its first error, and the index of the source that has it.
-    fn error(&self, catalog: &Catalog, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
+    fn error(&self, checker: SourceChecker<'_>, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
         let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
         let problems = parse_document(schema, &text).err().unwrap_or_default();
         let invalid = problems.into_iter().find(|problem| self.counts(problem));
-        let mut problem = invalid.or_else(|| strict_refusal(catalog, schema, &text))?;
+        let mut problem = invalid.or_else(|| checker.refusal(schema, &text))?;
         for part in &self.parts {
             let length = part.literal.value.len();
             if problem.offset <= length {

@@ -6,12 +6,15 @@ use super::call::{CallPlan, CallSlot};
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
 use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
+use super::variables::Variables;
 use crate::catalog::Scalar;
 use crate::filter::{Derivation, Filter, ListOrder};
 use crate::query::read::merge::Combination;
 use crate::query::{Outputs, RelationPath};
+use crate::{ApiError, Code, Input, scalar};
 use std::ops::Range;
-use vivarium_storage::{CollectionId, FieldId, IndexId};
+use std::time::Duration;
+use vivarium_storage::{CollectionId, FieldId, IndexId, Value};
 
 /// One planned operation, ready for its variables to be bound.
 #[derive(Debug)]
@@ -76,6 +79,24 @@ pub(crate) struct Freshness {
     pub(crate) level: Template,
     /// The maximum age of a stale read; unbounded if absent.
     pub(crate) age_max: Option<Template>,
+}
+
+impl Freshness {
+    /// The value of `maxStaleness`. Only a stale read has one.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT`.
+    pub(crate) fn age_max(&self, variables: &Variables) -> Result<Option<Duration>, ApiError> {
+        let is_stale = matches!(self.level.bind(variables).as_deref(), Some(Input::Enum(level)) if level == "STALE");
+        match self.age_max.as_ref().filter(|_| is_stale).and_then(|template| template.bind(variables)).as_deref() {
+            None | Some(Input::Null) => Ok(None),
+            Some(input) => match scalar::coerce(Scalar::Duration, None, input) {
+                Ok(Value::Duration(micros)) if micros >= 0 => Ok(Some(Duration::from_micros(micros.unsigned_abs()))),
+                Ok(_) => Err(ApiError::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
+                Err(reason) => Err(ApiError::new(Code::BadUserInput, reason)),
+            },
+        }
+    }
 }
 
 /// A field of the response.

@@ -47,7 +47,7 @@ pub struct Sample {
 
 /// Sizes as of one snapshot, and the remaining probe budget.
 pub struct Statistics<'n> {
-    node: &'n Node,
+    node: Option<&'n Node>,
     snapshot: OnceCell<Option<Arc<Snapshot>>>,
     left: Cell<usize>,
 }
@@ -55,7 +55,12 @@ pub struct Statistics<'n> {
 impl<'n> Statistics<'n> {
     /// Statistics from the node's newest snapshot, which is taken on first use.
     pub fn of(node: &'n Node) -> Statistics<'n> {
-        Statistics { node, snapshot: OnceCell::new(), left: Cell::new(ENTRIES_MAX) }
+        Statistics { node: Some(node), ..Statistics::unknown() }
+    }
+
+    /// Statistics that know no size, for plans that are never read.
+    pub(crate) fn unknown() -> Statistics<'n> {
+        Statistics { node: None, snapshot: OnceCell::new(), left: Cell::new(ENTRIES_MAX) }
     }
 
     /// The size of a collection, cached or probed.
@@ -147,7 +152,7 @@ impl<'n> Statistics<'n> {
     }
 
     fn snapshot(&self) -> Option<&Arc<Snapshot>> {
-        self.snapshot.get_or_init(|| Some(self.node.store().ok()?.snapshot())).as_ref()
+        self.snapshot.get_or_init(|| Some(self.node?.store().ok()?.snapshot())).as_ref()
     }
 
     fn count(&self, space: Space, ranges: &[KeyRange]) -> Option<EntryCount> {

@@ -10,7 +10,7 @@ use crate::{ApiError, Code};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, CollectionId, Document, FieldId, ValueRef};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, FieldId, Value, ValueRef};
 
 /// The compiled checks of the types that a call has written.
 pub(super) struct Checks {
@@ -107,6 +107,30 @@ impl Checks {
         }
         Ok(())
     }
+}
+
+/// The checks of single fields that these values violate, whatever else their record holds.
+pub(super) fn violated_by_values(
+    catalog: &Catalog,
+    collection: &Collection,
+    values: &[(FieldId, Value)],
+    path: &InputPath<'_>,
+) -> Vec<ApiError> {
+    let mut violations = Vec::new();
+    for check in &collection.checks {
+        let Some(field) = check.field.and_then(|field| collection.field(field)) else { continue };
+        let Some((_, value)) = values.iter().find(|(id, value)| *id == field.id && !value.is_null()) else { continue };
+        let Ok(compiled) = CompiledCheck::compile(catalog, collection, check) else { continue };
+
+        let mut alone = DocumentBuilder::new();
+        alone.set(field.id, value.clone());
+        let Ok(document) = alone.finish(catalog.version, None) else { continue };
+        let is_plain = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_));
+        if is_plain && !compiled.holds(Document::trusted(&document)) {
+            violations.push(blamed((&collection.name, &collection.fields), check, |_| true, path));
+        }
+    }
+    violations
 }
 
 fn all(

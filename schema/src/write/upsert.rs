@@ -23,8 +23,8 @@ const PARTS: [&str; 3] = ["by", "create", "update"];
 #[derive(Clone, Debug)]
 pub(super) struct Upsert {
     pub(super) target: Target,
-    create: Nested,
-    update: Option<Changes>,
+    pub(super) create: Nested,
+    pub(super) update: Option<Changes>,
 }
 
 impl Upsert {

@@ -10,7 +10,7 @@ mod convert;
 mod database;
 mod database_copy;
 mod demo;
-mod dev;
+pub mod dev;
 mod each_database;
 mod encryption;
 mod environment;

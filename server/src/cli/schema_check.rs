@@ -1,5 +1,5 @@
-//! `vivarium schema check`: validates a project's schema, and the operations of its module and its app. It needs no
-//! server.
+//! `vivarium schema check`: validates a project's schema, and the operations of its module and its app, and writes the
+//! generated types. It needs no server.
 
 use super::dev::types;
 use crate::app_sources::AppSources;
@@ -10,9 +10,12 @@ use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use vivarium_http::config;
 use vivarium_schema::access::{ADMIN, PUBLIC, Roles, USER, role_catalog};
+use vivarium_schema::database::ModuleSource;
+use vivarium_schema::plan::{Limits, SourceChecker};
 use vivarium_schema::sdl::SchemaError;
-use vivarium_schema::{Catalog, api, counted, plan, sdl};
+use vivarium_schema::{Catalog, api, counted, sdl};
 
 #[derive(Args)]
 pub struct Check {
@@ -25,7 +28,7 @@ impl Check {
     /// Checks the project in the working directory.
     ///
     /// # Errors
-    /// When a file is missing, or the schema or an operation is invalid.
+    /// When a file is missing or cannot be written, or the schema or an operation is invalid.
     pub fn run(self) -> Result<(), CliError> {
         let path = project::path(project::SCHEMA);
         if !path.exists() {
@@ -43,9 +46,17 @@ impl Check {
             render_errors(schema, module.as_ref(), &Vec::from_iter(errors.iter().map(Diagnostic::from)))
         };
         let catalog = sdl::declare(&text, None).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
-        let of_module = module.as_ref().and_then(|module| module_errors(&catalog, &module.module().text));
+
         let roles = app_roles(&catalog);
-        let checked = AppSources::find(&self.paths).check(&api_catalog(&catalog, &roles), &types::role_list(&roles));
+        let api = api_catalog(&catalog, &roles);
+        let roles = types::role_list(&roles);
+        let module_source = module.as_ref().map(ModuleFile::module);
+        write_types(&catalog, &api, &roles, module_source.as_ref())?;
+
+        let limits = &limits();
+        let checker = SourceChecker { whole: &catalog, api: &catalog, limits };
+        let of_module = module_source.and_then(|source| module_errors(checker, &source.text));
+        let checked = AppSources::find(&self.paths).check(SourceChecker { api: &api, ..checker }, &roles);
         match (of_module.map(render), checked) {
             (None, Ok(count)) => {
                 output::print_info(&format!("No errors. The app has {}.", counted(count, "GraphQL document")));
@@ -59,10 +70,28 @@ impl Check {
     }
 }
 
+/// Writes the files that `dev` writes, so that a type checker sees the schema as it is now.
+fn write_types(whole: &Catalog, api: &Catalog, roles: &str, module: Option<&ModuleSource>) -> Result<(), CliError> {
+    if types::has_foreign_files() {
+        output::print_info(
+            "Warning: the types are not written, because files of your own in vivarium/ have their names.",
+        );
+        return Ok(());
+    }
+    types::write_api(api, roles)?;
+    let typescript = module.filter(|module| module.name == project::TYPESCRIPT_MODULE);
+    typescript.map_or(Ok(()), |module| types::write_declarations(whole, &module.text))
+}
+
+/// The limits of the project's server. An invalid configuration is for `dev` to report.
+fn limits() -> Limits {
+    config::limits_in(&project::path(project::CONFIG)).unwrap_or_default()
+}
+
 /// `None` if the operations of a module have no error.
-fn module_errors(catalog: &Catalog, module: &str) -> Option<Vec<SchemaError>> {
-    let mut errors = api::typescript(catalog, Some(module)).err().unwrap_or_default();
-    errors.extend(plan::check_module(catalog, module));
+fn module_errors(checker: SourceChecker<'_>, module: &str) -> Option<Vec<SchemaError>> {
+    let mut errors = api::typescript(checker.whole, Some(module)).err().unwrap_or_default();
+    errors.extend(checker.module(module));
     (!errors.is_empty()).then_some(errors)
 }
 

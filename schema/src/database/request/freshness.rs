@@ -1,14 +1,13 @@
 //! Which snapshot a query reads: from `@consistency`, its cursors, `Prefer-Staleness` and `Prefer-Version`.
 
 use super::Request;
-use crate::catalog::Scalar;
 use crate::plan::Plan;
 use crate::plan::bound::Bound;
 use crate::plan::variables::Variables;
-use crate::{ApiError, Code, Input, scalar};
+use crate::{ApiError, Code, Input};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_storage::{Value, Version};
+use vivarium_storage::Version;
 
 /// The freshness that `@consistency` requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,15 +44,7 @@ impl Freshness {
         if level != "STALE" {
             return Ok(Freshness::Newest);
         }
-        let age_max = match asked.age_max.as_ref().and_then(|template| template.bind(variables)).as_deref() {
-            None | Some(Input::Null) => None,
-            Some(input) => match scalar::coerce(Scalar::Duration, None, input) {
-                Ok(Value::Duration(micros)) if micros >= 0 => Some(Duration::from_micros(micros.unsigned_abs())),
-                Ok(_) => return Err(ApiError::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
-                Err(reason) => return Err(ApiError::new(Code::BadUserInput, reason)),
-            },
-        };
-        Ok(Freshness::Stale(age_max))
+        Ok(Freshness::Stale(asked.age_max(variables)?))
     }
 
     /// The consistency to begin the transaction with.

@@ -171,8 +171,10 @@ impl BufferedChange {
         Ok(())
     }
 
-    /// Refuses the edits, taken together, if they break what DDL may not.
-    pub(crate) fn check(&self) -> Result<(), ApiError> {
+    /// Refuses the edits, taken together, if they break what DDL may not, or if the schema's owner refuses them.
+    pub(crate) fn check(&self, database: &Database) -> Result<(), ApiError> {
+        let permitted = database.ask_schema_owner(&self.base.catalog.sdl, &self.schema.catalog.sdl);
+        permitted.map_err(|reason| ApiError::new(Code::PreconditionFailed, reason))?;
         if let Some(reason) = &self.postponed {
             return Err(ApiError::new(Code::PreconditionFailed, format!("Only an online change can commit. {reason}")));
         }

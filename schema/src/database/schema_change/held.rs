@@ -135,6 +135,7 @@ impl HeldWrites {
             let commit =
                 HeldCommit { held, collections: last.collections, token, is_committed: AtomicBool::new(false) };
             let guard = database.inner.active_changes.begin().await;
+            database.ask_schema_owner_now(sdl).await?;
             apply::apply_with((database.node(), database.id(), guard.report()), sdl, &options, &commit).await?;
             // Another session may have applied the same schema.
             if commit.is_committed.load(Ordering::Relaxed) { Ok(()) } else { Err(NodeError::Conflict.into()) }

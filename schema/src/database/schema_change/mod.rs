@@ -19,6 +19,7 @@ mod kept_values;
 mod keys;
 mod migrated;
 mod module_change;
+mod owner;
 mod pairs;
 mod progress;
 mod record_migrator;
@@ -57,6 +58,7 @@ pub(super) use dual_write::{dual_write, written_records};
 pub use apply::apply;
 pub use buffered::{SchemaEdit, SchemaRefusal};
 pub use held::HeldWrites;
+pub use owner::SchemaOwner;
 pub use progress::{Progress, ProgressReport, RunningChange, SchemaChangeStep};
 pub use runner::resume;
 
@@ -199,6 +201,9 @@ impl Database {
     pub fn apply_schema<'f>(&'f self, sdl: &'f str, options: ApplyOptions) -> BoxFuture<'f, Result<Applied, Error>> {
         Box::pin(async move {
             let guard = self.inner.active_changes.begin().await;
+            if !options.dry_run {
+                self.ask_schema_owner_now(sdl).await?;
+            }
             apply::apply_within((self.node(), self.id(), guard.report()), sdl, options, self.limits()).await
         })
     }

@@ -97,3 +97,11 @@ fn describe(mut error: toml::de::Error, text: &str) -> String {
     });
     parts.join(": ")
 }
+
+/// The limits that a configuration file sets. Unlike the other settings, they need no secret and no folder.
+///
+/// # Errors
+/// When the file is unreadable or invalid.
+pub fn limits_in(path: &Path) -> Result<Limits, SettingsError> {
+    Ok(ConfigFile::load(Some(path))?.limits)
+}

@@ -10,7 +10,7 @@ mod server;
 mod state;
 mod stop_requests;
 mod supervisor;
-pub(super) mod types;
+pub mod types;
 
 use crate::project;
 use crate::terminal::{CliError, Exit};
@@ -40,8 +40,8 @@ pub struct Dev {
     /// access rules]
     #[arg(long, value_name = "ROLE,...", value_delimiter = ',')]
     types_as: Vec<String>,
-    /// The app's command, such as vite. It gets the server's URL in VIVARIUM_URL and VITE_VIVARIUM_URL. When the
-    /// command ends, the server stops too, and the other way round
+    /// The app's command, such as vite. It gets the server's URL in VIVARIUM_URL, also with the prefixes VITE_,
+    /// NEXT_PUBLIC_, NUXT_PUBLIC_ and PUBLIC_. When the command ends, the server stops too, and the other way round
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
     /// Which of the processes this is

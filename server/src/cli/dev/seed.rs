@@ -43,7 +43,10 @@ impl Seed {
         let catalog = fetch_catalog(client)?;
         for collection in &catalog.collections {
             if !self.is_data_new && count(client, &collection.plural)? != 0 {
-                output::print_info("The database has records, so the seed is not run. To run it: vivarium dev --reset");
+                let vivarium = project::command();
+                output::print_info(&format!(
+                    "The database has records, so the seed is not run. To run it: {vivarium} dev --reset"
+                ));
                 return Ok(());
             }
         }

@@ -11,10 +11,19 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use vivarium_http::admin_key;
+use vivarium_http::{OutsideServices, admin_key};
 
 /// What a server reads when it starts. It watches all but the first itself.
 const FILES: [&str; 4] = [project::CONFIG, project::SCHEMA, project::MODULE, project::TYPESCRIPT_MODULE];
+
+/// A framework shows the browser only the variables with its own prefix: Vite, Next.js, Nuxt and SvelteKit.
+const URL_VARIABLES: [&str; 5] = [
+    "VIVARIUM_URL",
+    "VITE_VIVARIUM_URL",
+    "NEXT_PUBLIC_VIVARIUM_URL",
+    "NUXT_PUBLIC_VIVARIUM_URL",
+    "PUBLIC_VIVARIUM_URL",
+];
 
 /// The bytes of each of [`FILES`].
 type Contents = [Option<Vec<u8>>; FILES.len()];
@@ -109,7 +118,7 @@ impl Supervisor {
         if !self.dev.command.is_empty() {
             let mut runner = process("runner")?;
             runner.arg(format!("--parent={}", std::process::id())).arg("--").args(&self.dev.command);
-            runner.env("VIVARIUM_URL", url).env("VITE_VIVARIUM_URL", url);
+            runner.envs(URL_VARIABLES.map(|name| (name, url)));
             self.runner = Some(runner.spawn().map_err(process_failure)?);
         }
         Ok(())
@@ -127,7 +136,8 @@ impl Supervisor {
             return Ok(());
         }
         self.seen = contents;
-        if let Err(failure) = self.dev.settings() {
+        // The secrets that the configuration names must be there too.
+        if let Err(failure) = self.dev.settings().and_then(|settings| Ok(OutsideServices::load(&settings)?)) {
             output::print_info(&format!("{}\nNothing was applied.", failure.message.trim_end()));
             return Ok(());
         }

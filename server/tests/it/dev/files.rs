@@ -142,3 +142,26 @@ fn a_failed_start_names_the_way_out() {
     std::fs::remove_file(project.dir.path("vivarium/schema.graphql")).unwrap();
     assert!(project.run(2, &["dev"]).contains("There is no vivarium/schema.graphql"));
 }
+
+#[test]
+fn the_check_writes_the_types_that_dev_writes() {
+    let generated = |project: &Project| ["api.graphql", "graphql.ts"].map(|name| project.read(name));
+    let project = Project::new(SCHEMA);
+    project.run(0, &["schema", "check"]);
+    assert!(project.read("api.graphql").contains("price: Decimal"));
+    project.run(0, &["dev", "--", "true"]);
+
+    // The first rules change whose API it is, and the database remembers an older order of the declarations.
+    let reordered = r#"type Secret @collection { id: ID! }
+        type Note @collection @access(to: [READ], role: "user") { id: ID! stars: Int price: Decimal text: String! @unique }"#;
+    project.save("schema.graphql", reordered);
+    project.run(0, &["schema", "check"]);
+    let by_check = generated(&project);
+    assert!(by_check[0].contains("stars") && !by_check[0].contains("Secret"));
+    project.run(0, &["dev", "--", "true"]);
+    assert_eq!(generated(&project), by_check);
+
+    project.save("graphql.ts", "// Mine.");
+    assert!(project.run(0, &["schema", "check"]).contains("the types are not written"));
+    assert_eq!(project.read("graphql.ts"), "// Mine.");
+}

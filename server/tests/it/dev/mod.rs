@@ -4,6 +4,8 @@ mod app_operations;
 mod command;
 mod files;
 mod init;
+mod literals;
+mod one_truth;
 mod seeds;
 
 use crate::harness::{Server, TestDir, pause, vivarium};
@@ -80,6 +82,14 @@ fn planted_bugs_are_found() {
         ("failed-seed-stays", "dev::seeds::a_failed_seed_leaves_the_database_empty"),
         ("refused-reset-deletes", "dev::seeds::a_refused_start_undoes_its_reset"),
         ("dev-takes-a-foreign-folder", "dev::seeds::a_reset_deletes_only_what_dev_made"),
+        (
+            "literal-is-refused-beside-a-variable",
+            "dev::literals::the_check_refuses_the_literals_that_the_server_refuses",
+        ),
+        (
+            "change-ignores-the-edited-file",
+            "dev::one_truth::a_change_is_refused_while_the_file_has_an_edit_that_is_not_applied",
+        ),
         ("dev-leaves-orphans", "dev::command::the_command_gets_the_url_and_its_end_ends_everything"),
     ] {
         assert_killed(bug, test);

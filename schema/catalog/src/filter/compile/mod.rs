@@ -291,6 +291,9 @@ impl<'a> Compiler<'a> {
         if fields.is_empty() && self.empty == EmptyConditions::Refused {
             let is_some = self.path.last() == Some(&PathItem::Name("some".to_owned()));
             return Err(self.failure(match self.source {
+                FilterOrigin::Client if self.is_for_bulk_write() => {
+                    "The filter is empty: give a condition. To match all records, write { id: { isNull: false } }."
+                }
                 FilterOrigin::Client => "The filter is empty: give a condition, or leave the filter out.",
                 // Dropping the condition would grant more access.
                 FilterOrigin::Rule | FilterOrigin::RuleTemplate if is_some => {
@@ -315,6 +318,15 @@ impl<'a> Compiler<'a> {
             compiled.push(self.within_name(name, one)?);
         }
         Ok(compiled)
+    }
+
+    /// Whether it is at the whole filter of a write of many records, which cannot be left out.
+    fn is_for_bulk_write(&self) -> bool {
+        let is_named = |item: &PathItem, wanted: &str| matches!(item, PathItem::Name(name) if name == wanted);
+        match &self.path[..] {
+            [only] => is_named(only, "where"),
+            path => path.last().is_some_and(|last| is_named(last, "deleteMany")),
+        }
     }
 
     fn within<T>(&mut self, item: PathItem, inner: impl FnOnce(&mut Self) -> Compiled<T>) -> Compiled<T> {

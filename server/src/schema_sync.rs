@@ -1,0 +1,165 @@
+//! Keeps `schema.graphql` the one truth of a project, while the playground, SQL and the command line change its schema too.
+//!
+//! The data folder has a copy of the schema that was applied when it was last compared with the file. So it is known
+//! which side has changed, also after a crash:
+//!
+//! 1. A change that does not come from the file is refused while the file has edits that are not applied.
+//! 2. When the applied schema differs from the copy and the file does not, the schema is written to the file.
+//! 3. The copy is written last. After a crash before that, step 2 finds nothing to do, and the copy follows.
+//!
+//! If the file is saved while a change runs, both sides differ from the copy. The file then wins, as after any save, and
+//! a save never loses stored values without `--accept`.
+//!
+//! Invariant: an edit of the file is never overwritten.
+
+use crate::project;
+use crate::terminal::{CliError, output};
+use std::fs;
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use vivarium_backup::atomic_file::AtomicFile;
+use vivarium_schema::Database;
+use vivarium_storage::runtime::mutant;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
+/// The text that the server is applying from the file, if any. Its lock also keeps a change from seeing half of a write.
+static FROM_FILE: Mutex<Option<String>> = Mutex::new(None);
+
+/// The copy of the applied schema. It lies with the data, so that a reset or a failed seed takes it along.
+pub fn applied_copy() -> PathBuf {
+    project::data().join("applied.graphql")
+}
+
+/// Makes the database refuse changes that would overwrite an edit of the file.
+pub fn guard(database: &Database) {
+    database.set_schema_owner(Arc::new(permit));
+}
+
+/// Lets the server apply a text that it has read from the file, even if the file is saved again meanwhile.
+pub struct Applying<'a>(&'a str);
+
+impl Applying<'_> {
+    /// The permission ends when the result is dropped.
+    pub fn begin(text: &str) -> Applying<'_> {
+        *lock() = Some(text.to_owned());
+        Applying(text)
+    }
+
+    /// Records that the text is applied.
+    pub fn commit(self) {
+        let _writing = lock();
+        if let Err(failure) = write(&applied_copy(), self.0) {
+            output::print_info(&failure.message);
+        }
+    }
+}
+
+impl Drop for Applying<'_> {
+    fn drop(&mut self) {
+        *lock() = None;
+    }
+}
+
+/// Writes the applied schema to the file, if something else than the file has changed it. Returns the file's new text.
+///
+/// # Errors
+/// When a file cannot be read or written.
+pub fn write_back(applied: &str) -> Result<Option<String>, CliError> {
+    let _writing = lock();
+    let copy = read(&applied_copy())?;
+    if copy.as_deref().is_some_and(|copy| is_same(copy, applied)) {
+        return Ok(None);
+    }
+
+    let path = project::path(project::SCHEMA);
+    let mut written = None;
+    match (read(&path)?, copy) {
+        (Some(file), _) if is_same(&file, applied) => {}
+        (Some(file), Some(copy)) if is_same(&file, &copy) => {
+            let text = in_style_of(&file, applied);
+            write(&path, &text)?;
+            output::print_info(&format!("The schema has changed, and {} is up to date.", path.display()));
+            written = Some(text);
+        }
+        (_, Some(_)) => output::print_info(&format!(
+            "The schema has changed while {} was being edited, so the file lacks that change.",
+            path.display()
+        )),
+        // The data is older than the copy.
+        (_, None) => {}
+    }
+    write(&applied_copy(), applied)?;
+    Ok(written)
+}
+
+/// Refuses a change from `applied` to `next` that could not be written to the file.
+fn permit(applied: &str, next: &str) -> Result<(), String> {
+    let from_file = lock();
+    let path = project::path(project::SCHEMA);
+    let file = read(&path).map_err(|failure| failure.message)?.unwrap_or_default();
+    if from_file.as_deref() == Some(next) || is_same(&file, next) {
+        return Ok(());
+    }
+
+    // The file may be a moment behind the previous change.
+    let copy = read(&applied_copy()).map_err(|failure| failure.message)?;
+    let is_unedited = is_same(&file, applied) || copy.is_some_and(|copy| is_same(&file, &copy));
+    if !is_unedited && !mutant("change-ignores-the-edited-file") {
+        return Err(format!(
+            "{} has edits that are not applied, and this change would have to overwrite them. Nothing was changed. \
+             `vivarium dev` has printed why the file is not applied: correct it or undo the edits, and try again.",
+            path.display()
+        ));
+    }
+    if path.metadata().is_ok_and(|metadata| metadata.permissions().readonly()) {
+        return Err(format!(
+            "{} is read-only, so this change cannot be written to it. Nothing was changed.",
+            path.display()
+        ));
+    }
+    Ok(())
+}
+
+/// Whether two texts differ only in what an editor or git changes by itself.
+fn is_same(one: &str, other: &str) -> bool {
+    plain(one) == plain(other)
+}
+
+fn plain(text: &str) -> String {
+    text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n")
+}
+
+/// The text with the line endings and the byte order mark of `old`.
+fn in_style_of(old: &str, text: &str) -> String {
+    let mut text = plain(text);
+    if old.contains("\r\n") {
+        text = text.replace('\n', "\r\n");
+    }
+    if old.starts_with(BYTE_ORDER_MARK) {
+        text.insert(0, BYTE_ORDER_MARK);
+    }
+    text
+}
+
+fn read(path: &Path) -> Result<Option<String>, CliError> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(CliError::file("read", path, &error)),
+    }
+}
+
+/// Replaces a file at once. It keeps its permissions, and a symbolic link stays one.
+fn write(path: &Path, text: &str) -> Result<(), CliError> {
+    let mode = path.metadata().map_or(0o600, |metadata| metadata.permissions().mode());
+    let unfinished = AtomicFile::begin(path, mode)?;
+    let written = unfinished.file().write_all(text.as_bytes());
+    written.and_then(|()| unfinished.finish()).map_err(|error| CliError::file("write", path, &error))
+}
+
+fn lock() -> MutexGuard<'static, Option<String>> {
+    FROM_FILE.lock().unwrap_or_else(PoisonError::into_inner)
+}
