@@ -105,7 +105,7 @@ pub struct Catalog {
     /// `extend schema @strict`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_strict: bool,
-    /// If a field is a `File`: the name of the scalar that writes one. It is `Upload` unless a declared type is.
+    /// If the schema has files or uploads: the name of their scalar. It is `Upload` unless a declared type is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload_type: Option<String>,
     /// The generation of the data key that its blind indexes use.

@@ -4,6 +4,7 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shape, Shapes};
 use crate::catalog::{Catalog, Conversion, Owner};
+use apollo_compiler::Node;
 use apollo_compiler::ast::{self, Definition};
 use vivarium_storage::key::{FILE_COLLECTION_MAX, FILE_FIELD_MAX};
 
@@ -24,18 +25,32 @@ pub(super) struct FileNames {
     pub(super) upload: String,
 }
 
-/// Adds the type to a document in which a field has it.
+/// Adds the type to a document in which a field has it, or a function takes an upload.
 pub(super) fn declare(document: &mut ast::Document) -> Option<FileNames> {
     let file = free_name(document, "File");
+    let upload = free_name(document, "Upload");
     let mut fields =
         document.definitions.iter().filter_map(Definition::as_object_type_definition).flat_map(|it| &it.fields);
-    if !fields.any(|field| field.ty.inner_named_type().as_str() == file) {
+    let has_file = fields.any(|field| field.ty.inner_named_type().as_str() == file);
+    if !has_file && !document.definitions.iter().any(|definition| takes(definition, &upload)) {
         return None;
     }
     let text = format!("\"{DESCRIPTION}\" type {file} {{{MEMBERS}}}");
     let parsed = ast::Document::parse(text, "file.graphql").expect("the definition of File is valid SDL");
     document.definitions.extend(parsed.definitions);
-    Some(FileNames { upload: free_name(document, "Upload"), file })
+    Some(FileNames { file, upload })
+}
+
+/// Whether an argument or an input field of a definition has this type.
+fn takes(definition: &Definition, type_name: &str) -> bool {
+    let has_type = |value: &Node<ast::InputValueDefinition>| value.ty.inner_named_type().as_str() == type_name;
+    let fields = match definition {
+        Definition::InputObjectTypeDefinition(input) => return input.fields.iter().any(has_type),
+        Definition::ObjectTypeDefinition(object) => &object.fields,
+        Definition::ObjectTypeExtension(object) => &object.fields,
+        _ => return false,
+    };
+    fields.iter().flat_map(|field| &field.arguments).any(has_type)
 }
 
 fn free_name(document: &ast::Document, wanted: &str) -> String {

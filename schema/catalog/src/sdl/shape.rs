@@ -33,7 +33,7 @@ pub(super) struct Shapes<'a> {
     pub(super) is_strict: bool,
     pub(super) roots: &'a [RootType<'a>],
     pub(super) inputs: &'a [&'a Node<InputObjectTypeDefinition>],
-    /// Set if a field is a `File`.
+    /// Set if a field is a `File`, or a function takes an `Upload`.
     pub(super) file_names: Option<FileNames>,
 }
 
