@@ -13,10 +13,12 @@ use crate::function::arguments_json;
 use crate::{ApiError, Code, Input};
 use apollo_compiler::executable::Operation;
 use std::borrow::Cow;
-use vivarium_storage::{CollectionId, FieldId};
+use vivarium_storage::{CollectionId, FieldId, meter};
 
-/// Larger data belongs into records, which a function can read.
-const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
+/// Four times the default size of a request. Defaults and repeated variables can make arguments larger than their request.
+const ARGUMENTS_BYTES_MAX: usize = 4 << 20;
+/// With a larger heap, arguments may take one such part of it.
+const HEAP_PARTS: usize = 8;
 /// They describe the one transaction of an operation.
 const TRANSACTION_DIRECTIVES: [&str; 4] = ["asOf", "consistency", "preview", "withoutTriggers"];
 
@@ -129,10 +131,16 @@ impl Binder<'_> {
         let function = self.catalog.logic.function(&slot.name).expect("a plan is used with its own catalog");
         let given = slot.arguments.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
         let arguments = arguments_json(self.catalog, &function.arguments, &given)?;
-        if arguments.len() > ARGUMENTS_BYTES_MAX {
-            let message = format!("The arguments of {} take more than {ARGUMENTS_BYTES_MAX} bytes as JSON.", slot.name);
-            return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", ARGUMENTS_BYTES_MAX));
+        let limit = ARGUMENTS_BYTES_MAX.max(self.limits.function_heap_bytes_max / HEAP_PARTS);
+        if arguments.len() > limit {
+            let message = format!(
+                "The arguments of {} take more than {limit} bytes as JSON. Send a file in a multipart request, or \
+                 raise limits.function_heap_bytes_max.",
+                slot.name
+            );
+            return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", limit));
         }
+        meter::keep(arguments.len());
         Ok(BoundCall { arguments, records_max: function.field.list.map_or(1, |_| self.limits.page_default) })
     }
 }

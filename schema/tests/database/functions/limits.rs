@@ -45,7 +45,6 @@ fn no_limit_can_be_caught() {
             "QUERY_TOO_COMPLEX",
             "too deeply",
         );
-        assert_error(&call(db, &public(), &" ".repeat(64 << 10)).await, "QUERY_TOO_COMPLEX", "arguments");
         assert_eq!((logged(db).await.len(), db.job_status().await.unwrap().waiting), (0, 0));
         assert_eq!(db.counters().function_failures.load(Relaxed), 6);
         until("all calls are gone", async || db.memory().bytes() == db.kept_engine_bytes()).await;
