@@ -1,8 +1,8 @@
 // @ts-check
-// The methods that only an action can use: `ctx.fetch` and `ctx.call`. This file is appended to the prelude.
+// The methods that only an action can use: `ctx.fetch`, `ctx.call` and `ctx.readFile`. This file is appended to the prelude.
 //
-// The questions { fetch } and { call } start one, and give its number. The host resumes the action with that number and
-// { data }, { unanswered } or { errors }.
+// The questions { fetch }, { call } and { readFile } start one, and give its number. The host resumes the action with
+// that number and { data }, { unanswered } or { errors }.
 
 /**
  * @param {(question: unknown, wrap: (data: any) => unknown) => Promise<unknown>} begin
@@ -81,12 +81,36 @@ function actionMethods(begin, outgoing) {
       if (typeof name === "function") throw new TypeError(`give an export by its name, as the string "${name.name}"`);
       return begin({ call: { name, argument } }, (data) => data);
     },
+    /** @param {unknown} file */
+    readFile(file) {
+      return begin({ readFile: { file } }, (base64) => web.Uint8Array.fromBase64(base64));
+    },
   };
+}
+
+/** Bytes as a file, with the name that the web gives them. Any other value stays. @param {any} value */
+function bytesAsFile(value) {
+  if (!ArrayBuffer.isView(value) && kindOf(value) !== "ArrayBuffer") return value;
+  const bytes = ArrayBuffer.isView(value) ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : new Uint8Array(value);
+  return { name: "blob", base64: bytes.toBase64() };
+}
+
+/** Whether a value names the bytes of an upload or of a stored file. @param {any} value */
+function isFile(value) {
+  return kindOf(value) === "Object" && ["base64", "sha256", "url"].some((member) => typeof value[member] === "string");
+}
+
+/** The pairs of a multipart form, with one for each item of a list. @param {object} fields */
+function formParts(fields) {
+  /** @type {[string, unknown][]} */
+  const pairs = Array.isArray(fields) ? fields : Object.entries(fields);
+  const parts = pairs.flatMap(([name, value]) => [value].flat().map((item) => [name, bytesAsFile(item)]));
+  return parts.filter(([, item]) => item !== undefined);
 }
 
 /** Refuses unknown options. The host explains those that only `tx.send` has. @param {Record<string, unknown>} request */
 function checkFetchOptions(request) {
-  const own = ["method", "path", "query", "headers", "json", "form", "body", "arrays"];
+  const own = ["method", "path", "query", "headers", "json", "form", "multipart", "body", "arrays"];
   const known = [...own, "then", "context", "attempts", "onGiveUp"];
   const unknown = Object.keys(request).find((name) => request[name] !== undefined && !known.includes(name));
   if (unknown === undefined) return;

@@ -17,7 +17,7 @@ function providerMethods(ask) {
 
     /** @returns {never} */
     toString() {
-      throw new TypeError(`the secret "${this.name}" has no text: it can only be a value in the json, form, query or headers of a request`);
+      throw new TypeError(`the secret "${this.name}" has no text: it can only be a value in the json, form, multipart, query or headers of a request`);
     }
 
     toJSON() {
@@ -47,7 +47,8 @@ function providerMethods(ask) {
     /** @type {{ name: string, at: string[] }[]} */
     const secrets = [];
     if (hasSecrets) request.json = withoutSecrets(request.json, ["json"], secrets);
-    for (const part of ["form", "query", "headers"]) {
+    if (request.multipart) request.multipart = formParts(request.multipart);
+    for (const part of ["form", "multipart", "query", "headers"]) {
       const fields = request[part];
       if (!fields) continue;
       if (hasSecrets) {
@@ -147,6 +148,7 @@ function readOption(method, name, given) {
   switch (name) {
     case "headers":
     case "query":
+    case "multipart":
     case "form": {
       const expected = "an object, or pairs of a name and a value";
       if (typeof value !== "object" || !value[Symbol.iterator]) return expect(kindOf(value) === "Object", expected);
@@ -156,6 +158,11 @@ function readOption(method, name, given) {
       return pairs.filter(([, each]) => each !== undefined).map(([key, each]) => [String(key), each]);
     }
     case "body": {
+      if (method === "ctx.fetch") {
+        const body = bytesAsFile(value);
+        if (isFile(body)) return body;
+        return expect(typeof value === "string", "text, bytes, a file or URLSearchParams; give another object as json or form");
+      }
       const hint = method === "tx.respond" ? "return a value to answer with JSON" : "give an object as json or form";
       return expect(typeof value === "string", `text or URLSearchParams; ${hint}`);
     }

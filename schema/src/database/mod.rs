@@ -71,7 +71,7 @@ pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use files::{Download, FileToken};
 pub use functions::{
-    DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, ObjectStore, Outgoing, SecretSlot,
+    Attachment, DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, ObjectStore, Outgoing, SecretSlot,
 };
 #[cfg(madsim)]
 pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions, started_exports};

@@ -169,10 +169,27 @@ impl Upload {
         }
     }
 
+    /// The URL of the stored file that it names, unless it has bytes in base64.
+    pub(crate) fn stored_url(&self) -> Option<&str> {
+        self.url.as_deref().filter(|_| self.content.is_none())
+    }
+
+    /// A stored file under the name that it gives, if any; `None` if it contradicts the file in another member.
+    pub(crate) fn renamed(&self, stored: &File) -> Option<File> {
+        let unnamed = Upload { name: None, ..self.clone() };
+        let name = self.name.clone().unwrap_or_else(|| stored.name.clone());
+        unnamed.is(stored).then(|| File { name, ..stored.clone() })
+    }
+
+    /// Its bytes, if it has them in base64 or the request has them.
+    pub(crate) fn content<'a>(&'a self, uploads: &'a Uploads) -> Option<&'a Content> {
+        let attached = || uploads.files().iter().find(|content| self.sha256.as_deref() == Some(content.sha256()));
+        self.content.as_ref().or_else(attached)
+    }
+
     /// The new file that it stands for, without a URL. The error is a sentence.
     pub(crate) fn resolve(&self, uploads: &Uploads) -> Result<(File, Content), String> {
-        let attached = || uploads.files().iter().find(|content| self.sha256.as_deref() == Some(content.sha256()));
-        let content = self.content.as_ref().or_else(attached).ok_or(
+        let content = self.content(uploads).ok_or(
             "The upload has no bytes in this request, and is not the file that the field has. Send a file in a \
              multipart request, or { name, type, base64 }: a stored file cannot be changed or copied.",
         )?;

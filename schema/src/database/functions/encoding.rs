@@ -15,7 +15,7 @@ const FORM_BYTES_MAX: usize = super::JSON_BYTES_MAX;
 pub(super) struct GivenSecret {
     pub(super) name: String,
     /// The names of members and the indexes of items, from the options down.
-    at: Vec<String>,
+    pub(super) at: Vec<String>,
 }
 
 /// Headers, a query or a form, in order: an object, or a list of pairs in which a name may repeat.
@@ -68,6 +68,8 @@ pub(super) enum Part {
     Header(usize),
     Form,
     Json,
+    /// Only in the request of an action, which is never stored.
+    Multipart,
 }
 
 /// How a form names the items of an array.
@@ -95,7 +97,7 @@ impl Part {
     pub(super) fn escape(self, secret: &str) -> String {
         match self {
             Part::Query | Part::Form => percent_encode(secret.as_bytes()),
-            Part::Header(_) => secret.to_owned(),
+            Part::Header(_) | Part::Multipart => secret.to_owned(),
             Part::Json => {
                 let quoted = json!(secret).to_string();
                 quoted[1..quoted.len() - 1].to_owned()
@@ -111,6 +113,7 @@ impl<'a> Encoder<'a> {
             Part::Header(_) => "headers",
             Part::Form => "form",
             Part::Json => "json",
+            Part::Multipart => "multipart",
         };
         Encoder { secrets, slots, part, at: vec![option.to_owned()], text: String::new() }
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use vivarium_consensus::Error;
 use vivarium_script::{HEAP_STEP_BYTES, Host};
-use vivarium_storage::fair_queue::{Class, Party, Ticket};
+use vivarium_storage::fair_queue::{Party, Ticket};
 use vivarium_storage::meter::wait_unless_blocking;
 use vivarium_storage::runtime::{self, Instant};
 
@@ -88,7 +88,7 @@ pub(super) struct Claim {
 impl Claim {
     pub(super) fn new(database: &Database, party: Party, export: &str) -> Claim {
         let engines = &database.inner.shared.engines;
-        let budget = if party.class == Class::Public { &engines.public_memory } else { &engines.pool.running };
+        let budget = engines.memory_of(&party);
         Claim {
             scheduler: engines.scheduler.clone(),
             origin: Origin::new(&party, export),
@@ -135,7 +135,7 @@ impl Engine {
         Ok(Engine { host: Arc::new(EngineHost(Mutex::new(state))), meter, deadline, took: Duration::ZERO })
     }
 
-    /// Makes room in the heap for an argument that is larger than a client's can be: the records of a trigger.
+    /// Makes room in the heap for a large argument, such as the records of a trigger.
     pub(super) fn allow_argument(&self, bytes: usize) {
         let mut state = lock(&self.host.0);
         let room = bytes.saturating_sub(PAYLOAD_BYTES_MAX) * HEAP_BYTES_PER_JSON_BYTE;

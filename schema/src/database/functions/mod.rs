@@ -22,6 +22,7 @@ mod meter;
 mod module;
 mod operation;
 pub(crate) mod outgoing;
+mod payload;
 mod pool;
 mod root;
 pub(crate) mod scheduler;
@@ -41,6 +42,7 @@ use arc_swap::ArcSwapOption;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
+use vivarium_storage::fair_queue::{Class, Party};
 
 pub use action::PendingAction;
 #[cfg(madsim)]
@@ -58,6 +60,7 @@ pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
 pub use module::ModuleSource;
 pub use outgoing::Outgoing;
+pub use payload::Attachment;
 pub use secret::NamedSecret;
 pub use signed_url::ObjectStore;
 #[cfg(madsim)]
@@ -105,6 +108,11 @@ impl Engines {
             public_memory,
             endpoints: ArcSwapOption::empty(),
         }
+    }
+
+    /// The budget in which the heaps and the files of a caller's code count.
+    fn memory_of(&self, party: &Party) -> &MemoryBudget {
+        if party.class == Class::Public { &self.public_memory } else { &self.pool.running }
     }
 }
 

@@ -1,12 +1,14 @@
-//! The HTTP request of a `tx.send`.
+//! The HTTP request of a `tx.send` or a `ctx.fetch`.
 //!
 //! Invariant: appended to the URL of its destination, its path stays below that URL; no header can end early; it has
 //! the names of secrets, and never their values.
 
 use super::Endpoints;
 use super::encoding::{Arrays, Encoder, Field, Fields, GivenSecret, Part, SecretSlot, text};
+use super::payload::{Attachment, Payload};
 use crate::database::TraceContext;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::num::NonZeroU32;
 use vivarium_storage::runtime::mutant;
@@ -71,7 +73,9 @@ pub(super) struct SendOptions<'a> {
     #[serde(borrow)]
     json: Option<&'a RawValue>,
     form: Option<Fields>,
-    body: Option<String>,
+    multipart: Option<Fields>,
+    /// A text, or a file.
+    body: Option<Value>,
     arrays: Option<Arrays>,
     pub(super) then: Option<String>,
     #[serde(borrow)]
@@ -112,12 +116,35 @@ impl Outgoing {
             let text = match part {
                 Part::Query => &mut filled.path,
                 Part::Header(index) => &mut filled.headers[*index].1,
-                Part::Form | Part::Json => filled.body.get_or_insert_default(),
+                Part::Form | Part::Json | Part::Multipart => filled.body.get_or_insert_default(),
             };
             text.insert_str(*offset, &escaped);
             inserted.extend([escaped, value.to_owned()]);
         }
         Ok((filled, inserted))
+    }
+
+    /// The body as it is sent, for a request that has files. [`Outgoing::with_secrets`] reports a missing secret.
+    pub fn body_with_files<'v>(&self, files: &[Attachment], value_of: impl Fn(&str) -> Option<&'v str>) -> Vec<u8> {
+        let mut insertions: Vec<(usize, &[u8])> = Vec::new();
+        for file in files {
+            insertions.push((file.offset, file.content.bytes()));
+        }
+        for slot in self.secrets.iter().filter(|slot| slot.part == Part::Multipart) {
+            insertions.push((slot.offset, value_of(&slot.name).unwrap_or_default().as_bytes()));
+        }
+        insertions.sort_by_key(|(offset, _)| *offset);
+
+        let around = self.body.as_deref().unwrap_or_default().as_bytes();
+        let mut pieces = Vec::new();
+        let mut start = 0;
+        for (offset, bytes) in insertions {
+            pieces.push(&around[start..offset]);
+            pieces.push(bytes);
+            start = offset;
+        }
+        pieces.push(&around[start..]);
+        pieces.concat()
     }
 }
 
@@ -135,9 +162,30 @@ impl SendOptions<'_> {
 }
 
 impl SendQuestion<'_> {
+    /// The request of `tx.send`.
+    ///
     /// # Errors
     /// A message fragment for the function's author.
     pub fn outgoing(&self, endpoints: &Endpoints) -> Result<Outgoing, String> {
+        if self.payload()?.is_some() {
+            return Err("the queue cannot store a file or a multipart form: use ctx.fetch in an action".to_owned());
+        }
+        self.without_payload(endpoints)
+    }
+
+    /// The body, if it is a file or a multipart form. The error is a message fragment.
+    pub(super) fn payload(&self) -> Result<Option<Payload>, String> {
+        let has_other_body = self.request.json.is_some() || self.request.form.is_some();
+        match (&self.request.body, &self.request.multipart) {
+            (None | Some(Value::String(_)), None) => Ok(None),
+            (Some(file), None) if !has_other_body => Ok(Some(Payload::File(file.to_string()))),
+            (None, Some(fields)) if !has_other_body => Payload::form(fields, &self.secrets).map(Some),
+            _ => Err("give one of json, form, multipart and body".to_owned()),
+        }
+    }
+
+    /// The request without what [`SendQuestion::payload`] gives. The error is a message fragment.
+    pub(super) fn without_payload(&self, endpoints: &Endpoints) -> Result<Outgoing, String> {
         self.check_names(endpoints)?;
         let method = self.request.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
         if !METHODS.contains(&method.as_str()) {
@@ -198,7 +246,8 @@ impl SendQuestion<'_> {
 
     /// With its media type.
     fn body(&self, slots: &mut Vec<SecretSlot>) -> Result<Option<(&'static str, String)>, String> {
-        Ok(Some(match (self.request.json, &self.request.form, &self.request.body) {
+        let given_text = self.request.body.as_ref().and_then(Value::as_str);
+        Ok(Some(match (self.request.json, &self.request.form, given_text) {
             (None, None, None) => return Ok(None),
             (Some(json), None, None) if self.secrets.is_empty() => ("application/json", json.get().to_owned()),
             (Some(json), None, None) => {
@@ -209,7 +258,7 @@ impl SendQuestion<'_> {
                 let encoder = Encoder::new(Part::Form, &self.secrets, slots);
                 ("application/x-www-form-urlencoded", encoder.form(String::new(), form, self.request.arrays)?)
             }
-            (None, None, Some(text)) => ("text/plain; charset=utf-8", text.clone()),
+            (None, None, Some(text)) => ("text/plain; charset=utf-8", text.to_owned()),
             _ => return Err("give one of json, form and body".to_owned()),
         }))
     }

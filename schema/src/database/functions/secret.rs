@@ -155,10 +155,10 @@ impl VerifyOptions {
 impl NamedSecret {
     /// The header `webhook-signature` of Standard Webhooks, with a signature for each value. `None` unless all are such
     /// secrets.
-    pub fn webhook_signature(&self, text: &str) -> Option<String> {
+    pub fn webhook_signature(&self, text: impl AsRef<[u8]>) -> Option<String> {
         let signature = |value: &Vec<u8>| {
             let key = hmac::Key::new(hmac::HMAC_SHA256, &webhook_key(value)?);
-            Some(format!("v1,{}", STANDARD.encode(hmac::sign(&key, text.as_bytes()))))
+            Some(format!("v1,{}", STANDARD.encode(hmac::sign(&key, text.as_ref()))))
         };
         Some(self.values.iter().map(signature).collect::<Option<Vec<_>>>()?.join(" "))
     }

@@ -1,7 +1,7 @@
 //! The parts of `tx` and `console` that answer at once. They run on the engine's thread, and touch no transaction.
 
 use super::Endpoints;
-use super::action::{Effect, Effects};
+use super::action::{Effect, Effects, Queued};
 use super::hook::{HookCall, RespondOptions};
 use super::later;
 use super::log::{Log, LogLevel, LogLine};
@@ -90,6 +90,11 @@ enum Question<'a> {
         name: String,
         #[serde(borrow)]
         argument: Option<&'a RawValue>,
+    },
+    #[serde(rename = "readFile")]
+    ReadFile {
+        #[serde(borrow)]
+        file: Option<&'a RawValue>,
     },
     Env,
     Sign(SignQuestion),
@@ -183,8 +188,13 @@ impl Tx {
                 self.start("fetch", Effect::fetch(&question, &self.endpoints))
             }
             (Question::Call { name, argument }, Purpose::Action) => {
-                self.start("call", self.check_export(&name).map(|()| Effect::Call(name, json_text(argument))))
+                let call = self.check_export(&name).map(|()| Queued::Call(name, json_text(argument)));
+                self.start("call", call.map(Effect::Queued))
             }
+            (Question::ReadFile { file }, Purpose::Action) => {
+                self.start("readFile", Ok(Effect::Queued(Queued::Read(json_text(file)))))
+            }
+            (Question::ReadFile { .. }, _) => throw("readFile works only in an action"),
             (Question::Fetch(_) | Question::Call { .. }, _) => {
                 throw("fetch and call work only in an action, since a transaction may run several times: use tx.send")
             }
@@ -313,7 +323,7 @@ fn json_text(value: Option<&RawValue>) -> String {
 /// The exception for arguments of the wrong type. A question begins with the name of its method.
 fn misuse(question: &str, error: &serde_json::Error) -> Refusal {
     let (method, reason) = (question.split('"').nth(1).unwrap_or_default(), error.to_string());
-    let owner = if ["fetch", "call"].contains(&method) { "ctx" } else { "tx" };
+    let owner = if ["fetch", "call", "readFile"].contains(&method) { "ctx" } else { "tx" };
     Refusal::Throw(format!(
         "{owner}.{method}: {}",
         reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)

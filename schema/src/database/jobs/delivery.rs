@@ -7,7 +7,7 @@ use super::lease::Claim;
 use super::lineage::Lineage;
 use super::reply::Reply;
 use super::row::{self, Place, Work};
-use crate::database::functions::{DestinationLimits, Outgoing};
+use crate::database::functions::{Attachment, DestinationLimits, Outgoing};
 use crate::{ApiError, Code, Database, TransactionError};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -29,6 +29,8 @@ pub struct Delivery {
     pub id: String,
     /// What to send.
     pub request: Outgoing,
+    /// What [`Outgoing::body_with_files`] inserts into its body. Only the request of an action has files.
+    pub files: Vec<Attachment>,
     /// Whether a function gets the body of the answer.
     pub wants_body: bool,
     /// Those of its destination.
@@ -156,10 +158,11 @@ impl Database {
         &self,
         id: DocumentId,
         request: Outgoing,
+        files: Vec<Attachment>,
         slot: Option<OwnedSemaphorePermit>,
     ) -> oneshot::Receiver<Result<Reply, String>> {
         let (delivery, receiver) = self.delivery_of(id, request);
-        self.inner.shared.outbox.add(Delivery { _slot: slot, ..delivery });
+        self.inner.shared.outbox.add(Delivery { files, _slot: slot, ..delivery });
         receiver
     }
 
@@ -167,7 +170,10 @@ impl Database {
         let (outcome, receiver) = oneshot::channel();
         let limits = self.destination_limits(&request.destination);
         let (database, id) = (self.inner.name.clone(), row::id_text(id));
-        (Delivery { database, id, request, wants_body: true, limits, outcome, _slot: None }, receiver)
+        (
+            Delivery { database, id, request, files: Vec::new(), wants_body: true, limits, outcome, _slot: None },
+            receiver,
+        )
     }
 
     /// Runs `then` in the commit that deletes the row. If it fails, it becomes a job, so the request is not sent again.

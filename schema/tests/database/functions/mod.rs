@@ -1,5 +1,6 @@
 //! Functions, triggers, jobs and hooks, against one schema whose functions run the code that a test gives them.
 
+mod action_files;
 mod actions;
 mod calls;
 pub mod fixture;
@@ -47,6 +48,7 @@ mod planted_bugs {
         repeated_key_runs_action_again: "actions::a_key_runs_its_action_once",
         action_sends_request_again: "actions::a_request_without_a_usable_answer_throws_and_is_not_repeated",
         paused_database_runs_actions: "actions::a_restored_copy_runs_no_action_until_it_is_resumed",
+        action_reads_file_as_admin: "action_files::a_caller_who_may_not_read_a_file_gets_and_sends_nothing",
         hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
     }
 }

@@ -272,7 +272,14 @@ impl Errand {
         let runtime = self.database.node().runtime();
         let idempotency_key = format!("{:016x}{:016x}", runtime.random(), runtime.random());
         let memory = self.database.request_memory().clone();
-        let mut call = Call { request: Arc::new(request), idempotency_key, wants_body: false, now_micros: 0, memory };
+        let mut call = Call {
+            request: Arc::new(request),
+            files: Vec::new(),
+            idempotency_key,
+            wants_body: false,
+            now_micros: 0,
+            memory,
+        };
         let mut failure = String::new();
         for pause in BACKOFF {
             if !pause.is_zero()

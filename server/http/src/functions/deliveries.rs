@@ -34,6 +34,7 @@ pub fn deliver(service: HttpService) -> BoxFuture<'static, ()> {
 async fn send(service: HttpService, mut delivery: Delivery) {
     let call = Call {
         request: Arc::new(delivery.request.clone()),
+        files: delivery.files.clone(),
         idempotency_key: delivery.id.clone(),
         wants_body: delivery.wants_body,
         now_micros: service.state().node().runtime().now_micros(),

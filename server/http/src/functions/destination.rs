@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::time::timeout;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
-use vivarium_schema::database::{DestinationLimits, NamedSecret, ObjectStore, Outgoing, Reply};
+use vivarium_schema::database::{Attachment, DestinationLimits, NamedSecret, ObjectStore, Outgoing, Reply};
 use vivarium_schema::{hex, s3};
 use vivarium_storage::meter::RequestMemory;
 
@@ -46,6 +46,8 @@ pub(crate) struct Credentials {
 #[derive(Clone)]
 pub(crate) struct Call {
     pub request: Arc<Outgoing>,
+    /// The files in its body.
+    pub files: Vec<Attachment>,
     /// The same in every attempt. A request may have its own.
     pub idempotency_key: String,
     /// Whether the body of the reply is read.
@@ -74,11 +76,16 @@ impl Destination {
 
     /// Sends a request once. An error means that there is no complete reply; the request may have arrived.
     pub(crate) async fn send(self: Arc<Destination>, call: Call) -> Result<Reply, String> {
-        let filled = call.request.with_secrets(|name| self.credentials.secrets.get(name).map(String::as_str));
-        let (filled, secrets) =
+        let filled = call.request.with_secrets(|name| self.secret(name));
+        let (mut filled, secrets) =
             filled.map_err(|name| format!("this node's configuration does not let the secret {name:?} go there"))?;
+        let body = if call.files.is_empty() {
+            filled.body.take().map(String::into_bytes)
+        } else {
+            Some(call.request.body_with_files(&call.files, |name| self.secret(name)))
+        };
         let call = Call { request: Arc::new(filled), ..call };
-        let mut reply = timeout(self.limits.timeout, self.receive(call)).await.map_err(|_| self.too_slow())??;
+        let mut reply = timeout(self.limits.timeout, self.receive(call, body)).await.map_err(|_| self.too_slow())??;
         // Shortening a body that is too large would hide that it is cut.
         let length = reply.body.len();
         answer::redact(&mut reply, &secrets);
@@ -88,11 +95,16 @@ impl Destination {
         Ok(reply)
     }
 
-    async fn receive(&self, call: Call) -> Result<Reply, String> {
-        let request = self.request(&call).map_err(|_| "the method, the path or a header is invalid")?;
+    fn secret(&self, name: &str) -> Option<&str> {
+        self.credentials.secrets.get(name).map(String::as_str)
+    }
+
+    async fn receive(&self, call: Call, body: Option<Vec<u8>>) -> Result<Reply, String> {
+        let bytes = body.as_deref().unwrap_or_default();
+        let request = self.request(&call, bytes).map_err(|_| "the method, the path or a header is invalid")?;
         let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
-        let body = call.request.body.as_deref().or(expects_body.then_some("")).map(str::as_bytes);
-        let (head, parts) = self.client.send(request, body).await.map_err(|error| error.to_string())?.into_parts();
+        let sent = (body.is_some() || expects_body).then_some(bytes);
+        let (head, parts) = self.client.send(request, sent).await.map_err(|error| error.to_string())?.into_parts();
         let mut reply = Reply::new(head.status.as_u16(), "");
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
         reply.headers.extend(head.headers.iter().map(|(name, value)| (name.to_string(), text(value))));
@@ -110,8 +122,8 @@ impl Destination {
         format!("no reply within {} s", self.limits.timeout.as_secs_f64())
     }
 
-    fn request(&self, call: &Call) -> Result<Request<()>, ureq::http::Error> {
-        let Outgoing { method, path, headers: given, body, .. } = &*call.request;
+    fn request(&self, call: &Call, body: &[u8]) -> Result<Request<()>, ureq::http::Error> {
+        let Outgoing { method, path, headers: given, .. } = &*call.request;
         let mut request = Request::builder().method(method.as_str()).uri(below(&self.url, path)?).body(())?;
         let headers = request.headers_mut();
         for (name, value) in given {
@@ -125,14 +137,14 @@ impl Destination {
         let idempotency_key = call.request.idempotency_key().unwrap_or(&call.idempotency_key);
         headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(idempotency_key)?);
         let seconds = call.now_micros / 1_000_000;
-        let body = body.as_deref().unwrap_or_default();
         if let Some(key) = &self.credentials.key {
             headers.insert(SIGNATURE, HeaderValue::try_from(signature(key, seconds, body))?);
         }
         if let Some(secret) = &self.credentials.webhook_secret {
             let id = headers.get(WEBHOOK_ID).unwrap_or(&headers[IDEMPOTENCY_KEY]).clone();
-            let text = format!("{}.{seconds}.{body}", String::from_utf8_lossy(id.as_bytes()));
-            let signed = secret.webhook_signature(&text).expect("the secret was checked with the settings");
+            let start = format!("{}.{seconds}.", String::from_utf8_lossy(id.as_bytes()));
+            let text = [start.as_bytes(), body].concat();
+            let signed = secret.webhook_signature(text).expect("the secret was checked with the settings");
             headers.insert(WEBHOOK_ID, id);
             headers.insert(WEBHOOK_TIMESTAMP, HeaderValue::from(seconds));
             headers.insert(WEBHOOK_SIGNATURE, HeaderValue::try_from(signed)?);
@@ -148,7 +160,7 @@ impl Destination {
 fn sign_for_store(
     store: &ObjectStore,
     request: &mut Request<()>,
-    body: &str,
+    body: &[u8],
     seconds: u64,
 ) -> Result<(), ureq::http::Error> {
     for own in ["x-amz-date", "x-amz-content-sha256"] {
@@ -165,7 +177,7 @@ fn sign_for_store(
         headers: &Vec::from_iter(headers),
         time_seconds: seconds,
     };
-    let signed = store.signer.sign(&unsigned, body.as_bytes());
+    let signed = store.signer.sign(&unsigned, body);
     *request.uri_mut() = format!("{}://{}{}", store.scheme, store.host, signed.target).parse()?;
     request.headers_mut().insert(header::HOST, HeaderValue::try_from(&store.host)?);
     for (name, value) in signed.headers {
@@ -193,8 +205,8 @@ fn below(base: &Uri, path: &str) -> Result<Uri, ureq::http::Error> {
     Ok(Uri::from_parts(parts)?)
 }
 
-fn signature(key: &hmac::Key, seconds: u64, body: &str) -> String {
-    let tag = hmac::sign(key, format!("{seconds}.{body}").as_bytes());
+fn signature(key: &hmac::Key, seconds: u64, body: &[u8]) -> String {
+    let tag = hmac::sign(key, &[format!("{seconds}.").as_bytes(), body].concat());
     format!("t={seconds},v1={}", hex(tag.as_ref()))
 }
 

@@ -1,9 +1,15 @@
-//! Functions pass an upload on, and triggers and streams see its members.
+//! Functions pass an upload on, actions send it to a service, and triggers and streams see its members.
 
 use super::fixture::*;
 use crate::app::{data, query};
+use crate::harness::provider::{Head, serve};
+use crate::harness::{Server, TestDir};
 use crate::instance::{Instance, column};
+use ring::hmac;
 use serde_json::json;
+use std::io::{BufReader, Write};
+use std::sync::mpsc;
+use vivarium_schema::hex;
 
 const SCHEMA: &str = r#"
 type Doc @collection @trigger(run: "note") @access(to: [READ, CREATE], role: "public") {
@@ -58,4 +64,61 @@ fn a_function_and_an_action_store_an_upload_whose_bytes_they_never_see() {
     let stored = data(&send_form(server, None, &form(attach, json!({}), &mislabelled)));
     assert_eq!(stored["attach"]["file"]["type"], "image/png");
     assert_verified(server);
+}
+
+const SCANNER_SCHEMA: &str = r#"
+type Entry @collection { id: ID! text: String! }
+type Mutation { scan(file: Upload!): Boolean @action(role: "public") }"#;
+const SCANNER_MODULE: &str = r#"
+export async function scan({ file }, ctx) {
+  await ctx.fetch("scanner", { body: file });
+  return (await ctx.fetch("scanner", { multipart: { key: ctx.secret("api"), file, language: "en" } })).ok;
+}"#;
+const API_KEY: &str = "marked-api-key/0123456789";
+const SIGNING_KEY: &str = "marked-signing-key-0123456789abcdef";
+
+#[test]
+fn an_action_sends_an_upload_to_a_service_as_a_body_and_in_a_form() {
+    let (sender, received) = mpsc::channel();
+    let url = serve(move |mut stream| {
+        let mut input = BufReader::new(&stream);
+        let head = Head::read(&mut input)?;
+        let bytes = head.read_body(&mut input)?;
+        sender.send((head, bytes)).unwrap();
+        stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")
+    });
+    let dir = TestDir::new();
+    let secret = dir.write("api", API_KEY);
+    let key = dir.write("signing", SIGNING_KEY);
+    let config = format!(
+        "[functions]\nsecret_files.api = {secret:?}\n\
+         [functions.destinations.scanner]\nurl = {url:?}\nsecrets = [\"api\"]\nsigning_key_file = {key:?}"
+    );
+    let config = dir.write("vivarium.toml", &config);
+    let schema = dir.write("schema.graphql", SCANNER_SCHEMA);
+    let module = dir.write("app.js", SCANNER_MODULE);
+    let folder = dir.text("data");
+    let server = Server::start(&["--data", &folder, "--schema", &schema, "--functions", &module, "--config", &config]);
+
+    let file = Sample::large();
+    let upload = form("mutation ($file: Upload!) { scan(file: $file) }", json!({}), &file);
+    assert_eq!(data(&send_form(&server, None, &upload))["scan"], true);
+
+    let (head, bytes) = received.recv().unwrap();
+    assert_eq!(head.headers["content-type"], file.media_type);
+    assert!(bytes == file.bytes, "the body is not the file");
+
+    let (head, bytes) = received.recv().unwrap();
+    let boundary = head.headers["content-type"].strip_prefix("multipart/form-data; boundary=").unwrap();
+    let opening = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
+    let before = format!(
+        "{opening}\"key\"\r\n\r\n{API_KEY}\r\n\
+         {opening}\"file\"; filename=\"data.bin\"\r\nContent-Type: application/octet-stream\r\n\r\n"
+    );
+    let after = format!("\r\n{opening}\"language\"\r\n\r\nen\r\n--{boundary}--\r\n");
+    assert!(bytes == [before.as_bytes(), file.bytes.as_slice(), after.as_bytes()].concat(), "the form is another");
+
+    let (time, tag) = head.headers["vivarium-signature"].strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
+    let signed = [time.as_bytes(), b".".as_slice(), bytes.as_slice()].concat();
+    assert_eq!(tag, hex(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SIGNING_KEY.as_bytes()), &signed).as_ref()));
 }

@@ -20,7 +20,7 @@ export interface Tx {
   send(destination: string, request?: Request): void;
   /** The public values of the node's configuration. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Stands for a secret in the `json`, `form`, `query` or `headers` of a request. The sender puts it in. */
+  /** Stands for a secret in the `json`, `form`, `multipart`, `query` or `headers` of a request. The sender puts it in. */
   secret(name: string, options?: { prefix?: string }): Secret;
   /** The HMAC of a text under a secret. The defaults are SHA-256 and hexadecimal. */
   sign(name: string, text: string, options?: { algorithm?: Hash; encoding?: "hex" | "base64" | "base64url" }): string;

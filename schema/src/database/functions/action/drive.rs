@@ -40,6 +40,7 @@ impl Action {
         let module = self.caller.schema.catalog.logic.module.as_ref().expect("an action has its export");
         let claim = Claim::new(database, self.caller.party(database.id()), &self.name);
         let mut call = Call::admit(database, module, claim, execution.meter(), self.deadline).await?;
+        call.engine.allow_argument(self.arguments.len());
         call.engine.connect(Tx::new(execution, &self.name, Purpose::Action));
         call.allow_suspension();
         let mut step = call.start(&self.name, self.arguments.clone()).await?;
@@ -55,10 +56,11 @@ impl Action {
             let started = call.engine.with_tx(|tx| tx.effects.take());
             let suspended = call.suspend();
             pending.start(started).await?;
-            let Answer { json, failure } = pending.next().await?;
+            let Answer { json, failure, read_bytes } = pending.next().await?;
             failures.extend(failure.map(|failure| (number, failure)));
             call = suspended.wake().await?;
             call.engine.with_tx(Tx::advance_clock);
+            call.engine.with_tx(|tx| tx.effects.count_read(read_bytes));
             step = call.resume(json).await?;
         }
         let started = call.engine.with_tx(|tx| tx.effects.take());

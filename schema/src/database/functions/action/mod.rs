@@ -1,18 +1,19 @@
 //! `@action`: an export that runs outside any transaction. See docs/decisions/0085-actions.md.
 //!
 //! Invariant: an action begins at most once for a request, and for an idempotency key. While it waits it holds a place
-//! among the actions and its texts, but no snapshot, engine or claim on the memory of requests.
+//! among the actions, its texts and the files that it sends, but no snapshot, engine or claim on the memory of requests.
 
 mod call;
 mod drive;
 mod effects;
+mod file;
 mod once;
 mod pending;
 mod places;
 #[cfg(madsim)]
 mod witness;
 
-pub(super) use effects::{Effect, Effects};
+pub(super) use effects::{Effect, Effects, Queued};
 pub(super) use places::Places;
 #[cfg(madsim)]
 pub use witness::{WitnessedCall, WitnessedRead};
@@ -198,6 +199,11 @@ impl Action {
             }
         };
         answered.unwrap_or_else(|failure| self.failure_response(failure, logs))
+    }
+
+    /// The deadline of a call or a read that begins now.
+    fn next_deadline(&self) -> Instant {
+        self.asked.next_deadline().min(self.deadline)
     }
 
     /// It has the status of a response with data, so that no proxy or client sends the request again.

@@ -1,17 +1,20 @@
 //! The requests and calls that an action waits for. Requests leave as soon as their destination has a slot; calls
-//! run one at a time, in their order.
+//! and reads of files run one at a time, in their order.
 //!
 //! Invariant: each is handed on once. A call never runs while its action has an engine, so they cannot wait for each other.
 
-use super::effects::Effect;
+use super::effects::{Effect, Queued};
+use super::file::Attached;
 use super::{Action, Asked, check_not_paused};
 use crate::database::functions::operation::{FailedOperation, is_fatal};
+use crate::database::functions::payload::Payload;
 use crate::database::functions::{Meter, Outgoing};
 use crate::database::jobs::Reply;
+use crate::database::request::response;
 use crate::memory::Reservation;
 use crate::{ApiError, Code, TransactionError};
 use serde_json::json;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -24,8 +27,10 @@ pub(super) struct Pending<'a> {
     meter: Arc<Meter>,
     unsent: Vec<Unsent>,
     fetches: Vec<Fetch>,
-    /// Each with its number, its export and its argument.
-    calls: VecDeque<(usize, String, String)>,
+    /// Each with its number.
+    queued: VecDeque<(usize, Queued)>,
+    /// The files of the requests that have no answer yet, by the numbers of those.
+    attached: BTreeMap<usize, Attached>,
     /// For the texts of its request, and of all that it has started.
     memory: Reservation,
 }
@@ -40,7 +45,7 @@ struct Unsent {
 enum Event {
     Reply(Fetch, Result<Reply, String>),
     Slot(Unsent, OwnedSemaphorePermit),
-    Call,
+    Queued,
 }
 
 struct Fetch {
@@ -53,18 +58,28 @@ struct Fetch {
 pub(super) struct Answer {
     /// For the prelude: `{ number }` with `data`, `errors` or `unanswered`.
     pub(super) json: String,
-    /// Of a call that has failed.
+    /// Of a call or a read that has failed.
     pub(super) failure: Option<FailedOperation>,
+    /// The size in base64 of the file that it has.
+    pub(super) read_bytes: usize,
 }
 
 impl<'a> Pending<'a> {
     pub(super) fn new(action: &'a Action, meter: Arc<Meter>) -> Pending<'a> {
         let mut memory = action.asked.database.inner.shared.engines.pool.running.reserve();
-        memory.set(action.asked.request.text_bytes());
-        Pending { action, meter, unsent: Vec::new(), fetches: Vec::new(), calls: VecDeque::new(), memory }
+        memory.set(action.asked.request.text_bytes() + action.arguments.len());
+        Pending {
+            action,
+            meter,
+            unsent: Vec::new(),
+            fetches: Vec::new(),
+            queued: VecDeque::new(),
+            attached: BTreeMap::new(),
+            memory,
+        }
     }
 
-    /// Sends the requests, and queues the calls.
+    /// Sends the requests that have no files, and queues all else.
     pub(super) async fn start(&mut self, effects: Vec<(usize, Effect)>) -> Result<(), TransactionError> {
         let bytes = self.memory.bytes() + effects.iter().map(|(_, effect)| effect.bytes()).sum::<usize>();
         self.memory.resize(bytes).map_err(|short| {
@@ -72,12 +87,12 @@ impl<'a> Pending<'a> {
             ApiError::new(Code::Unavailable, message).with("limit", short.bytes_max)
         })?;
         if effects.iter().any(|(_, effect)| matches!(effect, Effect::Fetch(_))) {
-            self.action.asked.bounded(self.next_deadline(), Asked::check_may_send).await?;
+            self.action.asked.bounded(self.action.next_deadline(), Asked::check_may_send).await?;
         }
         for (number, effect) in effects {
             match effect {
                 Effect::Fetch(request) => self.send_or_hold(number, request),
-                Effect::Call(export, argument) => self.calls.push_back((number, export, argument)),
+                Effect::Queued(queued) => self.queued.push_back((number, queued)),
             }
         }
         Ok(())
@@ -94,7 +109,7 @@ impl<'a> Pending<'a> {
 
     /// Runs the calls and sends the requests that are left when the action has returned.
     pub(super) async fn finish(&mut self) -> Result<(), TransactionError> {
-        while !self.calls.is_empty() || !self.unsent.is_empty() {
+        while !self.queued.is_empty() || !self.unsent.is_empty() {
             self.advance().await?;
         }
         Ok(())
@@ -113,12 +128,15 @@ impl<'a> Pending<'a> {
             Event::Reply(fetch, Err(_)) if mutant("action-sends-request-again") => {
                 self.send_or_hold(fetch.number, fetch.request);
             }
-            Event::Reply(fetch, outcome) => return Ok(Some(self.answer_of(&fetch, outcome))),
+            Event::Reply(fetch, outcome) => {
+                self.attached.remove(&fetch.number);
+                return Ok(Some(self.answer_of(&fetch, outcome)));
+            }
             Event::Slot(unsent, slot) => {
-                self.action.asked.bounded(self.next_deadline(), Asked::check_may_send).await?;
+                self.action.asked.bounded(self.action.next_deadline(), Asked::check_may_send).await?;
                 self.send(unsent.number, unsent.request, Some(slot));
             }
-            Event::Call => return self.run_call().await.map(Some),
+            Event::Queued => return self.run_queued().await,
         }
         Ok(None)
     }
@@ -143,7 +161,8 @@ impl<'a> Pending<'a> {
         self.action.asked.witness_request(id);
         sometimes("an action sends a request");
         let traced = request.traced(self.action.asked.request.trace.as_deref());
-        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, traced, slot), request });
+        let files = self.attached.get(&number).map(|attached| attached.files.clone()).unwrap_or_default();
+        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, traced, files, slot), request });
     }
 
     fn poll_event(&mut self, context: &mut Context<'_>) -> Poll<Event> {
@@ -158,7 +177,7 @@ impl<'a> Pending<'a> {
                 return Poll::Ready(Event::Reply(self.fetches.remove(at), outcome));
             }
         }
-        if self.calls.is_empty() { Poll::Pending } else { Poll::Ready(Event::Call) }
+        if self.queued.is_empty() { Poll::Pending } else { Poll::Ready(Event::Queued) }
     }
 
     fn answer_of(&self, Fetch { number, request, .. }: &Fetch, outcome: Result<Reply, String>) -> Answer {
@@ -172,30 +191,71 @@ impl<'a> Pending<'a> {
                 json!({ "number": number, "unanswered": format!("ctx.fetch({name:?}): {reason}") }).to_string()
             }
         };
-        Answer { json, failure: None }
+        Answer { json, failure: None, read_bytes: 0 }
     }
 
-    async fn run_call(&mut self) -> Result<Answer, TransactionError> {
-        let (number, export, argument) = self.calls.pop_front().expect("a call is queued");
+    /// `None` for a request that is on its way now.
+    async fn run_queued(&mut self) -> Result<Option<Answer>, TransactionError> {
+        let (number, queued) = self.queued.pop_front().expect("an effect is queued");
+        match queued {
+            Queued::Call(export, argument) => self.run_call(number, export, argument).await.map(Some),
+            Queued::Read(file) => self.read_file(number, file).await.map(Some),
+            Queued::Fetch(request, payload) => self.send_with_files(number, *request, payload).await,
+        }
+    }
+
+    async fn run_call(&mut self, number: usize, export: String, argument: String) -> Result<Answer, TransactionError> {
         let is_mutation = self.action.plan.mutation;
         let call = super::call::Transactional { export, argument, is_mutation };
-        let ran = self.action.asked.bounded(self.next_deadline(), |asked, until| call.run(asked, until)).await;
+        let ran = self.action.asked.bounded(self.action.next_deadline(), |asked, until| call.run(asked, until)).await;
         for line in ran.console {
             self.meter.count_line(line);
         }
         match ran.result {
-            Ok(result) => Ok(Answer { json: format!(r#"{{"number":{number},"data":{result}}}"#), failure: None }),
-            Err(failure) if is_fatal(failure.code) => Err(failure.into()),
-            Err(failure) => {
-                let failed = FailedOperation { failures: failure.all(), is_admin: false };
-                let json = json!({ "number": number, "errors": failed.errors() }).to_string();
-                Ok(Answer { json, failure: Some(failed) })
+            Ok(result) => {
+                Ok(Answer { json: format!(r#"{{"number":{number},"data":{result}}}"#), failure: None, read_bytes: 0 })
             }
+            Err(failure) => Answer::of_failure(number, failure),
         }
     }
 
-    fn next_deadline(&self) -> Instant {
-        self.action.asked.next_deadline().min(self.action.deadline)
+    async fn read_file(&mut self, number: usize, file: String) -> Result<Answer, TransactionError> {
+        match self.action.read_file(file).await {
+            Ok(base64) => {
+                let json = format!(r#"{{"number":{number},"data":"{base64}"}}"#);
+                Ok(Answer { json, failure: None, read_bytes: base64.len() })
+            }
+            Err(abort) => Answer::of_failure(number, response::failure(abort)),
+        }
+    }
+
+    /// Returns an answer only if a file cannot be read. The request is then not sent.
+    async fn send_with_files(
+        &mut self,
+        number: usize,
+        mut request: Outgoing,
+        payload: Payload,
+    ) -> Result<Option<Answer>, TransactionError> {
+        let attached = match self.action.attach(&mut request, payload).await {
+            Ok(attached) => attached,
+            Err(abort) => return Answer::of_failure(number, response::failure(abort)).map(Some),
+        };
+        self.action.asked.bounded(self.action.next_deadline(), Asked::check_may_send).await?;
+        self.attached.insert(number, attached);
+        self.send_or_hold(number, request);
+        Ok(None)
+    }
+}
+
+impl Answer {
+    /// The exception for the code, unless the failure ends the action.
+    fn of_failure(number: usize, failure: ApiError) -> Result<Answer, TransactionError> {
+        if is_fatal(failure.code) {
+            return Err(failure.into());
+        }
+        let failed = FailedOperation { failures: failure.all(), is_admin: false };
+        let json = json!({ "number": number, "errors": failed.errors() }).to_string();
+        Ok(Answer { json, failure: Some(failed), read_bytes: 0 })
     }
 }
 
