@@ -81,4 +81,20 @@ mod tests {
             assert_eq!(Message::decode(&bytes, 3, 1).is_ok(), is_forwardable, "{kind:?} of node 2 came from node 3");
         }
     }
+
+    /// Protobuf's own reader would leave the default, and so take an entry of a newer kind for an ordinary one.
+    #[test]
+    fn a_message_with_an_unknown_value_of_an_enum_is_refused() {
+        // Field 1 is the type of a message or of an entry. Fields 2, 3 and 7 of a message are `to`, `from` and an entry.
+        let parses = |message_type: u8, entry_type: u8| {
+            Message::decode(&[0x08, message_type, 0x10, 1, 0x18, 2, 0x3a, 2, 0x08, entry_type], 2, 1).is_ok()
+        };
+        let append = MessageType::MsgAppend as u8;
+        let change = raft::eraftpb::EntryType::EntryConfChangeV2 as u8;
+        let unknown = 99;
+
+        assert!(parses(append, change));
+        assert!(!parses(unknown, change));
+        assert!(!parses(append, unknown));
+    }
 }
