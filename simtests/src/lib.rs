@@ -3,6 +3,9 @@
 //! The driver is an ordinary program; everything that runs a node exists only under `--cfg madsim`, one process per
 //! seed.
 
+#[cfg(all(madsim, not(target_os = "linux")))]
+compile_error!("the simulator needs Linux: on other systems, use its container image");
+
 pub mod answer;
 pub mod application;
 #[cfg(madsim)]

@@ -119,7 +119,9 @@ impl TestDir {
     /// Every test that starts a server needs a folder, so this is where a test waits for its share of the machine.
     pub fn new() -> TestDir {
         Share::Small.take();
-        TestDir { dir: tempfile::tempdir().unwrap() }
+        // The server prints resolved paths, and on macOS the temporary folder lies behind a symbolic link.
+        let parent = std::env::temp_dir().canonicalize().unwrap();
+        TestDir { dir: tempfile::tempdir_in(parent).unwrap() }
     }
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)

@@ -1,10 +1,8 @@
 //! A virtual network: each machine is a network namespace, and each pair has a link that can be cut in one or both
 //! directions. Removed on drop.
 
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
 use std::net::TcpStream;
-use std::os::fd::AsFd;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -44,9 +42,9 @@ impl Endpoint {
         let Some(namespace) = &self.namespace else { return TcpStream::connect_timeout(&address, timeout) };
         let here = File::open("/proc/thread-self/ns/net")?;
         let there = File::open(format!("/run/netns/{namespace}"))?;
-        move_into_link_name_space(there.as_fd(), Some(LinkNameSpaceType::Network))?;
+        enter(&there)?;
         let stream = TcpStream::connect_timeout(&address, timeout);
-        move_into_link_name_space(here.as_fd(), Some(LinkNameSpaceType::Network))?;
+        enter(&here)?;
         stream
     }
 }
@@ -121,6 +119,19 @@ impl Drop for Network {
             let _ = ip(&["netns", "del", namespace]);
         }
     }
+}
+
+/// Moves this thread into a network namespace.
+#[cfg(target_os = "linux")]
+fn enter(namespace: &File) -> std::io::Result<()> {
+    use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+    use std::os::fd::AsFd;
+    Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter(_namespace: &File) -> std::io::Result<()> {
+    Err(std::io::Error::other("network namespaces need Linux"))
 }
 
 fn address(machine: usize) -> String {

@@ -71,6 +71,7 @@ fn long_a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
     let (cluster, leader) = cluster(12_000);
     let (other, load) = (leader % 3 + 1, Load::new(&cluster));
@@ -112,6 +113,7 @@ fn long_the_planted_bug_of_a_stalled_exit_is_detected() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_slow_store_delays_neither_heartbeats_nor_the_liveness_probe() {
     let (cluster, leader) = cluster(600_000);
     let before = term(&cluster, leader);

@@ -4,6 +4,7 @@
 
 pub mod faults;
 pub mod image;
+#[cfg(target_os = "linux")]
 pub mod interpose;
 pub mod log_image;
 pub mod model;
@@ -11,5 +12,6 @@ pub mod rot;
 
 pub use faults::{Files, IoFault, IoFaults, Kind, Reason};
 pub use image::{DataRule, EntryRule, Image, Policy};
+#[cfg(target_os = "linux")]
 pub use interpose::{Drive, Recording};
 pub use model::{Disk, Ino, Op};

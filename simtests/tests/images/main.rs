@@ -1,6 +1,6 @@
 //! Crash images of real runs, opened by the real recovery.
 
-#![cfg(not(madsim))]
+#![cfg(all(target_os = "linux", not(madsim)))]
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod crash_images;

@@ -36,7 +36,7 @@ fn restart_with_clock(cluster: &Cluster, number: usize, seconds: i64) {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_node_whose_clock_is_outvoted_says_so_and_stores_the_time_of_the_others() {
     let schema = "type Cart @collection { id: ID! at: DateTime! @default(now: true) }";
     let cluster = Cluster::bootstrap(Deployment::new(3, schema));

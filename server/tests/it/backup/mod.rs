@@ -483,6 +483,8 @@ fn quiet_backups_print_nothing_and_devices_are_written_directly() {
     assert!(copy.status.success(), "{copy:?}");
     std::fs::write(test_dir.path("piped.backup"), &copy.stdout).unwrap();
     assert_eq!(verified(&test_dir.text("piped.backup"))["records"], verified(backup)["records"]);
-    let words = fail(8, &["backup", "--data", &folder, "--out", "/dev/full"]);
-    assert!(words.contains("not a complete backup") && !words.contains("is unchanged"), "{words}");
+    if cfg!(target_os = "linux") {
+        let words = fail(8, &["backup", "--data", &folder, "--out", "/dev/full"]);
+        assert!(words.contains("not a complete backup") && !words.contains("is unchanged"), "{words}");
+    }
 }

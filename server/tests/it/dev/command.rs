@@ -29,6 +29,7 @@ fn start_waiting(project: &Project) -> Server {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
 fn the_command_gets_the_url_and_its_end_ends_everything() {
     let project = Project::new(SCHEMA);
     let script = format!("{START}; echo $VIVARIUM_URL $VITE_VIVARIUM_URL \"$0\" >&2; exit 9");
@@ -43,6 +44,7 @@ fn the_command_gets_the_url_and_its_end_ends_everything() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
 fn signals_reach_the_command() {
     let project = Project::new(SCHEMA);
     for (signal, code) in [("INT", 21), ("TERM", 22)] {
@@ -54,6 +56,7 @@ fn signals_reach_the_command() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
 fn nothing_outlives_a_killed_supervisor() {
     let project = Project::new(SCHEMA);
     let server = start_waiting(&project);

@@ -47,7 +47,6 @@ fn a_socket_that_has_been_served_since_before_its_first_ping_keeps_its_subscript
 }
 
 /// Adds connections to a node, and returns the resident and the counted bytes for each.
-#[cfg(target_os = "linux")]
 fn growth<T>(app: &App, connect: impl Fn(usize) -> T) -> [u64; 2] {
     const WARM_UP: usize = 30;
     const MEASURED: usize = 150;
@@ -67,7 +66,7 @@ fn growth<T>(app: &App, connect: impl Fn(usize) -> T) -> [u64; 2] {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn the_counted_memory_of_subscribers_is_near_their_resident_size() {
     // With budgets below 2 GiB, the allocator uses no huge pages and keeps no free ones.
     let config = "storage.cache_bytes = 16000000\nhttp = { answers_bytes_max = 16000000, long_queries_max = 1 }";

@@ -155,6 +155,7 @@ fn an_admin_sees_and_cancels_only_its_own_database() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_commit_in_flight_is_completed_and_reported() {
     let (dir, disks, mut command) = (TestDir::new(), SlowDisks::new(), vivarium());
     command.args(["serve", "--data", &dir.text("data"), "--schema", &dir.write("schema.graphql", ROWS)]);

@@ -116,6 +116,7 @@ fn lookups_by_several_columns_change_no_result() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_long_value_beside_a_list_of_keys_is_not_copied_for_each() {
     let server = SqlServer::with("", "");
     let mut session = server.session(
