@@ -1,4 +1,5 @@
-//! The CPU time and the priority of a thread. Only Linux lets one thread read and set those of another.
+//! The CPU time and the priority of a thread. Linux lets one thread read and set those of another. On macOS, only the
+//! time is read.
 
 use std::time::Duration;
 
@@ -7,19 +8,15 @@ use std::time::Duration;
 pub(super) struct OsThread {
     #[cfg(target_os = "linux")]
     id: rustix::process::Pid,
+    #[cfg(target_os = "linux")]
     clock: Option<libc::clockid_t>,
+    #[cfg(target_os = "macos")]
+    port: libc::mach_port_t,
 }
 
 /// The CPU time that the calling thread has used.
 pub(super) fn own_cpu_time() -> Duration {
     read(libc::CLOCK_THREAD_CPUTIME_ID).expect("a thread can read its own clock")
-}
-
-impl OsThread {
-    /// The CPU time that it has used, if the system tells.
-    pub(super) fn cpu_time(self) -> Option<Duration> {
-        read(self.clock?)
-    }
 }
 
 #[cfg(target_os = "linux")]
@@ -32,6 +29,11 @@ impl OsThread {
         OsThread { id: rustix::thread::gettid(), clock: (status == 0).then_some(clock) }
     }
 
+    /// The CPU time that it has used, if the system tells.
+    pub(super) fn cpu_time(self) -> Option<Duration> {
+        read(self.clock?)
+    }
+
     /// Leaves it only the CPU time that no other thread wants. This cannot be undone.
     pub(super) fn lower_priority(self) {
         const NICEST: i32 = 19;
@@ -41,10 +43,39 @@ impl OsThread {
     }
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(target_os = "macos")]
+#[expect(unsafe_code, reason = "rustix has no calls of Mach")]
 impl OsThread {
     pub(super) fn current() -> OsThread {
-        OsThread { clock: None }
+        // SAFETY: the thread is alive.
+        OsThread { port: unsafe { libc::pthread_mach_thread_np(libc::pthread_self()) } }
+    }
+
+    pub(super) fn cpu_time(self) -> Option<Duration> {
+        let flavor = libc::THREAD_BASIC_INFO.cast_unsigned();
+        let mut info = std::mem::MaybeUninit::<libc::thread_basic_info>::uninit();
+        let mut count = libc::THREAD_BASIC_INFO_COUNT;
+        // SAFETY: `count` is the size of `info` in integers, and the call fills `info` if it succeeds.
+        let info = unsafe {
+            let status = libc::thread_info(self.port, flavor, info.as_mut_ptr().cast(), &raw mut count);
+            (status == libc::KERN_SUCCESS).then(|| info.assume_init())
+        }?;
+
+        let micros = |time: libc::time_value_t| i64::from(time.seconds) * 1_000_000 + i64::from(time.microseconds);
+        u64::try_from(micros(info.user_time) + micros(info.system_time)).ok().map(Duration::from_micros)
+    }
+
+    pub(super) fn lower_priority(self) {}
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+impl OsThread {
+    pub(super) fn current() -> OsThread {
+        OsThread {}
+    }
+
+    pub(super) fn cpu_time(self) -> Option<Duration> {
+        None
     }
 
     pub(super) fn lower_priority(self) {}
