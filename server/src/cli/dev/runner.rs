@@ -6,7 +6,7 @@
 use super::stop_requests::{StopRequests, TICK};
 use super::{Dev, PARENT_VARIABLE, exit_code};
 use crate::terminal::{CliError, Exit, output};
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, getsid, kill_process, wait};
 use std::io::ErrorKind;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, ExitStatus};
@@ -111,9 +111,19 @@ impl Processes {
     }
 }
 
-/// The processes below this one, where there is a `/proc`. One that has left the session, such as a browser that the
-/// command has opened, is meant to stay.
+/// The processes below this one. One that has left the session, such as a browser that the command has opened, is meant
+/// to stay.
 fn descendants() -> Vec<Pid> {
+    let mut others = if cfg!(target_os = "linux") { session_by_proc() } else { session_by_ps() };
+    let mut found = vec![getpid()];
+    while let Some(at) = others.iter().position(|(_, parent)| found.contains(parent)) {
+        found.push(others.swap_remove(at).0);
+    }
+    found.split_off(1)
+}
+
+/// The processes of this session, each with its parent.
+fn session_by_proc() -> Vec<(Pid, Pid)> {
     let session = parent_and_session("self").map(|(_, session)| session);
     let with_parent = |name: &str| {
         let pid = Pid::from_raw(name.parse().ok()?)?;
@@ -121,12 +131,24 @@ fn descendants() -> Vec<Pid> {
         Some((pid, Pid::from_raw(parent)?))
     };
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut others = Vec::from_iter(entries.filter_map(|entry| with_parent(entry.file_name().to_str()?)));
-    let mut found = vec![getpid()];
-    while let Some(at) = others.iter().position(|(_, parent)| found.contains(parent)) {
-        found.push(others.swap_remove(at).0);
-    }
-    found.split_off(1)
+    Vec::from_iter(entries.filter_map(|entry| with_parent(entry.file_name().to_str()?)))
+}
+
+/// The same for systems without `/proc`. `ps` lists itself too, but has no session once it has ended.
+fn session_by_ps() -> Vec<(Pid, Pid)> {
+    let Ok(listing) = Command::new("/bin/ps").args(["-A", "-o", "pid=", "-o", "ppid="]).output() else {
+        return Vec::new();
+    };
+    let session = getsid(None);
+    let mut processes = Vec::from_iter(String::from_utf8_lossy(&listing.stdout).lines().filter_map(parse_ps_line));
+    processes.retain(|(pid, _)| getsid(Some(*pid)) == session);
+    processes
+}
+
+/// A process and its parent. `None` if it has no parent.
+fn parse_ps_line(line: &str) -> Option<(Pid, Pid)> {
+    let mut ids = line.split_whitespace().map(|word| Pid::from_raw(word.parse().ok()?));
+    Some((ids.next()??, ids.next()??))
 }
 
 /// Either is 0 if it is outside this container, which rustix's `getsid` does not allow for.
@@ -136,4 +158,16 @@ fn parent_and_session(process: &str) -> Option<(i32, i32)> {
     // The state, the parent, the group and the session follow the program's name, which may hold any byte.
     let fields = Vec::from_iter(stat.rsplit_once(") ")?.1.split(' '));
     Some((fields.get(1)?.parse().ok()?, fields.get(3)?.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_of_ps_names_a_process_and_its_parent() {
+        assert_eq!(parse_ps_line("  412     1"), Pid::from_raw(412).zip(Pid::from_raw(1)));
+        assert_eq!(parse_ps_line("    1     0"), None);
+        assert_eq!(parse_ps_line(""), None);
+    }
 }
