@@ -2,14 +2,17 @@
 
 import { build } from 'esbuild';
 
-/** None may be a member of an option, a result, a message of the server, or an object of the platform. */
+/**
+ * None may be a member of an option, a result, a message of the server, or an object of the platform,
+ * or of what is stored on a device.
+ */
 const INTERNAL = `
-  account adopt advance ageMs apply ask askedMs avoid begin calls causes cell controller delayMs during end ended
+  account adopt advance ageMs apply ask askedMs avoid begin calls causes cell controller countWrites delayMs during end ended
   follow followsRedirects generation hasReturned hasWritten init isAsking isInFlight isInside isLive isRead
-  isRepeatable isTransient leave limit listeners mayBeAwaited mayResume mayRetry onEnd onSend onStall onUserChange
-  open options owners path pause pending places receivers reconnected release reset response restart results save
-  sendTo setStatus snapshot sockets socketsBlockedUntil source spare start state stateOf staysUntil stop storage
-  stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs write writes`;
+  isRepeatable isStored isTransient joinStored markStored leave limit listeners mayBeAwaited mayResume mayRetry onEnd onLeave onSend onStall onUserChange
+  options owners path pause pending places receivers reconnected release reset response restart results save
+  sendTo setStatus snapshot sockets socketsBlockedUntil source spare start state stateOf staysUntil stop
+  stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs writes`;
 
 await build({
   entryPoints: ['dist/*.js'],

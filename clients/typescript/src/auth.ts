@@ -1,7 +1,7 @@
 // `db.auth`. Signing out is here, and the other calls are loaded on demand.
 
 import type { Auth } from './auth-types.js';
-import { errorOf, OutcomeUnknownError } from './errors.js';
+import { errorOf, OutcomeUnknownError, VivariumError } from './errors.js';
 import { post } from './fetch.js';
 import { onDemand } from './on-demand.js';
 import type { Session } from './session.js';
@@ -26,17 +26,15 @@ const LOADED = [
 
 export function authOf(session: Session): Auth {
   const auth = {
-    async signOut() {
-      const own = session.account.read();
-      session.account.replace(own);
-      const token = own ?? (await session.token());
-      if (!token) return;
-      const options = { headers: { authorization: `Bearer ${token}` }, isRepeatable: true };
-      const [response, text] = await post(session, '/auth/sign-out', {}, options).catch(error => {
-        // A sign-out can be repeated, so its outcome does not matter.
-        throw error instanceof OutcomeUnknownError ? error.cause : error;
-      });
-      if (!response.ok && !text.includes('"UNAUTHENTICATED"')) throw errorOf(response, text);
+    async signOut(options?: { discard?: boolean }) {
+      try {
+        if (session.device) await (await session.device).clear(options);
+      } catch (error) {
+        // A storage that fails must not keep the user signed in.
+        if (!(error instanceof VivariumError)) await endSession(session);
+        throw error;
+      }
+      await endSession(session);
     },
   } as Record<keyof Auth, unknown>;
   for (const name of LOADED) {
@@ -44,4 +42,17 @@ export function authOf(session: Session): Auth {
       (await onDemand(import('./sign-in.js'))).callsOf(session)[name](...given);
   }
   return auth as Auth;
+}
+
+async function endSession(session: Session): Promise<void> {
+  const own = session.account.read();
+  session.account.replace(own);
+  const token = own ?? (await session.token());
+  if (!token) return;
+  const options = { headers: { authorization: `Bearer ${token}` }, isRepeatable: true };
+  const [response, text] = await post(session, '/auth/sign-out', {}, options).catch(error => {
+    // A sign-out can be repeated, so its outcome does not matter.
+    throw error instanceof OutcomeUnknownError ? error.cause : error;
+  });
+  if (!response.ok && !text.includes('"UNAUTHENTICATED"')) throw errorOf(response, text);
 }

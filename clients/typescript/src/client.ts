@@ -19,11 +19,13 @@ import type {
 } from './live-types.js';
 import type { Message } from './message.js';
 import { type Observable, type Operation, observable } from './observable.js';
+import { loadDevice, writer } from './offline.js';
+import type { Drafter, OutboxState, Writer } from './offline-types.js';
 import { onDemand, preload } from './on-demand.js';
 import { isBrowser } from './platform.js';
 import { type Options, Session, type SessionState } from './session.js';
 import { sessionStore } from './session-store.js';
-import type { Store } from './store.js';
+import { type Store, storeOf } from './store.js';
 import { encodeSubscription, type SubscribeOptions, subscribe } from './subscription.js';
 
 type Documents = readonly Document[];
@@ -55,11 +57,13 @@ export interface Client {
   readonly graphql: string;
   /** The newest commit version that this client has seen. */
   readonly version: string | undefined;
-  /** The number of ordered writes that have no outcome yet. They are lost if the page closes. */
+  /** The number of ordered or stored writes that have no outcome yet. Only stored ones outlast the page. */
   readonly pendingWrites: number;
   readonly auth: Auth;
   /** The signed-in user, the status of the connection, and `pendingWrites`. */
   readonly session: Store<SessionState>;
+  /** With the option `offline`: the user's stored writes that wait or have failed. */
+  readonly outbox: Store<OutboxState>;
   /** Makes later reads see a version that another client has seen. */
   observe(version: string | undefined): void;
   /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs under `url`. */
@@ -76,6 +80,15 @@ export interface Client {
     document: Document<Data, Variables>,
     ...rest: Arguments<NoInfer<Variables>, RequestOptions>
   ): Promise<Data>;
+  /**
+   * With the option `offline`: defines a mutation whose calls are stored on the device, and then sent in order. After a
+   * reload, `name` leads from a stored write to its optimistic changes.
+   */
+  write<Data = unknown, Variables = Record<string, unknown>>(
+    name: string,
+    document: Document<Data, Variables>,
+    optimistic?: Drafter<NoInfer<Variables>>,
+  ): Writer<Data, Variables>;
   /** Yields the messages of a live query or a change stream. It connects when iteration starts. */
   subscribe<Data = unknown, Variables = Record<string, unknown>>(
     document: Document<Data, Variables>,
@@ -100,12 +113,14 @@ export function connect(options: Options): Client {
   const session = new Session(options);
   if (isBrowser()) preload();
   const stores = storesOf(session);
+  if (options.offline && isBrowser()) loadDevice(stores);
   const [url] = session.nodes;
   return {
     url,
     graphql: `${url}/graphql`,
     auth: authOf(session),
     session: sessionStore(session),
+    outbox: storeOf(session.outbox),
     get version() {
       return session.version?.toString();
     },
@@ -117,6 +132,7 @@ export function connect(options: Options): Client {
     fileUrl: async file => (await onDemand(import('./file-url.js'))).fileUrl(session, file),
     request: (document: Document, variables?: unknown, options: object = {}) =>
       request<never>(stores, textOf(document), variables, options),
+    write: (name, document, optimistic) => writer(session, name, textOf(document), optimistic) as never,
     subscribe: (document, ...[variables, options = {}]) =>
       subscribe(session, encodeSubscription(document, variables, options.operationName), options),
     observable: operation => observable(session, operation),

@@ -104,6 +104,11 @@ export class OutcomeUnknownError extends Error {
   }
 }
 
+/** The device's storage is full or cannot be used. A write that fails with it is neither stored nor sent. */
+export class StorageError extends Error {
+  override readonly name = 'StorageError';
+}
+
 /** An error that has no response, with the code that the server has for its cause. */
 export function localError(code: ErrorCode, message: string): VivariumError {
   return new VivariumError([{ message, extensions: { code, retryable: code === 'UNAVAILABLE', requestId: '' } }]);

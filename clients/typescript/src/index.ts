@@ -7,6 +7,7 @@ export {
   NetworkError,
   OutcomeUnknownError,
   type ResponseError,
+  StorageError,
   type Violation,
   VivariumError,
 } from './errors.js';
@@ -23,6 +24,7 @@ export type {
 } from './live-types.js';
 export type { Message } from './message.js';
 export type { Observable, Observer, Operation, OperationResult } from './observable.js';
+export type { Draft, Drafter, FailedWrite, OfflineOptions, OutboxState, StoredWrite, Writer } from './offline-types.js';
 export type { Options, SessionState } from './session.js';
 export type { Store } from './store.js';
 export type { SubscribeOptions } from './subscription.js';

@@ -31,6 +31,23 @@ export const WAITING_MAX = 1000;
 /** The server keeps a key for at least a day. A later retry could commit a second time. */
 export const KEY_LIFE_MS = 23 * 3_600_000;
 
+// The option `offline`
+export const STORE_BYTES_MAX = 50_000_000;
+/** Each text that is typed into a search box leaves a result. */
+export const RESULTS_MAX = 1000;
+/** Committed writes are kept for the results that were stored before them, and for the other tabs. */
+export const COMMITTED_MAX = 100;
+/** A result that changes all the time must not keep the disk busy. */
+export const SAVE_INTERVAL_MS = 200;
+/** A stored write needs no probe this soon after an answer of the server. */
+export const ANSWER_MS_REUSED = 1_000;
+/** It is not sent later than this after the answer, whose time has shown that the server keeps its key. */
+export const ANSWER_MS_MAX = 60_000;
+/** The attempts of a stored write that may fail while the server answers probes. They take over a minute. */
+export const STRIKES_MAX = 25;
+/** How far a clock may go back by a correction, or between the nodes of a cluster. */
+export const CLOCK_STEP_MS_MAX = 60_000;
+
 // A socket
 /** A proxy may leave an upgrade unanswered. */
 export const HANDSHAKE_MS_MAX = 5_000;

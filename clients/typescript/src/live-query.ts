@@ -11,6 +11,8 @@ export interface Snapshot<Value = unknown> {
   version?: bigint | undefined;
   error?: Error | undefined;
   loadingMore?: boolean;
+  /** The value was stored on the device. */
+  stale?: boolean;
 }
 
 export interface Source<Value = unknown> {

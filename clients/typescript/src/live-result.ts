@@ -12,6 +12,8 @@ export interface Change {
   target: string;
   apply(value: unknown): unknown;
   isInFlight?: boolean;
+  /** No stored result includes a stored write that is in flight. */
+  isStored?: boolean;
   /** Set when the write has ended: the version of its commit, or 0 if it has failed. */
   version?: bigint;
 }
@@ -38,7 +40,7 @@ export function liveResult(session: Session, target: string, start: Start): Live
   const publish = () => {
     const { snapshot } = result.source;
     // While a write is in flight, nothing tells whether a result includes it.
-    if (![...changes].some(change => change.isInFlight)) shown = snapshot;
+    if (![...changes].some(change => change.isInFlight && !(change.isStored && snapshot.stale))) shown = snapshot;
     let { value, version = 0n } = shown;
     for (const change of changes) {
       if (change.version !== undefined && change.version <= version) changes.delete(change);

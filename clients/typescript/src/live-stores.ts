@@ -8,6 +8,7 @@ import { PAGE_SIZE, PAGE_SIZE_MAX } from './limits.js';
 import { liveQuery, type Snapshot } from './live-query.js';
 import { type Change, type LiveResult, liveResult, type Start } from './live-result.js';
 import type { ListResult, LiveListOptions, LiveOptions, LiveState, LiveStore, OptimisticEntry } from './live-types.js';
+import { withStoredResult } from './offline.js';
 import { isPaged, PAGED_FORM, pagedSource } from './paged.js';
 import type { Session } from './session.js';
 import { isolate } from './store.js';
@@ -89,28 +90,35 @@ export function listStore<Node>(stores: Stores, document: AnyDocument, given: un
   });
 }
 
+export function changeOf(update: OptimisticEntry<Document>): Change {
+  const [document, variables] = update;
+  const apply = update.length === 3 ? update[2] : update[1];
+  // All keys of a document begin alike.
+  const target = update.length === 3 ? keyOf(document, variables) : keyOf(document, {}).slice(0, -'{}]'.length);
+  const toNodes = (list: ListResult<unknown>) => ({ ...list, nodes: apply(list.nodes) });
+  return isPaged(textOf(document)) ? { target: `list${target}`, apply: toNodes } : { target, apply };
+}
+
+export function offer({ results }: Stores, changes: Change[]): void {
+  for (const result of [...results.values()]) result.take(changes);
+}
+
 /** Shows the changes of a write, until it has failed or the results include it. */
-export function showChanges({ results, pending }: Stores, updates: readonly OptimisticEntry<Document>[]): Progress {
-  const changes = updates.map((update): Change => {
-    const [document, variables] = update;
-    const apply = update.length === 3 ? update[2] : update[1];
-    // All keys of a document begin alike.
-    const target = update.length === 3 ? keyOf(document, variables) : keyOf(document, {}).slice(0, -'{}]'.length);
-    const toNodes = (list: ListResult<unknown>) => ({ ...list, nodes: apply(list.nodes) });
-    return isPaged(textOf(document)) ? { target: `list${target}`, apply: toNodes } : { target, apply };
-  });
-  const offer = (offered: Change[]) => {
-    for (const result of [...results.values()]) result.take(offered);
-  };
+export function showChanges(stores: Stores, updates: readonly OptimisticEntry<Document>[]): Progress {
+  const { pending } = stores;
+  const changes = updates.map(changeOf);
   for (const change of changes) pending.add(change);
-  offer(changes);
+  offer(stores, changes);
   return {
     onSend() {
       for (const change of changes) change.isInFlight = true;
     },
     onEnd(version) {
       for (const change of changes) Object.assign(change, { isInFlight: false, version });
-      offer(changes.filter(change => pending.delete(change)));
+      offer(
+        stores,
+        changes.filter(change => pending.delete(change)),
+      );
     },
   };
 }
@@ -120,16 +128,16 @@ function store<State, Value>(
   { initial, skip }: LiveOptions<Value>,
   kind: Kind<State, Value>,
 ): LiveStore<State & Omit<LiveState<Value>, 'data'>, Value> {
-  const { account } = stores.session;
+  const { account, state } = stores.session;
   // A component that is mounted again, or no longer skips, passes the same `initial` to a new store.
   const generation = stores.owners.get(Object(initial)) ?? account.generation;
   stores.owners.set(Object(initial), generation);
   const result = () => stores.results.get(kind.key);
   const retry = () => result()?.source.restart();
-  const stateOf = ({ value, error, loadingMore }: Snapshot) => {
+  const stateOf = ({ value, error, loadingMore, stale }: Snapshot) => {
     if (!skip && generation === account.generation) value ??= initial;
     const own = kind.stateOf(value as Value | undefined, !error && !!loadingMore);
-    return { ...own, error, loading: !skip && !value && !error, retry };
+    return { ...own, error, loading: !skip && !value && !error, retry, ...(stale && { stale }) };
   };
   let last: [Snapshot, number, ReturnType<typeof stateOf>] = [EMPTY, account.generation, stateOf(EMPTY)];
   const get = () => {
@@ -150,12 +158,14 @@ function store<State, Value>(
     first: () =>
       new Promise((resolve, reject) => {
         const check = () => {
-          const { value, error } = result()?.cell.value ?? EMPTY;
+          const { value, error, stale } = result()?.cell.value ?? EMPTY;
           if (error) reject(error);
-          else if (value) resolve(value as Value);
+          else if (value && (!stale || state.value.status === 'offline')) resolve(value as Value);
           else return;
           unwatch();
+          unwatchStatus();
         };
+        const unwatchStatus = state.watch(check);
         const unwatch = watch(stores, kind, check);
         check();
       }),
@@ -167,7 +177,7 @@ function watch(
   { key, target, start }: Kind<unknown, never>,
   listener: () => void,
 ) {
-  const result = results.get(key) ?? liveResult(session, target, start);
+  const result = results.get(key) ?? liveResult(session, target, withStoredResult(session, key, start));
   if (!results.get(key)) result.take(pending);
   // The cause of an error may be gone when a component is mounted again.
   if (!result.cell.listeners.size && result.cell.value.error) result.source.restart();

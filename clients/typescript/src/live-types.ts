@@ -21,6 +21,8 @@ export interface LiveState<Data> {
   error: Error | undefined;
   /** Whether it has neither a result nor an error yet. */
   loading: boolean;
+  /** With the option `offline`: true while the result is the one that was stored on the device. */
+  stale?: boolean;
   /** Subscribes anew after an error that has ended the subscription. */
   retry(): void;
 }
@@ -34,7 +36,7 @@ export interface LiveListState<Node> extends ListResult<Node>, Omit<LiveState<ne
 export interface LiveStore<State, Value> extends Store<State> {
   /** The state before any result, which a server renders. */
   readonly initial: State;
-  /** Subscribes until there is a result, and returns it. */
+  /** Subscribes until there is a result, and returns it. It returns a stale one only while the client is offline. */
   first(): Promise<Value>;
 }
 

@@ -3,7 +3,7 @@
 
 import { localError, NetworkError } from './errors.js';
 import { KEY_LIFE_MS, WAITING_MAX } from './limits.js';
-import { deferred, untilAborted } from './platform.js';
+import { deferred, stopwatch, untilAborted } from './platform.js';
 import type { Session, Token } from './session.js';
 
 export interface PendingWrite {
@@ -25,14 +25,10 @@ export function pendingWrite(session: Session, { ordered }: { ordered: boolean }
   if (ordered && writes.places.length >= WAITING_MAX) throw new NetworkError(`${WAITING_MAX} writes are waiting.`);
   account.read();
   const { generation } = account;
-  const calledAt = Date.now();
-  const calledAtMonotonic = performance.now();
-  // The monotonic clock stops while a computer sleeps, and the other one can be set back.
-  const ageMs = () => Math.max(Date.now() - calledAt, performance.now() - calledAtMonotonic);
+  const ageMs = stopwatch();
   const windowMs = Math.min(options.retryWindowMs ?? KEY_LIFE_MS, KEY_LIFE_MS);
   let place = ordered ? writes.join() : undefined;
   const during = place?.during;
-  const count = () => session.update({ pendingWrites: writes.places.length });
   const ask = async () => {
     if (place) place.isAsking = true;
     try {
@@ -55,7 +51,7 @@ export function pendingWrite(session: Session, { ordered }: { ordered: boolean }
   calling?.catch(() => {});
   /** The answer of `calling`, while the first attempt may use it. */
   let unused: Promise<Token> | undefined;
-  if (place) count();
+  if (place) session.countWrites();
   return {
     limit: place && { ageMs, windowMs },
     ask,
@@ -84,7 +80,7 @@ export function pendingWrite(session: Session, { ordered }: { ordered: boolean }
       if (!place) return;
       writes.leave(place);
       place = undefined;
-      count();
+      session.countWrites();
     },
   };
 }

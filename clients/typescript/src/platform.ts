@@ -42,12 +42,20 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   return value as T;
 }
 
-type PageEvent = 'online' | 'offline' | 'storage' | 'beforeunload';
+type PageEvent = 'online' | 'offline' | 'storage' | 'beforeunload' | 'visibilitychange';
 
 /** Listens to an event of a page or a worker, if this is one. Returns a function that ends this. */
 export function listen(type: PageEvent, listener: (event: Event) => void): () => void {
   globalThis.addEventListener?.(type, listener);
   return () => globalThis.removeEventListener?.(type, listener);
+}
+
+/** Returns a function that tells the milliseconds since this call. */
+export function stopwatch(): () => number {
+  const startedAt = Date.now();
+  const startedAtMonotonic = performance.now();
+  // The monotonic clock stops while a computer sleeps, and the other one can be set back.
+  return () => Math.max(Date.now() - startedAt, performance.now() - startedAtMonotonic);
 }
 
 export function isBrowser(): boolean {

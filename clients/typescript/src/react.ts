@@ -15,11 +15,18 @@ import type {
   LiveStore,
   NodeOf,
 } from './live-types.js';
+import { NO_WRITES } from './offline.js';
+import type { OutboxState } from './offline-types.js';
 import { NO_SESSION, type SessionState } from './session.js';
 
 /** The signed-in user, the status of the connection, and the number of pending writes. A server renders no user. */
 export function useSession(db: Client): SessionState {
   return useSyncExternalStore(db.session.subscribe, db.session.get, () => NO_SESSION);
+}
+
+/** The user's stored writes that wait or have failed. */
+export function useOutbox(db: Client): OutboxState {
+  return useSyncExternalStore(db.outbox.subscribe, db.outbox.get, () => NO_WRITES);
 }
 
 /** The result of `db.fileUrl`, once it is there. Each render renews a token that has become old. */

@@ -2,7 +2,7 @@
 
 import { probe } from './fetch.js';
 import type { Session, SessionState } from './session.js';
-import { isolate, type Store } from './store.js';
+import { type Store, storeOf } from './store.js';
 
 /** While somebody listens and the status is not `online`, it asks the server. That also checks a stored session. */
 export function sessionStore(session: Session): Store<SessionState> {
@@ -18,16 +18,13 @@ export function sessionStore(session: Session): Store<SessionState> {
     }
     isProbing = false;
   };
+  const { get, subscribe } = storeOf(state);
   return {
-    get: () => state.value,
-    subscribe(listener) {
-      const notify = () => {
+    get,
+    subscribe: listener =>
+      subscribe(value => {
         if (!isProbing) keepProbing();
-        listener(state.value);
-      };
-      const unwatch = state.watch(notify);
-      isolate(notify);
-      return unwatch;
-    },
+        listener(value);
+      }),
   };
 }

@@ -1,6 +1,7 @@
 // State shared by the requests of one client: the nodes, the credential, the retry limits and the newest version seen.
 
 import { Account, type SessionStorage, type User } from './account.js';
+import type { Device } from './device.js';
 import { VivariumError } from './errors.js';
 import {
   BACKOFF_MS_MAX,
@@ -12,6 +13,8 @@ import {
   TIMEOUT_MS,
   TIMER_MS_MAX,
 } from './limits.js';
+import { NO_WRITES } from './offline.js';
+import type { OfflineOptions } from './offline-types.js';
 import { deferred, listen, normalizeUrl, onAbort, resolveUrl } from './platform.js';
 import { Cell } from './store.js';
 import { WriteQueue } from './write-queue.js';
@@ -27,6 +30,8 @@ export interface Options {
   session?: SessionStorage | undefined;
   /** Whether writes commit in the order of their calls, and wait while offline. Default: true in a browser. */
   ordered?: boolean | undefined;
+  /** In a browser: keeps the results of live queries, and the writes of `db.write`, across reloads. */
+  offline?: boolean | OfflineOptions | undefined;
   /** On an app's server: a key of the role `@forward`, and the user's address, which rate limits then count. */
   forward?: { key: string; address: string } | undefined;
   /** The maximum number of retries of a request. Default: 8. */
@@ -52,7 +57,7 @@ export interface SessionState {
   user: User | null;
   /** Whether the server was reached last time. */
   status: 'connecting' | 'online' | 'offline';
-  /** The number of ordered writes that have no outcome yet. */
+  /** The number of ordered or stored writes that have no outcome yet. */
   pendingWrites: number;
 }
 
@@ -77,6 +82,9 @@ export class Session {
   readonly account: Account;
   readonly state = new Cell(NO_SESSION);
   readonly writes = new WriteQueue();
+  readonly outbox = new Cell(NO_WRITES);
+  /** With the option `offline`. */
+  device: Promise<Device> | undefined;
   /** Is set when a socket opens, which ends the waits for the network. */
   readonly reconnected = new Cell(undefined);
   /** The sockets that are open or opening, by node and token. */
@@ -87,8 +95,11 @@ export class Session {
   private surveysAt = 0;
 
   constructor(readonly options: Options) {
-    const { forward, session, token } = options;
-    if (session && token !== undefined) throw new TypeError('Pass either `token` or `session`.');
+    const { forward, offline, session, token } = options;
+    // Offline, nothing tells whose a token is.
+    if ((session || offline) && token !== undefined) {
+      throw new TypeError(`Pass either \`token\` or \`${session ? 'session' : 'offline'}\`.`);
+    }
     // An address is often copied from a header, where its sender could add parameters.
     if (forward && ![forward.key, forward.address].every(part => /^[\w.:%[\]-]+$/.test(part ?? ''))) {
       throw new TypeError('`forward` must have a key and one IP address.');
@@ -113,6 +124,11 @@ export class Session {
 
   update(changed: Partial<SessionState>): void {
     this.state.set({ ...this.state.value, ...changed });
+  }
+
+  countWrites(): void {
+    const pendingWrites = this.writes.places.filter(place => !place.isStored).length + this.outbox.value.waiting.length;
+    if (pendingWrites !== this.state.value.pendingWrites) this.update({ pendingWrites });
   }
 
   setStatus(status: SessionState['status']): void {

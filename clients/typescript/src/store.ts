@@ -26,6 +26,18 @@ export class Cell<Value> {
   }
 }
 
+export function storeOf<State>(cell: Cell<State>): Store<State> {
+  return {
+    get: () => cell.value,
+    subscribe(listener) {
+      const notify = () => listener(cell.value);
+      const unwatch = cell.watch(notify);
+      isolate(notify);
+      return unwatch;
+    },
+  };
+}
+
 /** Reports an app's exception as uncaught, so that it does not fail the write or the connection that led to the call. */
 export function isolate(callback: () => void): void {
   try {

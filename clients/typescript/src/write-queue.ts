@@ -22,6 +22,9 @@ export interface Place {
   isAsking?: boolean;
   /** Is called while it is the first. */
   wake?(): void;
+  onLeave?(): void;
+  /** It stands for writes that are stored on the device, which the outbox counts. */
+  isStored?: boolean;
   /** The calls of `token` that were running when the write was called, and those of them that may have called it. */
   during: TokenCall[];
   causes: TokenCall[];
@@ -64,8 +67,21 @@ export class WriteQueue {
     return place;
   }
 
+  /** A place for the stored writes of earlier pages. */
+  joinStored(): Place {
+    const place = this.join();
+    this.markStored(place);
+    return place;
+  }
+
+  markStored(place: Place): void {
+    place.isStored = true;
+    place.release();
+  }
+
   leave(place: Place): void {
     place.release();
+    place.onLeave?.();
     for (const call of place.causes) call.hasWritten ||= this.calls.has(call);
     this.places = this.places.filter(other => other !== place);
     this.advance();

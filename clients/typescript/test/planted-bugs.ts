@@ -5,4 +5,7 @@ import { checkKilled } from './laws/law.js';
 import { LAWS, startSetting } from './laws/suite.js';
 
 const setting = await startSetting();
-for (const law of LAWS) test(`the planted bug is killed: ${law.name}`, () => checkKilled(law, setting));
+for (const law of LAWS) {
+  for (const bug of law.plantedBugs)
+    test(`the planted bug is killed: ${bug.name}`, () => checkKilled(law, bug, setting));
+}

@@ -4,9 +4,11 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { build, type Plugin } from 'esbuild';
 
-const BYTES_MAX = 12_000;
+const BYTES_MAX = 12_700;
 /** Of a part that is loaded on demand, without what the entries have. */
 const PART_BYTES_MAX = 2_500;
+/** Of the part that only the option `offline` loads. */
+const DEVICE_BYTES_MAX = 7_500;
 
 /** Bundles `contents` without the files in `loaded`. Returns its size, its files, and those that it loads on demand. */
 async function bundle(contents: string, loaded: string[] = []) {
@@ -38,7 +40,7 @@ async function bundle(contents: string, loaded: string[] = []) {
   return { bytes: gzipSync(outputFiles[0]?.contents ?? assert.fail(), { level: 9 }).length, files, parts };
 }
 
-test('the package has no dependency, and both entries are under 12 kB, minified and gzipped', async t => {
+test('the package has no dependency, and both entries are under 12.7 kB, minified and gzipped', async t => {
   assert.equal(JSON.parse(readFileSync('package.json', 'utf8')).dependencies, undefined);
   const entries = await bundle("export * from '@vivarium-db/client'; export * from '@vivarium-db/client/react';");
   t.diagnostic(`${entries.bytes} bytes`);
@@ -48,6 +50,6 @@ test('the package has no dependency, and both entries are under 12 kB, minified 
     const { bytes, parts } = await bundle(`export * from './${part}';`, entries.files);
     for (const further of parts) entries.parts.add(further);
     t.diagnostic(`${part}: ${bytes} bytes`);
-    assert.ok(bytes < PART_BYTES_MAX, `${part}: ${bytes} bytes`);
+    assert.ok(bytes < (part === 'dist/device.js' ? DEVICE_BYTES_MAX : PART_BYTES_MAX), `${part}: ${bytes} bytes`);
   }
 });

@@ -85,19 +85,25 @@ test('a list loses no record between its pages', async t => {
 });
 
 test('a list shows the connection that takes its cursors, among several', async () => {
-  type Two = { other: { edges: { node: { rank: number } }[] }; own: { edges: { cursor: string; node: Post }[] } };
-  const Both: Document<Two, { room: string }> =
-    `subscription Both($room: String!, $first: Int, $after: String, $before: String) {
-      other: posts(where: { room: { eq: "other" } }, first: 5) { edges { cursor node { id rank } } } # not ($after)
-      own: posts(where: { room: { eq: $room }, text: { ne: ":)" } }, first: $first, after: $after, before: $before) {
-        edges { cursor node { id text } }
+  type Two = { all: { edges: { node: { rank: number } }[] }; own: { edges: { cursor: string; node: Post }[] } };
+  const Both: Document<{ post: Two }, { id: string; text: string }> =
+    `subscription Both($id: ID!, $text: String!, $first: Int, $after: String, $before: String) {
+      post(by: { id: $id }) {
+        all: replies(first: 5) { edges { cursor node { id rank } } } # not ($after)
+        own: replies(where: { text: { eq: $text, ne: ":)" } }, first: $first, after: $after, before: $before) {
+          edges { cursor node { id text } }
+        }
       }
     }`;
   const db = open();
-  await db.request(Send, { room: 'other', text: 'other' });
-  await db.request(Send, { room: 'own', text: 'own' });
-  assert.deepEqual(texts((await db.liveList(Both, { room: 'own' }).first()).nodes), ['own']);
-  assert.deepEqual((await db.liveList(Both, { room: 'empty' }).first()).nodes, []);
+  const { createPost } = await db.request<{ createPost: { post: Post } }>(`mutation {
+    createPost(data: { room: "two", text: "", replies: { create: [{ room: "", text: "a" }, { room: "", text: "b" }] } }) {
+      post { id }
+    }
+  }`);
+  const { id } = createPost.post;
+  assert.deepEqual(texts((await db.liveList(Both, { id, text: 'b' }).first()).nodes), ['b']);
+  assert.deepEqual((await db.liveList(Both, { id, text: 'c' }).first()).nodes, []);
 });
 
 test('a list loads a further record while its pages are rearranged', async t => {

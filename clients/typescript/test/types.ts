@@ -44,4 +44,14 @@ export function useTypes() {
   db.request(Send, { text: '' }, { optimistic: [[Paged, { id: '' }, nodes => [{ id: '' }, ...nodes]]] });
   // @ts-expect-error: the variable has another type
   db.request(Send, { text: '' }, { optimistic: [[Paged, { id: 1 }, nodes => nodes]] });
+
+  const send = db.write('send', Send, ({ text }, { id, change }) => {
+    change(Paged, { id: '' }, nodes => [{ id, text }, ...nodes]);
+    change(Count, ({ count }) => ({ count: count + 1 }));
+    // @ts-expect-error: the node lacks a field
+    change(Paged, nodes => [{ id }, ...nodes]);
+  });
+  send({ text: '' }).then(write => write.result()) satisfies Promise<{ id: string }>;
+  // @ts-expect-error: a variable is missing
+  send({});
 }

@@ -53,11 +53,19 @@ export interface Database {
   control<Data>(query: string, variables?: object): Promise<Data | null>;
 }
 
+export interface PlantedBug {
+  name: string;
+  edit: Edit;
+  failure: RegExp;
+}
+
 export interface Law {
   name: string;
   quickSeeds: number;
   casesPerSeed: number;
-  plantedBug: { edit: Edit; failure: RegExp };
+  /** Is put at the start of each module of the package. */
+  prelude?: string;
+  plantedBugs: PlantedBug[];
   /** Checks `casesPerSeed` cases. */
   run(context: Context): Promise<void>;
 }
@@ -73,12 +81,12 @@ export async function check(law: Law, setting: Setting): Promise<void> {
   const { VIVARIUM_LAW_SEED: first, VIVARIUM_LAW_CASES: cases } = process.env;
   const count = cases ? Math.ceil(Number(cases) / law.casesPerSeed) : law.quickSeeds;
   assert.ok(count > 0 && Number.isInteger(Number(first || 1)), 'the variables of laws must be numbers');
-  await runSeeds(law, setting, await patchedPackage([NO_BACKOFF, NO_PATIENCE]), Number(first || 1), count);
+  await runSeeds(law, setting, await patchedPackage([NO_BACKOFF, NO_PATIENCE], law.prelude), Number(first || 1), count);
 }
 
-export async function checkKilled(law: Law, setting: Setting): Promise<void> {
-  const client = await patchedPackage([NO_BACKOFF, NO_PATIENCE, law.plantedBug.edit]);
-  await assert.rejects(runSeeds(law, setting, client, 1, SEEDS_TO_KILL), law.plantedBug.failure);
+export async function checkKilled(law: Law, bug: PlantedBug, setting: Setting): Promise<void> {
+  const client = await patchedPackage([NO_BACKOFF, NO_PATIENCE, bug.edit], law.prelude);
+  await assert.rejects(runSeeds(law, setting, client, 1, SEEDS_TO_KILL), bug.failure);
 }
 
 async function runSeeds(law: Law, setting: Setting, client: ClientPackage, first: number, count: number) {

@@ -110,8 +110,13 @@ export const liveList: Law = {
   name: 'a live list equals one query over its range',
   quickSeeds: 1,
   casesPerSeed: 6,
-  // A page that `first` has cut off is taken for complete.
-  plantedBug: { edit: ['live-list.js', 'length >= capacity', 'length > capacity'], failure: /the list differs/ },
+  plantedBugs: [
+    {
+      name: 'a page that `first` has cut off is taken for complete',
+      edit: ['live-list.js', 'length >= capacity', 'length > capacity'],
+      failure: /the list differs/,
+    },
+  ],
   async run(context) {
     const index = context.random.pick(['', '@index(fields: ["room", "rank"])']);
     const db = await context.database(

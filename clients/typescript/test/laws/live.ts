@@ -76,8 +76,13 @@ export const live: Law = {
   name: 'a live query ends on the true state',
   quickSeeds: 1,
   casesPerSeed: 6,
-  // A message is skipped by its version alone.
-  plantedBug: { edit: ['subscription.js', ' && credential === delivered.credential', ''], failure: /a stale result/ },
+  plantedBugs: [
+    {
+      name: 'a message is skipped by its version alone',
+      edit: ['subscription.js', ' && credential === delivered.credential', ''],
+      failure: /a stale result/,
+    },
+  ],
   async run(context) {
     const { random } = context;
     const rules = ROLES.map(role => {

@@ -149,8 +149,13 @@ export const outcome: Law = {
   name: 'a write that may have committed is never denied',
   quickSeeds: 1,
   casesPerSeed: 24,
-  // Any refusal by the server resolves the earlier attempts.
-  plantedBug: { edit: ['fetch.js', 'verdict === "absent"', 'verdict === "refused"'], failure: /1 commits, but/ },
+  plantedBugs: [
+    {
+      name: 'any refusal by the server resolves the earlier attempts',
+      edit: ['fetch.js', 'verdict === "absent"', 'verdict === "refused"'],
+      failure: /1 commits, but/,
+    },
+  ],
   async run(context) {
     const db = await context.database(SCHEMA);
     const keys = [await db.key('one', 'admin'), await db.key('other', 'admin')];

@@ -8,10 +8,11 @@ import { live } from './live.js';
 import { liveList } from './live-list.js';
 import { outcome } from './outcome.js';
 import { ScriptedProxy } from './scripted-proxy.js';
+import { storedWrites } from './stored-writes.js';
 import { writeBack } from './write-back.js';
 import { writeCaller, writeOrder, writeToken } from './write-order.js';
 
-export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller, writeToken];
+export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller, writeToken, storedWrites];
 
 /** Starts a server and a proxy, which stop after the tests of the calling file. */
 export async function startSetting(): Promise<Setting> {

@@ -83,8 +83,13 @@ export const writeBack: Law = {
   name: 'writing back what was read changes nothing',
   quickSeeds: 1,
   casesPerSeed: 6,
-  // Numbers are rounded to doubles.
-  plantedBug: { edit: ['json.js', '!LONG_NUMBER.test(text)', 'true'], failure: /values have changed/ },
+  plantedBugs: [
+    {
+      name: 'numbers are rounded to doubles',
+      edit: ['json.js', '!LONG_NUMBER.test(text)', 'true'],
+      failure: /values have changed/,
+    },
+  ],
   async run(context) {
     const fields = drawFields(context.random, 'Item', false);
     const embedded = fields.filter(field => field.members.length > 0);

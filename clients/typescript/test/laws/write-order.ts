@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { SharedStorage } from '../posts.js';
-import type { Context, Database, Law, Random } from './law.js';
+import type { Context, Database, Law, PlantedBug, Random } from './law.js';
 
 const SCHEMA = `type Entry @collection @access(to: [CREATE, READ], role: "app") {
   id: ID!  list: Int!  call: Int!  isValid: Boolean! @check(expr: { eq: true })
@@ -157,12 +157,12 @@ async function checkToken({ random, client }: Context, db: Database, [key]: stri
   assert.deepEqual(await storedCalls(db, list), calls, `the order differs after ${network.steps}`);
 }
 
-function lawOf(name: string, check: typeof checkOrder, plantedBug: Law['plantedBug']): Law {
+function lawOf(name: string, check: typeof checkOrder, plantedBug: PlantedBug): Law {
   return {
     name,
     quickSeeds: 1,
     casesPerSeed: 5,
-    plantedBug,
+    plantedBugs: [plantedBug],
     async run(context) {
       const db = await context.database(SCHEMA);
       const keys = [await db.key('ada', 'app'), await db.key('bob', 'app')];
@@ -172,19 +172,19 @@ function lawOf(name: string, check: typeof checkOrder, plantedBug: Law['plantedB
 }
 
 export const writeOrder = lawOf('ordered writes commit once, in the order of their calls', checkOrder, {
-  // A write waits for no earlier one.
+  name: 'a write waits for no earlier one',
   edit: ['pending-write.js', 'if (place && account.', 'if (false && account.'],
   failure: /the order differs/,
 });
 
 export const writeCaller = lawOf('a write is sent only for the user who made it', checkCaller, {
-  // A change of the user goes unnoticed.
+  name: 'a change of the user goes unnoticed',
   edit: ['account.js', '++', ''],
   failure: /sent for another user/,
 });
 
 export const writeToken = lawOf('writes keep their order whatever the function `token` awaits', checkToken, {
-  // Writes that were called together with the first pass it.
+  name: 'writes that were called together with the first pass it',
   edit: ['write-queue.js', 'causes = during.filter(', 'causes = during; during.filter('],
   failure: /the order differs/,
 });

@@ -1,0 +1,103 @@
+// A stored write as IndexedDB holds it.
+// Invariant: a row has all that is needed to send it, so a page of a later deploy sends it as it was made.
+
+import { NetworkError, OutcomeUnknownError, type ResponseErrors, StorageError, VivariumError } from './errors.js';
+import { parse } from './json.js';
+
+/** A time by the device's clock, and by the server's if the page may read its header `Date`. */
+export interface Moment {
+  deviceMs: number;
+  serverMs: number | undefined;
+}
+
+export interface Commit {
+  version: bigint;
+  /** The response. */
+  text: string;
+  storedAtMs: number;
+}
+
+export interface Failure {
+  message: string;
+  /** The server's, if it has responded. */
+  errors: ResponseErrors | undefined;
+  mayHaveCommitted: boolean;
+}
+
+interface StoredFile {
+  /** Where the operation has it, as in `variables.pictures.0`. */
+  at: string;
+  name: string;
+  blob: Blob;
+}
+
+/** What a row has of the request. */
+export interface Content {
+  /** The document and the variables as JSON, with null for each file. */
+  operation: string;
+  files: StoredFile[];
+  bytes: number;
+}
+
+export interface NewRow extends Content {
+  /** The server, the database and the user. */
+  owner: string;
+  /** The idempotency key. */
+  key: string;
+  name: string;
+  /** Whether its tab locks the key until earlier writes, which are not stored, have ended. */
+  isHeld: boolean;
+  attempts: number;
+  /** When the first attempt began that may have committed. */
+  doubtSince?: Moment | undefined;
+  commit?: Commit | undefined;
+  failure?: Failure | undefined;
+}
+
+export interface Row extends NewRow {
+  /** Rises with each row, in all tabs. */
+  position: number;
+}
+
+export const isWaiting = (row: Row): boolean => !row.commit && !row.failure;
+export const isInDoubt = (row: Row): boolean => isWaiting(row) && row.doubtSince !== undefined;
+export const bytesOf = (text: string): number => new Blob([text]).size;
+
+/** Takes what `encodeBody` returns. Files are copied, because one on a disk may change before it is sent. */
+export async function contentOf(body: string | FormData, bytesMax: number): Promise<Content> {
+  if (typeof body === 'string') return { operation: body, files: [], bytes: bytesOf(body) };
+
+  const operation = body.get('operations') as string;
+  const places: Record<string, [string]> = JSON.parse(body.get('map') as string);
+  const files: StoredFile[] = [];
+  let bytes = bytesOf(operation);
+  for (const [part, [at]] of Object.entries(places)) {
+    const file = body.get(part) as File;
+    bytes += file.size;
+    if (bytes > bytesMax) throw new StorageError(`The write takes more than the ${bytesMax} bytes of the store.`);
+    files.push({ at, name: file.name, blob: new Blob([await file.arrayBuffer()], { type: file.type }) });
+  }
+  return { operation, files, bytes };
+}
+
+/** The operation of a row, with its files in their places. */
+export function operationOf(row: Content): { variables?: Record<string, unknown> } {
+  const operation = parse(row.operation) as Record<string, unknown>;
+  for (const { at, name, blob } of row.files) {
+    const names = at.split('.');
+    const last = names.pop() as string;
+    const parent = names.reduce((value, member) => value[member] as typeof value, operation);
+    parent[last] = new File([blob], name, { type: blob.type });
+  }
+  return operation;
+}
+
+export function failureOf(error: Error, { mayHaveCommitted }: Pick<Failure, 'mayHaveCommitted'>): Failure {
+  const errors = error instanceof VivariumError ? error.errors : undefined;
+  return { message: error.message, errors, mayHaveCommitted };
+}
+
+export function errorOfFailure(key: string, { message, errors, mayHaveCommitted }: Failure): Error {
+  const error = errors ? new VivariumError(errors) : new NetworkError(message);
+  return mayHaveCommitted ? new OutcomeUnknownError(key, error) : error;
+}

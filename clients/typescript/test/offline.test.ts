@@ -1,0 +1,355 @@
+import assert from 'node:assert/strict';
+import { after, type TestContext, test } from 'node:test';
+import type { Client, Document, LiveState, Options, OutboxState } from '@vivarium-db/client';
+import { until } from '../../../server/tests/clients/src/server.js';
+import { Browser, IN_TAB } from './browser.js';
+import { startServer } from './notes.js';
+import { NO_BACKOFF, patchedPackage } from './patched.js';
+import { dispatch, Network, newUser, Paged, type Post, Posts, record, Send, startChat, texts } from './posts.js';
+
+const chat = await startChat();
+const url = chat.server.origin;
+after(() => chat.server.stop());
+
+const client = await patchedPackage([NO_BACKOFF], IN_TAB);
+const DAY_MS = 24 * 3_600_000;
+
+type Room = { posts: { nodes: Post[] } };
+const shown = (state: LiveState<Room>) => texts(state.data?.posts.nodes).join();
+
+const sender = (db: Client) =>
+  db.write('send', Send, ({ room, text }, { id, change }) => {
+    change(Posts, { room }, data => ({ posts: { nodes: [...data.posts.nodes, { id, text }] } }));
+  });
+
+/** A browser, whose `load` ends its tabs and opens a new one. */
+function start(t: TestContext, options: Partial<Options> = {}) {
+  const browser = new Browser(client);
+  const network = new Network();
+  t.after(() => browser.kill());
+  const open = async (own: Partial<Options> = {}, script?: (db: Client) => void) => {
+    const { db } = await browser.open({ url, fetch: network.fetch, ...options, ...own }, script);
+    return { db, send: sender(db) };
+  };
+  const load: typeof open = (own, script) => {
+    browser.kill();
+    return open(own, script);
+  };
+  const storesResult = (text: string) =>
+    until(`a result with ${text}`, async () =>
+      (await browser.table('results')).some(row => `${row.text}`.includes(text)),
+    );
+  return { browser, network, open, load, storesResult };
+}
+
+const isWrite = (init: RequestInit | undefined) => new Headers(init?.headers).has('idempotency-key');
+const reaches = (db: Client, condition: (state: OutboxState) => unknown) =>
+  until(`${condition}`, () => condition(db.outbox.get()));
+
+test('after a reload, a result shows as stale under the waiting writes, and then goes live', async t => {
+  const { network, load, storesResult } = start(t, { retries: 0 });
+  const room = 'stale';
+  let { db, send } = await load();
+  await db.request(Send, { room, text: 'old' });
+  record(t, db.live(Posts, { room }));
+  await storesResult('old');
+  network.isOnline = false;
+  await send({ room, text: 'new' });
+  assert.ok(dispatch('beforeunload'), 'a stored write needs no warning');
+
+  ({ db } = await load());
+  const { reaches, states } = record(t, db.live(Posts, { room }));
+  await reaches(state => state.stale);
+  assert.equal(db.pendingWrites, 1);
+  assert.deepEqual(texts((await db.live(Posts, { room }).first()).posts.nodes), ['old', 'new']);
+  network.isOnline = true;
+  await reaches(state => !state.stale && db.pendingWrites === 0);
+  assert.deepEqual(
+    new Set(states.slice(1).map(state => `${shown(state)} ${state.error}`)),
+    new Set(['old,new undefined']),
+  );
+  assert.deepEqual(await chat.stored(room), ['old', 'new']);
+});
+
+test('a list is stored too, and `first` prefers the result of the server', async t => {
+  const { network, load, storesResult } = start(t);
+  const room = 'list';
+  const list = (db: Client) => db.liveList(Paged, { room }, { pageSize: 1 });
+  let { db } = await load();
+  for (const rank of [1, 2]) await db.request(Send, { room, text: `rank ${rank}`, rank });
+  const before = record(t, list(db));
+  await before.reaches(state => state.hasMore);
+  list(db).get().loadMore();
+  await storesResult('rank 1');
+
+  network.isOnline = false;
+  ({ db } = await load());
+  await record(t, list(db)).reaches(state => state.stale && texts(state.nodes).join() === 'rank 2,rank 1');
+  network.isOnline = true;
+  ({ db } = await load());
+  await chat.open().request(Send, { room, text: 'rank 3', rank: 3 });
+  assert.deepEqual(texts((await list(db).first()).nodes), ['rank 3']);
+});
+
+test('a committed write shows on a result that was stored before it', async t => {
+  const { network, load, storesResult } = start(t);
+  const room = 'before';
+  await chat.open().request(Send, { room, text: 'first' });
+  await (await load()).db.live(Posts, { room }).first();
+  await storesResult('first');
+  const write = await (await load()).send({ room, text: 'second' });
+  assert.equal((await write.result()).createPost.post.text, 'second');
+
+  network.isOnline = false;
+  await record(t, (await load()).db.live(Posts, { room })).reaches(state => shown(state) === 'first,second');
+});
+
+test('a refused write is reported with its variables until it is dismissed, even by a page without its name', async t => {
+  const { browser, network, load } = start(t);
+  network.isOnline = false;
+  const { send } = await load();
+  for (const text of ['refused', 'later']) await send({ room: 'refusal', text });
+  network.isOnline = true;
+  for (const _ of ['the page that sends it', 'a later page']) {
+    browser.kill();
+    const { db } = await browser.open({ url });
+    await reaches(db, state => state.waiting.length === 0);
+    const [write = assert.fail()] = db.outbox.get().failed;
+    assert.deepEqual([write.name, write.variables], ['send', { room: 'refusal', text: 'refused' }]);
+    await assert.rejects(write.result(), { violation: { code: 'CHECK_VIOLATION', fields: ['text'] } });
+  }
+  await (await load()).db.outbox.get().failed[0]?.dismiss();
+  assert.deepEqual((await load()).db.outbox.get().failed, []);
+  assert.deepEqual(await chat.stored('refusal'), ['later']);
+});
+
+test('stored writes and others commit in the order of their calls, also if another tab sends', async t => {
+  const { network, open, load } = start(t);
+  const room = 'mixed';
+  network.isOnline = false;
+  await (await load()).send({ room, text: '1' });
+  const writes: Promise<unknown>[] = [];
+  const { db, send } = await load({}, db => writes.push(db.request(Send, { room, text: '2' })));
+  await send({ room, text: '3' });
+  writes.push(db.request(Send, { room, text: '4' }));
+  assert.equal(db.pendingWrites, 4);
+
+  const other = await open({ fetch });
+  await reaches(other.db, state => state.waiting.length === 1);
+  const failures = network.failures;
+  await until('further attempts of the first tab', () => network.failures > failures + 20);
+  assert.deepEqual(await chat.stored(room), ['1']);
+  network.isOnline = true;
+  await Promise.all(writes);
+  assert.deepEqual(await chat.stored(room), ['1', '2', '3', '4']);
+});
+
+test('a frozen tab does not hold up the others for ever', async t => {
+  const { open } = start(t);
+  let thaw: (() => void) | undefined;
+  const freezing: typeof fetch = async (url, init) => {
+    if (isWrite(init)) await new Promise<void>(resolve => (thaw = resolve));
+    return fetch(url, init);
+  };
+  const frozen = await (await open({ fetch: freezing })).send({ room: 'frozen', text: 'a' });
+  await until('the attempt', () => thaw);
+  await (await (await open({ timeoutMs: 1000 })).send({ room: 'frozen', text: 'b' })).result();
+  thaw?.();
+  await frozen.result();
+  assert.deepEqual(await chat.stored('frozen'), ['a', 'b']);
+});
+
+test('a write that a proxy always fails is reported, and the later ones go on', async t => {
+  const limited: typeof fetch = async (url, init) =>
+    String(init?.body).length > 2000 ? new Response('Too large', { status: 413 }) : fetch(url, init);
+  const { send } = await start(t, { fetch: limited }).load();
+  const large = await send({ room: 'limit', text: 'a'.repeat(2000) });
+  await (await send({ room: 'limit', text: 'small' })).result();
+  await assert.rejects(large.result(), { name: 'OutcomeUnknownError' });
+});
+
+for (const [clock, shiftMs, hasDate, outcome] of [
+  ["a wrong clock does not matter while the server's time is known", 30 * DAY_MS, true, 'committed'],
+  ["without the server's time, a day on the device's clock ends it", DAY_MS, false, 'OutcomeUnknownError'],
+  ['so does a clock that was set back', -DAY_MS, false, 'OutcomeUnknownError'],
+] as const) {
+  test(`a write whose response was lost: ${clock}`, async t => {
+    let state: 'losing' | 'offline' | 'online' = 'losing';
+    const losing: typeof fetch = async (url, init) => {
+      if (state === 'offline') throw new TypeError('Failed to fetch');
+      const response = await fetch(url, init);
+      if (state === 'losing' && isWrite(init)) {
+        state = 'offline';
+        throw new TypeError('Failed to fetch');
+      }
+      const headers = [...response.headers].filter(([name]) => hasDate || name !== 'date');
+      return new Response(response.body, { status: response.status, headers });
+    };
+    const { load } = start(t, { fetch: losing });
+    const { send } = await load();
+    for (const text of ['lost', 'unsent']) await send({ room: clock, text });
+    await until('the loss', () => state === 'offline');
+
+    const { now } = Date;
+    t.mock.method(Date, 'now', () => now() + shiftMs);
+    const { waiting } = (await load()).db.outbox.get();
+    state = 'online';
+    const outcomes = waiting.map(write =>
+      write.result().then(
+        () => 'committed',
+        error => error.name,
+      ),
+    );
+    assert.deepEqual(await Promise.all(outcomes), [outcome, 'committed']);
+    assert.deepEqual(await chat.stored(clock), ['lost', 'unsent']);
+  });
+}
+
+test("a session that ends deletes the results, and keeps the writes for its user's next sign-in", async t => {
+  const { browser, network, load, storesResult } = start(t);
+  const [ada, bob] = [newUser(), newUser()];
+  let { db, send } = await load();
+  const { token } = (await db.auth.signUp(ada)) ?? assert.fail();
+  await db.live('subscription { me { email } }').first();
+  await storesResult(ada.email);
+  network.isOnline = false;
+  await send({ room: 'ended', text: 'of Ada' });
+  await chat.open({ token }).auth.signOut();
+  network.isOnline = true;
+  await until('the end of the session', () => !db.session.get().user);
+  await until('no result', async () => (await browser.table('results')).length === 0);
+
+  await db.auth.signUp(bob);
+  ({ db, send } = await load());
+  assert.deepEqual(db.outbox.get().waiting, []);
+  await (await send({ room: 'ended', text: 'of Bob' })).result();
+  await db.auth.signOut();
+  await db.auth.signIn(ada);
+  await until('her write', async () => (await chat.stored('ended')).join() === 'of Bob,of Ada');
+});
+
+test('a sign-out needs `discard` for the write of any tab, and then leaves nothing', async t => {
+  const { browser, network, open, storesResult } = start(t);
+  const { db } = await open({ fetch });
+  const user = newUser();
+  await db.auth.signUp(user);
+  const other = await open();
+  record(t, other.db.live('subscription { me { email } }'));
+  await storesResult(user.email);
+  await assert.rejects((await other.send({ room: 'out', text: 'refused' })).result());
+  await assert.rejects(db.auth.signOut(), { code: 'PRECONDITION_FAILED' });
+  assert.ok(db.session.get().user);
+
+  network.isOnline = false;
+  await db.auth.signOut({ discard: true });
+  assert.deepEqual([db.outbox.get().failed, db.session.get().user], [[], null]);
+  for (const name of ['writes', 'results', 'sizes'] as const) assert.deepEqual(await browser.table(name), []);
+  await until('the other tab', () => other.db.outbox.get().failed.length === 0);
+});
+
+test('a result that the server now refuses is deleted', async t => {
+  const { browser, load, storesResult } = start(t);
+  await chat.open().request(Send, { room: 'revoked', text: 'secret' });
+  await (await load()).db.live(Posts, { room: 'revoked' }).first();
+  await storesResult('secret');
+  const errors = [{ message: 'No.', extensions: { code: 'FORBIDDEN', retryable: false } }];
+  const { db } = await load({ fetch: async () => Response.json({ errors }, { status: 403 }) });
+  await record(t, db.live(Posts, { room: 'revoked' })).reaches(state => state.error && !state.data);
+  await until('no result', async () => (await browser.table('results')).length === 0);
+});
+
+test('in a full store results give way, and then a write is refused and never sent', async t => {
+  const { browser, network, load, storesResult } = start(t, { offline: { bytesMax: 3000 } });
+  const { db, send } = await load();
+  const room = 'bound';
+  await db.request(Send, { room: 'large', text: 'l'.repeat(3000) });
+  await db.request(Send, { room: 'small', text: 's'.repeat(1000) });
+  await db.live(Posts, { room: 'small' }).first();
+  await storesResult('sss');
+  assert.equal((await db.live(Posts, { room: 'large' }).first()).posts.nodes.length, 1);
+  await reaches(db, state => state.error?.name === 'StorageError');
+  assert.equal((await browser.table('results')).length, 1);
+
+  network.isOnline = false;
+  await send({ room, text: 'a'.repeat(2000) });
+  assert.deepEqual(await browser.table('results'), []);
+  await assert.rejects(send({ room, text: 'b'.repeat(1000) }), client.StorageError);
+  const last = await send({ room, text: 'c' });
+  assert.equal(db.pendingWrites, 2);
+  network.isOnline = true;
+  await last.result();
+  assert.equal((await chat.stored(room)).map(text => text[0]).join(), 'a,c');
+});
+
+test('a file is stored with its write, within the bound', async t => {
+  const server = await startServer(t, 'test/files.graphql');
+  const { network, load } = start(t, { url: server.origin, offline: { bytesMax: 10_000 } });
+  const Upload: Document<unknown, { data: { file: File } }> =
+    'mutation ($data: DocCreate!) { createDoc(data: $data) { doc { id } } }';
+  const fileOf = (text: string) => new File([text], 'näme.txt', { type: 'text/plain' });
+  const { db } = await load();
+  await db.auth.signUp(newUser());
+  network.isOnline = false;
+  const upload = db.write('upload', Upload);
+  await assert.rejects(upload({ data: { file: fileOf('a'.repeat(10_000)) } }), client.StorageError);
+  await upload({ data: { file: fileOf('contents') } });
+
+  const later = await load();
+  const [write = assert.fail()] = later.db.outbox.get().waiting;
+  assert.equal(await (write.variables.data as { file: File }).file.text(), 'contents');
+  network.isOnline = true;
+  await write.result();
+  assert.deepEqual(await later.db.request('{ docs { nodes { file { name size } } } }'), {
+    docs: { nodes: [{ file: { name: 'näme.txt', size: 8 } }] },
+  });
+});
+
+test('a row has the members that the pages of earlier deploys have written', async t => {
+  const { browser, load } = start(t);
+  const { db } = await load();
+  const write = await db.write('name', 'mutation { nothing }')({});
+  const { errors } = await write.result().then(
+    () => assert.fail(),
+    error => error,
+  );
+  const [{ doubtSince, ...row } = {}] = await browser.table('writes');
+  assert.deepEqual(Object.keys(doubtSince as object), ['deviceMs', 'serverMs']);
+  assert.deepEqual(row, {
+    position: 1,
+    owner: `${url} `,
+    key: write.id,
+    name: 'name',
+    operation: '{"query":"mutation { nothing }","variables":{}}',
+    files: [],
+    bytes: 47,
+    isHeld: false,
+    attempts: 1,
+    failure: { message: errors[0].message, errors, mayHaveCommitted: false },
+  });
+});
+
+test('where nothing can be stored, a stored write is an error, and all else works', async t => {
+  const insecure = await patchedPackage([], `${IN_TAB} const navigator = {};`);
+  const db = insecure.connect({ url, offline: true });
+  const room = 'insecure';
+  await assert.rejects(sender(db)({ room, text: 'stored' }), { name: 'StorageError', message: /HTTPS/ });
+  await db.request(Send, { room, text: 'plain' });
+  await record(t, db.live(Posts, { room })).reaches(state => shown(state) === 'plain');
+  assert.deepEqual([db.outbox.get().error?.name, db.pendingWrites], ['StorageError', 0]);
+
+  await db.auth.signUp(newUser());
+  await assert.rejects(db.auth.signOut(), { name: 'StorageError' });
+  assert.equal(db.session.get().user, null);
+});
+
+test('without the option, its code is not loaded', async () => {
+  const watched = await patchedPackage(
+    [['device.js', 'class Device', 'globalThis.hasDevice = true; class Device']],
+    IN_TAB,
+  );
+  const db = watched.connect({ url });
+  await db.live(Posts, { room: 'none' }).first();
+  await assert.rejects(sender(db)({ room: 'none', text: 'a' }), /needs the option `offline`/);
+  assert.ok(!('hasDevice' in globalThis));
+  assert.throws(() => watched.connect({ url, token: 'a', offline: true }), /either `token` or `offline`/);
+});
