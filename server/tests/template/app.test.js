@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { HANG_MS, stopAll, until } from '../../../tools/harness/process.mjs';
 import { Deployment, freePorts } from './deployment.js';
+import { add, askForMail, click, enterCode, screenshot, shows } from './page.js';
 import { bash, codeBlocks } from './shell.js';
 
 /** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
@@ -27,7 +28,11 @@ const ports = await freePorts();
 const deployment = new Deployment(join(folder, 'server'), BINARY, ports);
 const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM,
-  args: ['--no-proxy-server', `--host-resolver-rules=MAP *.test 127.0.0.1:${ports.caddy}`],
+  args: [
+    '--no-proxy-server',
+    '--ignore-certificate-errors',
+    `--host-resolver-rules=MAP *.test 127.0.0.1:${ports.caddy}`,
+  ],
 });
 /** @type {Error[]} */
 const exceptions = [];
@@ -41,8 +46,6 @@ after(async () => {
 
 const inApp = (/** @type {string} */ script) => bash(script, { cwd: app, env });
 const read = (/** @type {string} */ path) => readFileSync(join(app, path), 'utf8');
-/** @type {(page: Page, name: string) => Promise<void>} */
-const click = (page, name) => page.getByRole('button', { name }).click();
 
 /** Opens a page in a browser of its own. The command line verifies Caddy's certificate, and the browser does not. */
 async function visit(/** @type {string} */ url) {
@@ -52,37 +55,6 @@ async function visit(/** @type {string} */ url) {
   const page = await context.newPage();
   await page.goto(url);
   return page;
-}
-
-/** @type {(page: Page, name: string) => Promise<unknown>} */
-async function screenshot(page, name) {
-  return process.env.SCREENSHOTS && page.screenshot({ path: join(process.env.SCREENSHOTS, `template-${name}.png`) });
-}
-
-/** @type {(page: Page, email: string) => Promise<void>} */
-async function askForMail(page, email) {
-  await page.getByLabel('Email').fill(email);
-  await click(page, 'Send a code');
-}
-
-/** @type {(page: Page, code: string) => Promise<void>} */
-async function enterCode(page, code) {
-  await page.getByLabel('Code').fill(code);
-  await click(page, 'Sign in');
-}
-
-/** @type {(page: Page, text: string) => Promise<void>} */
-async function add(page, text) {
-  await page.getByLabel('New task').fill(text);
-  await page.getByLabel('New task').press('Enter');
-}
-
-/** @type {(page: Page, texts: string[]) => Promise<unknown>} */
-function shows(page, texts) {
-  return until(
-    `the tasks ${texts}`,
-    async () => String(await page.locator('li label').allTextContents()) === `${texts}`,
-  );
 }
 
 /** @type {Command} */
@@ -105,6 +77,9 @@ test('three commands lead from nothing to a signed-in live page', async t => {
   await add(ada, 'Water the fern');
   await shows(ada, ['Water the fern']);
   t.diagnostic(`from init to the live page: ${(Date.now() - began) / 1000} s`);
+  await ada.getByText('ada@example.com').waitFor();
+  const playground = await ada.getByRole('link', { name: 'playground' }).getAttribute('href');
+  assert.equal(playground, `${await dev.listens()}/`);
   assert.equal((await fetch(`${ada.url()}vivarium/.dev/admin-key`)).status, 403);
 });
 
@@ -174,6 +149,7 @@ test('the steps of "Deploying an app" serve it, with mail, a backup and a restor
   await Promise.all([socket.waitForEvent('framereceived'), add(page, 'Before the restart')]);
   await shows(page, ['Before the restart']);
   assert.deepEqual([socket.url(), page.url()], ['wss://db.test/graphql', 'https://app.test/']);
+  assert.equal(await page.getByRole('link', { name: 'playground' }).count(), 0);
 
   await deployment.onServer('sudo systemctl restart vivarium');
   await add(page, 'After the restart');

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Follows a new app in a browser, from `vivarium init` outside the checkout to a server behind Caddy. The argument is the
 # server binary. Needs Node 20, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
-# SCREENSHOTS names a folder for pictures of the page.
+# SCREENSHOTS names a folder for pictures of the page. LONG_TESTS=1 kills the browser 200 times.
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath -e "${1:?usage: $0 BINARY}")
 CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
@@ -18,4 +18,4 @@ node_modules/.bin/biome check --error-on-warnings .
     --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)
 tools=$PWD
 (cd ../../template/cli/launcher && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
-node --test --test-reporter spec launcher.test.js app.test.js
+node --test --test-concurrency 1 --test-reporter spec launcher.test.js app.test.js offline.test.js

@@ -15,14 +15,17 @@ macro_rules! files {
 }
 
 /// The pages of a new app. `package.json` is last, so that a folder which has it is complete.
-pub const APP: &[File] = files!("app": ".gitignore", "AGENTS.md", "index.html", "src/App.tsx", "src/SignIn.tsx",
-    "src/Tasks.tsx", "src/db.ts", "src/main.tsx", "src/style.css", "tsconfig.json", "vite.config.ts", "package.json");
+pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-workspace.yaml",
+    "AGENTS.md", "index.html", "src/App.tsx", "src/Header.tsx", "src/Outbox.tsx", "src/SignIn.tsx", "src/Tasks.tsx",
+    "src/Update.tsx", "src/db.ts", "src/main.tsx", "src/service-worker.ts", "src/style.css",
+    "tsconfig.json", "vite.config.ts", "package.json");
 
 /// The first schema and its module.
 pub const DATABASE: &[File] = files!("app/vivarium": "functions.ts", "schema.graphql");
 
 /// The package that gives the app's scripts the command `vivarium`.
-pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh");
+pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh", "launcher/package.json",
+    "launcher/run.js", "launcher/vivarium.js");
 
 /// The package of the TypeScript client, without its sources.
 pub const CLIENT: &[File] = files!("client": "package.json", "tsconfig.json");

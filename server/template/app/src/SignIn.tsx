@@ -29,8 +29,11 @@ export function SignIn() {
   }
 
   return (
-    <form onSubmit={submit}>
-      <h1>Sign in</h1>
+    <form className="sign-in" onSubmit={submit}>
+      <div>
+        <h1>Sign in to Tasks</h1>
+        {!token && <p className="hint">You get a code by mail. A new address creates an account.</p>}
+      </div>
       {!token && (
         <label>
           Email <input name="email" type="email" autoComplete="email" onChange={() => setIsMailed(false)} required />

@@ -1,0 +1,43 @@
+// The writes that are stored on this device: those that wait for the server, and those that have failed.
+
+import { OutcomeUnknownError, type StoredWrite } from '@vivarium-db/client';
+import { useOutbox } from '@vivarium-db/client/react';
+import { db } from './db';
+
+const VERBS: Record<string, string> = { addTask: 'Add', setDone: 'Update', deleteTask: 'Delete' };
+
+function describe({ name, variables }: StoredWrite) {
+  return `${VERBS[name] ?? name} ${variables.text ? `“${variables.text}”` : 'a task'}`;
+}
+
+export function Outbox() {
+  const { waiting, failed, error } = useOutbox(db);
+  return (
+    <div className="outbox">
+      {error && <p role="alert">{error.message}</p>}
+      {failed.map(write => (
+        <div key={write.id} role="alert">
+          <p>
+            <strong>
+              {write.error instanceof OutcomeUnknownError ? 'Perhaps not saved' : 'Not saved'}: {describe(write)}
+            </strong>
+            {write.error instanceof OutcomeUnknownError ? 'Check the list before you try again.' : write.error.message}
+          </p>
+          <button type="button" onClick={write.dismiss}>
+            Dismiss
+          </button>
+        </div>
+      ))}
+      {waiting.length > 0 && (
+        <section className="waiting">
+          <h2 role="status">
+            {waiting.length === 1 ? '1 change waits' : `${waiting.length} changes wait`} for the server
+          </h2>
+          {waiting.map(write => (
+            <p key={write.id}>{describe(write)}</p>
+          ))}
+        </section>
+      )}
+    </div>
+  );
+}

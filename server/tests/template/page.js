@@ -1,0 +1,44 @@
+// What a user does on the pages of the template.
+
+import { join } from 'node:path';
+import { until } from '../../../tools/harness/process.mjs';
+
+/** @typedef {import('playwright-core').Page} Page */
+
+/** @type {(page: Page, name: string) => Promise<void>} */
+export const click = (page, name) => page.getByRole('button', { name }).click();
+
+/** @type {(page: Page, name: string) => Promise<unknown>} */
+export async function screenshot(page, name) {
+  return process.env.SCREENSHOTS && page.screenshot({ path: join(process.env.SCREENSHOTS, `template-${name}.png`) });
+}
+
+/** @type {(page: Page, email: string) => Promise<void>} */
+export async function askForMail(page, email) {
+  await page.getByLabel('Email').fill(email);
+  await click(page, 'Send a code');
+}
+
+/** @type {(page: Page, code: string) => Promise<void>} */
+export async function enterCode(page, code) {
+  await page.getByLabel('Code').fill(code);
+  await click(page, 'Sign in');
+}
+
+/** @type {(page: Page, text: string) => Promise<void>} */
+export async function add(page, text) {
+  await page.getByLabel('New task').fill(text);
+  await page.getByLabel('New task').press('Enter');
+}
+
+/** Waits until the list has these tasks, whether or not the server has them. @type {(page: Page, texts: string[]) => Promise<unknown>} */
+export function lists(page, texts) {
+  return until(`the tasks ${texts}`, async () => `${await page.locator('li label').allTextContents()}` === `${texts}`);
+}
+
+/** Waits until the list has these tasks, and none is a draft. @type {(page: Page, texts: string[]) => Promise<unknown>} */
+export async function shows(page, texts) {
+  await lists(page, texts);
+  await page.locator('li input:disabled').first().waitFor({ state: 'detached' });
+  return lists(page, texts);
+}

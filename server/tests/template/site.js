@@ -1,0 +1,127 @@
+// A built app of `vivarium init`, with its web server and its database, which a test can stop and start again.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { copyFileSync, existsSync, readFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import { connect } from 'node:net';
+import { extname, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { freeAddress, startServer } from '../../../tools/harness/process.mjs';
+import { bash } from './shell.js';
+
+/** @typedef {import('node:http').IncomingMessage} IncomingMessage */
+/** @typedef {{ status: number, headers: import('node:http').IncomingHttpHeaders, body: Buffer }} Reply */
+/** @typedef {(body: string, forward: () => Promise<Reply>) => Promise<Reply>} Interceptor */
+
+const LOCK = new URL('../../../examples/chat/package-lock.json', import.meta.url);
+/** @type {Record<string, string>} */
+const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };
+
+export class Site {
+  /** @type {Interceptor | undefined} Gets each POST of a page to the database. */
+  intercept;
+  url = '';
+  #databaseUrl = '';
+  #address = '';
+  /** @type {import('../../../tools/harness/process.mjs').Command | undefined} */
+  #database;
+  #pages = createServer((incoming, outgoing) => this.#serveFile(incoming, outgoing));
+  #proxy = createServer((incoming, outgoing) => this.#relay(incoming, outgoing).catch(() => outgoing.destroy()));
+  #binary;
+  #env;
+
+  /** @param {string} folder a new one @param {string} binary */
+  constructor(folder, binary) {
+    this.folder = folder;
+    this.app = join(folder, 'app');
+    this.#binary = binary;
+    // The tests must not reach a developer's own server, or take its settings.
+    const inherited = Object.entries(process.env).filter(([name]) => !/^((VITE_)?VIVARIUM|NODE_TEST)_/.test(name));
+    this.#env = { ...Object.fromEntries(inherited), npm_config_update_notifier: 'false' };
+    this.#proxy.on('upgrade', (incoming, socket) => this.#tunnel(incoming, socket));
+  }
+
+  /** The URL at which pages reach the database. It has another origin than theirs. */
+  get databaseUrl() {
+    return this.#databaseUrl;
+  }
+
+  async install() {
+    this.#address = await freeAddress();
+    this.url = `http://${await freeAddress()}/`;
+    this.#databaseUrl = `http://${await freeAddress()}`;
+    await bash(`"${this.#binary}" init app`, { cwd: this.folder, env: this.#env }).ends();
+    copyFileSync(LOCK, join(this.app, 'package-lock.json'));
+    await this.run('npm install --prefer-offline --no-audit --no-fund');
+  }
+
+  /** Runs a script in the app, and returns its output. */
+  run(/** @type {string} */ script) {
+    return bash(script, { cwd: this.app, env: { ...this.#env, VITE_VIVARIUM_URL: this.#databaseUrl } }).ends();
+  }
+
+  async start() {
+    this.#database = startServer(this.#binary, ['dev'], { address: this.#address, cwd: this.app, env: this.#env });
+    await this.#database.listens();
+    await once(this.#pages.listen(Number(new URL(this.url).port), '127.0.0.1'), 'listening');
+    await once(this.#proxy.listen(Number(new URL(this.#databaseUrl).port), '127.0.0.1'), 'listening');
+  }
+
+  async stop() {
+    for (const server of [this.#pages, this.#proxy]) server.close().closeAllConnections();
+    await this.#database?.stop();
+  }
+
+  /** The code that was last mailed to an address, after `earlier` others. */
+  codeOf(/** @type {string} */ email, earlier = 0) {
+    const mail = `"${email}", with the code`;
+    return (this.#database ?? assert.fail()).prints(new RegExp(`(?:${mail}[^]*?){${earlier}}${mail} (\\d+),`));
+  }
+
+  /** Runs an operation as an admin, and returns its data. */
+  async admin(/** @type {string} */ query) {
+    const key = readFileSync(join(this.app, 'vivarium/.dev/admin-key'), 'utf8').trim();
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${key}` };
+    const body = JSON.stringify({ query });
+    const { data, errors } = await (
+      await fetch(`http://${this.#address}/graphql`, { method: 'POST', headers, body })
+    ).json();
+    assert.equal(errors, undefined);
+    return data;
+  }
+
+  /** @type {import('node:http').RequestListener} */
+  #serveFile = (incoming, outgoing) => {
+    const { pathname } = new URL(incoming.url ?? '', this.url);
+    const path = join(this.app, 'dist', extname(pathname) ? pathname : 'index.html');
+    if (!existsSync(path)) return void outgoing.writeHead(404).end();
+    outgoing
+      .writeHead(200, { 'content-type': TYPES[extname(path)], 'cache-control': 'no-store' })
+      .end(readFileSync(path));
+  };
+
+  /** @param {IncomingMessage} incoming @param {import('node:http').ServerResponse} outgoing */
+  async #relay(incoming, outgoing) {
+    const { method, headers, url } = incoming;
+    const body = await buffer(incoming);
+    const forward = async () => {
+      const upstream = request(`http://${this.#address}${url}`, { method, headers, agent: false });
+      const [response] = await once(upstream.end(body), 'response');
+      return { status: response.statusCode, headers: response.headers, body: await buffer(response) };
+    };
+    const reply = await (method === 'POST' && this.intercept ? this.intercept(String(body), forward) : forward());
+    outgoing.writeHead(reply.status, reply.headers).end(reply.body);
+  }
+
+  /** @param {IncomingMessage} incoming @param {import('node:stream').Duplex} socket */
+  #tunnel({ url, headers }, socket) {
+    const upstream = connect(Number(this.#address.split(':')[1]), '127.0.0.1');
+    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    upstream.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`);
+    socket.pipe(upstream).pipe(socket);
+    for (const end of [socket, upstream]) end.on('error', () => end.destroy());
+    socket.on('close', () => upstream.destroy());
+    upstream.on('close', () => socket.destroy());
+  }
+}
