@@ -15,7 +15,9 @@ const SEND = `mutation {
 async function deploy(t) {
   const project = new Project(t, { parent: 'test/long', sources: ['vivarium'] });
   cpSync(new URL('next', import.meta.url), project.folder, { recursive: true });
-  project.write('next.config.mjs', `export default ${JSON.stringify({ turbopack: { root: TEMPLATE } })};`);
+  // A new app of Next.js has `cacheComponents`.
+  const config = { cacheComponents: true, turbopack: { root: TEMPLATE } };
+  project.write('next.config.mjs', `export default ${JSON.stringify(config)};`);
   project.write('limits.toml', `[rate_limits]\nsign_ins_per_minute = ${SIGN_INS_PER_MINUTE}\n`);
   const files = ['--schema=vivarium/schema.graphql', '--functions=vivarium/functions.js'];
   const options = ['--config=limits.toml', '--admin-key-file=key', '--origin=http://localhost:*', '--data=data'];

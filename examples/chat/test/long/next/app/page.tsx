@@ -1,10 +1,19 @@
 import { VivariumError } from '@vivarium-db/client';
+import { Suspense } from 'react';
 import { requestDb, sessionToken, url } from './db';
 import { Newest } from './documents';
 import { Messages } from './Messages';
 import { SignIn } from './SignIn';
 
-export default async function Page() {
+export default function Page() {
+  return (
+    <Suspense>
+      <Chat />
+    </Suspense>
+  );
+}
+
+async function Chat() {
   const token = await sessionToken();
   if (!token) return <SignIn />;
   try {
