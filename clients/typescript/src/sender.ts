@@ -91,11 +91,10 @@ export class Sender {
 
   /** Returns the error if the write goes on waiting. */
   private async step(head: Row): Promise<Error | undefined> {
-    if (head.isHeld) await this.queue.awaitTurn(head);
-    if (!this.answer || this.answer.ageMs() > ANSWER_MS_REUSED) {
-      const error = await this.probe();
-      if (error) return error;
-    }
+    let error = await this.probe();
+    // The wait for another tab has a limit, which must not run out during an outage.
+    if (!error && head.isHeld) error = await this.queue.awaitTurn(head).then(() => this.probe());
+    if (error) return error;
 
     const patienceMs = 2 * this.session.timeoutMs + head.bytes / UPLOAD_BYTES_PER_MS_MIN;
     const release = await this.tabs.lock(this.store.owner, patienceMs);
@@ -107,7 +106,9 @@ export class Sender {
     }
   }
 
+  /** Asks the server, unless it has just answered. Returns the error if it does not answer. */
   private async probe(): Promise<Error | undefined> {
+    if (this.answer && this.answer.ageMs() <= ANSWER_MS_REUSED) return undefined;
     try {
       const [response, text] = await post(this.session, '/graphql', { query: '{__typename}' }, { isRepeatable: false });
       if (!response.ok || !parseResult(text)) throw errorOf(response, text);

@@ -15,8 +15,12 @@ Reflect.deleteProperty(globalThis, 'WebSocket');
 
 let started = 0;
 
-export async function startServer(context?: TestContext, schema = 'test/schema.graphql'): Promise<Server> {
-  const server = new Server(`server-${started++}`, ['--schema', schema]);
+export async function startServer(
+  context?: TestContext,
+  schema = 'test/schema.graphql',
+  options: string[] = [],
+): Promise<Server> {
+  const server = new Server(`server-${started++}`, ['--schema', schema, ...options]);
   context?.after(() => server.stop());
   await server.start();
   return server;

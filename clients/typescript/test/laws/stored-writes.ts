@@ -37,7 +37,7 @@ class Network {
   day = 0;
   isHolding = true;
   private outage = new AbortController();
-  private readonly held = new Set<(fate: string) => Promise<void>>();
+  readonly held = new Set<(fate: string) => Promise<void>>();
 
   constructor(private readonly random: Random) {}
 
@@ -57,14 +57,17 @@ class Network {
 
   /** Ends one of the held requests. Returns how. */
   async release(): Promise<string> {
-    if (this.held.size === 0) return 'nothing';
+    // Both are always drawn, so that the later steps of a seed do not depend on timing.
     const fate = this.random.pick(['delivered', 'delivered', 'delivered', 'dropped', 'unanswered']);
-    await this.random.pick([...this.held])(fate);
-    return fate;
+    const index = this.random.below(2);
+    const end = [...this.held][index % this.held.size];
+    await end?.(fate);
+    return end ? fate : 'nothing';
   }
 
   async releaseAll(): Promise<void> {
-    for (const end of [...this.held]) await end(this.random.pick(['dropped', 'unanswered']));
+    const fate = this.random.pick(['dropped', 'unanswered', 'unanswered']);
+    for (const end of [...this.held]) await end(fate);
   }
 
   setOnline(isOnline: boolean): void {
@@ -128,7 +131,7 @@ class World {
     const page = this.pages.get(window) ?? (await this.load(window));
     const steps: [weight: number, name: string, run: () => unknown][] = [
       [24, 'write', () => this.write(window, page)],
-      [30, 'release', () => network.release()],
+      [30, 'release', () => this.release()],
       [8, 'reload', () => this.close(window).then(() => this.load(window).then(() => {}))],
       [3, 'offline', () => network.setOnline(false)],
       [8, 'online', () => network.setOnline(true)],
@@ -142,8 +145,7 @@ class World {
     ];
     const [, name, run] = random.pick(steps.flatMap(step => Array<typeof step>(step[0]).fill(step)));
     this.story.push(`${window}: ${name} ${(await run()) ?? ''}`);
-    // The tabs go on for about as long as these requests take.
-    for (let round = random.below(4); round > 0; round--) await this.db.admin.request('{ __typename }');
+    for (let round = random.below(4); round > 0; round--) await this.letTabsRun();
   }
 
   async signIn(email: string): Promise<string> {
@@ -175,6 +177,16 @@ class World {
 
   private get session(): { token: string; user: { id: string } } | null {
     return JSON.parse(this.browser.storage.getItem(`vivarium:${this.db.admin.url}`) ?? 'null');
+  }
+
+  /** The tabs go on for as long as a request takes. */
+  private letTabsRun(): Promise<unknown> {
+    return this.db.admin.request('{ __typename }');
+  }
+
+  private async release(): Promise<string> {
+    for (let round = 0; round < 8 && this.network.held.size === 0; round++) await this.letTabsRun();
+    return this.network.release();
   }
 
   private async load(window: number): Promise<Page> {
@@ -315,7 +327,7 @@ export const storedWrites: Law = {
     },
     {
       name: 'a result is stored while a write is in doubt',
-      edit: ['stored-results.js', 'if (this.outbox.hasDoubt) return;', ''],
+      edit: ['stored-results.js', 'this.outbox.hasDoubt', 'false'],
       failure: /shows a write twice/,
     },
     {

@@ -1,7 +1,9 @@
 // The laws, and the server and the proxy that they run on.
 
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after } from 'node:test';
-import { vivarium } from '../../../../server/tests/clients/src/server.js';
+import { scratch, vivarium } from '../../../../server/tests/clients/src/server.js';
 import { startServer } from '../notes.js';
 import type { Setting } from './law.js';
 import { live } from './live.js';
@@ -16,7 +18,9 @@ export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller
 
 /** Starts a server and a proxy, which stop after the tests of the calling file. */
 export async function startSetting(): Promise<Setting> {
-  const server = await startServer();
+  const config = join(scratch, 'laws.toml');
+  writeFileSync(config, '[rate_limits]\nsign_ins_per_minute = 10000\naccount_sign_ins_per_minute = 10000\n');
+  const server = await startServer(undefined, undefined, ['--config', config]);
   const rootKey = vivarium('key', 'create', 'root', '--role', 'admin', '--url', server.origin);
   const setting = { origin: server.origin, rootKey, proxy: await ScriptedProxy.start(server.origin) };
   after(() => {
