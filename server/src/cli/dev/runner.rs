@@ -6,10 +6,12 @@
 use super::stop_requests::{StopRequests, TICK};
 use super::{Dev, PARENT_VARIABLE, exit_code};
 use crate::terminal::{CliError, Exit, output};
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, getsid, kill_process, wait};
-use std::io::ErrorKind;
+use std::ffi::{OsStr, OsString};
+use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 use vivarium_storage::runtime::mutant;
 
@@ -35,7 +37,7 @@ pub async fn run(dev: &Dev) -> Result<i32, CliError> {
     // Processes whose parent has ended become children of this one. Without that they are only not found.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::set_child_subreaper(Some(getpid()));
-    let mut processes = match Command::new(program).args(arguments).env_remove(PARENT_VARIABLE).spawn() {
+    let mut processes = match spawn(program, arguments) {
         Ok(child) => Processes { first: Pid::from_child(&child), code: None },
         Err(error) => {
             output::print_info(&format!(
@@ -60,6 +62,17 @@ pub async fn run(dev: &Dev) -> Result<i32, CliError> {
         processes.wait_until(|processes| processes.running().is_empty(), GRACE).await;
     }
     Ok(processes.code.unwrap_or(1))
+}
+
+/// As a shell does, it takes a program of no known format for a script. pnpm's launcher can be one without `#!`.
+fn spawn(program: &OsStr, arguments: &[OsString]) -> io::Result<Child> {
+    let start = |command: &mut Command| command.args(arguments).env_remove(PARENT_VARIABLE).spawn();
+    match start(&mut Command::new(program)) {
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::NOEXEC) => {
+            start(Command::new("/bin/sh").args(["-c", r#"exec "$0" "$@""#]).arg(program))
+        }
+        started => started,
+    }
 }
 
 impl Processes {

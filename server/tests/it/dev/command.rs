@@ -82,3 +82,11 @@ fn nothing_outlives_the_shell_of_a_package_script() {
     assert_eq!(server.end().0.signal(), Some(15));
     assert!(endpoint.connect().is_err());
 }
+
+#[test]
+fn a_script_without_an_interpreter_line_runs_in_a_shell() {
+    let project = Project::new(SCHEMA);
+    let script = project.dir.write("launcher", r#"echo "$1 at $NEXT_PUBLIC_VIVARIUM_URL""#);
+    std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    assert!(project.run(0, &["dev", "--", &script, "$HOME"]).contains("$HOME at http://127.0.0.1:"));
+}
