@@ -40,3 +40,31 @@ jobs:
           node-version: 20
       - run: make prerequisites
       - run: make ${{ matrix.target }}
+
+  platform:
+    name: the README's commands on ${{ matrix.platform }}
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: macOS, runner: macos-15 }
+          - { platform: Linux on ARM, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: cargo build --locked
+      - name: cargo run -- demo
+        run: |
+          cargo run --locked -- demo --data "$RUNNER_TEMP/demo" &
+          trap 'kill $!' EXIT
+          curl --silent --show-error --fail --retry 60 --retry-delay 2 --retry-connrefused http://127.0.0.1:4000/graphql \
+            --json '{"query":"{ products(first: 1, where: {stock: {eq: 0}}) { nodes { stock } } }"}' | grep '"stock":0'
+      - name: cargo test --workspace
+        run: |
+          ulimit -n 4096
+          cargo test --workspace --locked --no-fail-fast
