@@ -1,6 +1,32 @@
 //! Startup recovery: opens the log and the store, and checks that they are consistent.
 //!
-//! Afterwards: first - 1 <= applied <= last, where they meet the terms agree, and the log holds what the store lacks.
+//! The log is the source of truth. The store is written without an fsync, so after a crash it reflects a prefix of the
+//! log.
+//!
+//! 1. `identify` reads the folder's identity. Only a folder that no node has used becomes a new cluster.
+//! 2. `open_log_and_store` opens the log. A bad last batch is a write that the crash has torn, and is dropped. A bad
+//!    batch before a later one is corruption.
+//! 3. `roll_forward` installs a snapshot that was received from a peer, if its checkpoint record is in the log and the
+//!    store is older. It discards any other snapshot.
+//! 4. The store is opened, and `check_consistency` compares its position with the log.
+//! 5. `open_group` starts Raft at that position. The applier then replays the committed entries that the store lacks.
+//!
+//! After step 4, the store's position is at most the log's last entry, the log holds every entry after that position,
+//! and both agree on the term of the entry at that position.
+//!
+//! A store can be made again, but a log cannot, because it holds the node's votes and the entries that it has
+//! acknowledged. So the remedy depends on which of the two is damaged:
+//!
+//! - A corrupt store is set aside, and rebuilt from the log if that still begins with the first entry.
+//! - Otherwise, and if the store ends before the log begins, a member of a cluster keeps its log and fetches a snapshot
+//!   from a peer (`fetch_store.rs`). A node without peers refuses to start, and needs a backup.
+//! - A sole voter with a corrupt log writes a new log, if its store has every acknowledged commit (`salvage.rs`). If a
+//!   commit may be lost, the node refuses to start until an operator accepts that with `vivarium cluster recover
+//!   --force`.
+//! - A member whose log is missing, corrupt or behind its store (`log_loss.rs`) must not vote under its number again.
+//!   It asks its cluster for a new number, and starts empty (`membership/replace/`).
+//!
+//! This module recovers one node. `membership/forced_recovery/` recovers a cluster that has lost its majority.
 
 mod fetch_store;
 mod inspect;

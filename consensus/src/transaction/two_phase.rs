@@ -1,6 +1,29 @@
-//! Commits a large transaction in two phases: its values go to the replicas of their shards, then its keys into the log.
+//! Commits a large transaction in two phases: its values go to the replicas of their shards, then its keys into the
+//! log.
 //!
-//! Nothing is locked, and only the log decides. If the first phase fails, the transaction is committed as one entry.
+//! Every node receives the whole log, so one entry would also carry the values to nodes that do not store their shards.
+//! A transaction takes two phases only if those needless copies would exceed `surplus_bytes_max`.
+//!
+//! 1. `split` separates the values of records and key-value pairs from the rest of the writes, which form the
+//!    *decision*. The shard map and the member table join the read set, so a change of the replicas is a conflict.
+//! 2. `prepare` sends each replica its *part*: the values of the shards that it holds or copies. A replica votes once
+//!    its part is durable. The phase succeeds when a majority of the holders of every written shard has voted.
+//! 3. The leader checks the decision for conflicts and logs it, like any other commit. That entry is the commit point.
+//! 4. Each node completes the decision with its part, and applies the result (`state_machine/mod.rs`).
+//!
+//! The first phase locks nothing, and no read sees a part. So no replica waits for the node that began the commit, and
+//! there is no message to abort. A part has an expiry, from which on the leader refuses its decision, and is kept at
+//! least until the log has passed that version.
+//!
+//! When a step fails:
+//!
+//! - If step 2 finds no majorities within `VOTE_TIME_MAX`, or the parts have expired at step 3, the whole transaction
+//!   is committed as one entry.
+//! - If the node crashes before step 3, or the decision conflicts, nothing is committed, and the parts are purged
+//!   unused.
+//! - A replica that lacks its part at step 4 fetches it from a peer (`shard_rpc/parts.rs`). If no peer sends the part,
+//!   the replica copies those shards again from a node that has applied the decision. If there is no such node either,
+//!   the replica waits, and applies no later entry.
 
 use super::Transaction;
 use crate::conflict_check::WriteSet;

@@ -1,7 +1,34 @@
 //! Input to writes: documents, index entries and links, with every constraint checked in the transaction.
 //!
-//! Invariant: after each call every index entry has its document, and the transaction's own writes satisfy all constraints but those
-//! that are [`Deferred`].
+//! Each call of a [`Writer`] has a working set, which loads documents and index entries in batches, and in which each
+//! record sees the writes of those before it. A create or an update takes these steps:
+//!
+//! 1. `coerce` and `relation` turn the input into a draft, with its types checked. They read nothing.
+//! 2. The working set loads the records that the draft refers to, and the unique keys that it needs.
+//! 3. `authorize` finds the caller's rules that allow the write. An update tests their `where` on the old record.
+//! 4. `revision` builds the next document with its computed fields, evaluates its `@check` constraints, and works out
+//!    which index entries come and go.
+//! 5. `authorize` tests the rules' `check` on that revision, before it is written. So no later rule reads a record that
+//!    a rule would have refused.
+//! 6. `revision` writes the document and its index entries into the transaction's buffer.
+//!
+//! A delete first collects all records of its cascade, then checks the references that restrict it, and only then
+//! removes anything (`delete`).
+//!
+//! After each call, every index entry has its document, and the transaction's own writes satisfy all constraints but
+//! those that are [`Deferred`]: two records may share a unique key for a while, so that a mutation can swap their keys.
+//! The caller must run [`Writer::check_deferred`] before it commits.
+//!
+//! This module commits nothing. `database/transact/` runs the triggers and the dual write, and then commits. The
+//! writer's reads are in the transaction's read set, those of absent unique keys included. So of two concurrent
+//! transactions that take the same key, the second to commit conflicts, and its retry finds the key taken.
+//!
+//! When a step fails:
+//!
+//! - A refusal by a rule, and most other errors, end the call at once. A violated check or unique key is collected in
+//!   [`Deferred`], so that one response can report several.
+//! - A call that fails does not undo the writes that it has buffered. Its caller must discard them: a GraphQL mutation
+//!   commits nothing after any error.
 
 mod account;
 mod arithmetic;

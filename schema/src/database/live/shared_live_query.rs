@@ -1,7 +1,34 @@
 //! Evaluates one live query for all subscribers who get the same result, whenever a commit writes into its read set or
 //! its clock takes a step.
 //!
-//! It holds no credential: each subscriber checks its own, and the result's basis, before it takes a result.
+//! Such a shared evaluation is a *source*. Callers with equal rights share a source. So do callers whose rules differ
+//! only in values such as `$user.id`, if a *stand-in* policy can evaluate the query for all of them. The rules and
+//! answers on which its result depends are the result's *basis* (`view/stand_in.rs`).
+//!
+//! 1. `join` looks for a source of the same request, rights and basis. The subscriber takes that source's result if it
+//!    is recent enough, and no newer than the snapshot in which the subscriber was authorized.
+//! 2. Otherwise `join` evaluates the query, with a stand-in if that works, and else under the caller's own rules. The
+//!    subscriber gets that result, and joins or starts the source for it.
+//! 3. The source's task, `follow`, waits for a commit after the result's version that writes into its read set, or for
+//!    the clock's next step. It also rests for `pause_after` the last evaluation, so one evaluation may cover many
+//!    commits.
+//! 4. `refresh` plans and evaluates the query at a newer snapshot. The result replaces the previous one. It wakes the
+//!    subscribers if its data or its basis differs, or if one of them has joined with a result of its own meanwhile.
+//! 5. Each subscriber checks its credential in a snapshot that includes the result, and checks that the result's basis
+//!    is its own (`live_query.rs`). Only then does it send the result, unless that equals the last one that it has
+//!    sent.
+//!
+//! A source holds no credential, so step 5 is what keeps a result from a caller who may not see it. A source keeps only
+//! its latest result, so a slow subscriber skips results and delays no other. It ends with its last subscriber.
+//!
+//! When a step fails:
+//!
+//! - A subscriber whose rights or basis have changed leaves the source, and begins again at step 1.
+//! - All subscribers begin again if the source becomes `Outdated`: the schema has changed, the stand-in has given up,
+//!   or another source has the same basis now. So they do after an error under a stand-in, which may concern only some
+//!   of them.
+//! - A transient error, such as a missing leader, is retried (`retrying` in `subscriber.rs`). Any other error makes the
+//!   source `Failed`, and ends its subscriptions with that error.
 
 use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};

@@ -1,5 +1,35 @@
-//! Online schema changes: `diff` -> `gate` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
-//! writes. `buffered` makes a change inside an open transaction instead; `held` keeps its other writes if that goes online.
+//! Online schema changes, which migrate the records while clients go on reading and writing under the previous schema.
+//!
+//! 1. `diff` lists what differs between the stored catalog and the *target*, and `gate` refuses what the caller has not
+//!    accepted.
+//! 2. `validate` tries the migration on the existing records, and writes nothing. A dry run ends here.
+//! 3. `apply` commits the *pending change* together with the *transitional catalog*, which is the previous catalog with
+//!    the target attached. From then on, `dual_write` migrates the writes of every transaction to the target too.
+//! 4. `runner` has `backfill` migrate the older records and write their index entries, in batches. Each batch is one
+//!    transaction, which also stores the point at which to resume.
+//! 5. `runner` commits the target as the served catalog. The new schema takes effect with that commit.
+//! 6. `backfill` deletes the rows of dropped collections and indexes, and `runner` then removes the pending change.
+//!
+//! A change that needs no backfill commits its target at step 3, and goes on with step 6.
+//!
+//! Every writing transaction has the catalog in its read set. One that began before step 3 and has not committed by
+//! then conflicts, and its retry makes the dual write. So at step 5 each record was migrated, by the backfill or by its
+//! last writer. A database has at most one pending change, and a further change first finishes that one.
+//!
+//! When a step fails:
+//!
+//! - A refusal in step 1 or 2 has changed nothing.
+//! - During step 4, a client's write that does not fit the target is refused.
+//! - If the backfill finds a record that does not fit, such as a duplicate in a new unique index, or a disk is full,
+//!   the change is rolled back: the previous catalog is committed again, and step 6 deletes the new collections and
+//!   indexes.
+//! - After a crash, `resume` continues at the stored point, on the same node or on the leader. Every step from 4 on
+//!   first checks that it is still due, so two nodes may run the same change.
+//!
+//! `buffered` makes a change inside an open transaction instead, and `held` keeps that transaction's other writes if
+//! its change goes online. `stage` divides DDL that needs several backfills, and `compatibility` has the older protocol
+//! for clusters with members of feature level 0.
+//!
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod access;

@@ -1,8 +1,33 @@
 //! The decisions of a continuous backup: what to fetch from which node, and what to do with the answer. Its caller
 //! fetches, and runs the slow work as [`Task`]s beside the log.
 //!
+//! The backup is a series of *generations*, each a snapshot and the log of the commits after it (`archive/`).
+//!
+//! 1. `resume` opens the stored log that reaches furthest. In an empty folder, the follower first stores a snapshot,
+//!    and creates its log once the snapshot is durable.
+//! 2. The follower asks a node for the commits after the end of the log, and appends the answer as a *frame*. It
+//!    repeats this at once while the node has more, and otherwise after a pause.
+//! 3. The node holds its Raft log from the requested position on. A request names only a position up to which the
+//!    backup is durable, so the node may purge what lies before it. A hold expires, and gives way if the node's log
+//!    grows too large.
+//! 4. When a new generation is due, a task stores its snapshot while the current log goes on. The new log then catches
+//!    up, and only then replaces the current one (`successor.rs`).
+//! 5. An inspection checks the folder regularly. It deletes old generations only after it has found the generation with
+//!    the newest moment whole (`inspection.rs`).
+//!
 //! Invariant: a log never skips a commit, and no generation begins before a node has answered for the end of the stored
-//! log. After a gap the follower warns, and begins a new generation. It refuses a cluster that lacks stored commits.
+//! log.
+//!
+//! When a step fails (`outage.rs`):
+//!
+//! - If a node cannot be reached, the follower asks the next one. If the object store is unavailable, the follower
+//!   waits for it. A backup that has never begun gives up instead, because a wrong address is the likelier cause.
+//! - If no node has the commits that follow the log, the backup has a *gap*. The follower warns, and begins a new
+//!   generation. No moment within the gap can be restored.
+//! - If the cluster lacks commits that the backup has, because its data was rolled back or is a copy, the follower ends
+//!   with a refusal, and deletes nothing.
+//! - If a new snapshot fails, the current log goes on, and the snapshot is tried again after a pause.
+//! - Repeated refusals by the server, and a failure of a local folder while the log is written, end the backup.
 
 mod fetch;
 mod inspection;
