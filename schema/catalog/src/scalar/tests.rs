@@ -60,6 +60,32 @@ fn the_docs_and_the_playground_list_exactly_the_scalars_of_the_table() {
 }
 
 #[test]
+fn the_playground_reads_typed_values_of_each_scalar() {
+    let source = include_str!("../../../../playground/src/pages/data/values.ts");
+    for name in Scalar::ALL.map(Scalar::name) {
+        let has_form = source.contains(&format!(" {name}: ")) || source.contains(&format!("type === '{name}'"));
+        // The playground sends these as they are typed.
+        let is_unchecked = ["ID", "String", "Bytes"].contains(&name);
+        assert!(has_form || is_unchecked, "playground/src/pages/data/values.ts lacks the form of {name}");
+    }
+}
+
+#[test]
+fn the_playground_quotes_the_default_of_each_scalar_that_is_written_as_a_string() {
+    let source = include_str!("../../../../playground/src/pages/schema/forms/field-values.ts");
+    let line = source.lines().find(|line| line.starts_with("const TEXTS = ")).unwrap();
+    let mut listed: Vec<&str> = line.split('\'').nth(1).unwrap().split(' ').collect();
+    listed.sort_unstable();
+
+    let unquoted = ["Int", "Float", "Boolean", "JSON", "GeoPoint", "Vector"];
+    let mut quoted = Scalar::ALL.map(Scalar::name).to_vec();
+    quoted.retain(|name| !unquoted.contains(name));
+    quoted.sort_unstable();
+
+    assert_eq!(listed, quoted, "TEXTS in playground/src/pages/schema/forms/field-values.ts");
+}
+
+#[test]
 fn every_row_coerces_to_its_representation_and_widens_without_conversion() {
     let texts =
         ["ann@example.com", "DE", "2026-01-31", "2026-01-31T00:00:00Z", "PT1H", "0190163d8694739baea5966c26f8ad91"];
