@@ -312,13 +312,19 @@ def check_index() -> None:
     refuse("not listed", [str(page.relative_to(ROOT)) for page in repository_files("docs/*.md") if page not in listed])
 
 
+def llms_line(link: str, path: str) -> str:
+    """A page's line in llms.txt, which names the sections of the page."""
+    sections = re.findall(r"^## (.*)", FENCE.sub("", (DOCS / path).read_text()), re.MULTILINE)
+    return f"- {link}: {'; '.join(sections)}\n" if sections else f"- {link}\n"
+
+
 def export(folder: Path) -> None:
-    """Writes llms.txt from the tables of the index, and the pages that it lists. Links to other files become text."""
+    """Writes llms.txt from the lists of the index, and the pages that it lists. Links to other files become text."""
     llms = LLMS_HEAD
     for title, section in re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", (DOCS / "README.md").read_text(), re.MULTILINE):
-        rows = re.findall(r"^\| (\[[^]]*\]\((?:guide|operating|reference)/[^)]*\)) \| (.*) \|$", section, re.MULTILINE)
-        if rows:
-            llms += f"\n## {title}\n\n" + "".join(f"- {link}: {topic}\n" for link, topic in rows)
+        items = re.findall(r"^- (\[[^]]*\]\(((?:guide|operating|reference)/[^)]*)\))$", section, re.MULTILINE)
+        if items:
+            llms += f"\n## {title}\n\n" + "".join(llms_line(link, path) for link, path in items)
     pages = {DOCS / path for path in re.findall(r"^- \[[^]]*\]\(([^)#]*)", llms, re.MULTILINE)}
 
     def unlinked(page: Path, found: re.Match[str]) -> str:
