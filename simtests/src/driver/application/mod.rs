@@ -1,6 +1,6 @@
 //! The commands that test a user's application: `run FILES`, `init`, and `replay` of their plans.
 //!
-//! Their exit codes are those of [`Exit`], which docs/guide/simulation.md lists.
+//! Their exit codes are those of [`Exit`], which docs/reference/simulation.md lists.
 
 mod coverage;
 mod event_counts;
