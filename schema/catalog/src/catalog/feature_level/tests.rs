@@ -1,4 +1,4 @@
-//! The level of a catalog is that of its members, and that of docs/operating/upgrading.md.
+//! The level of a catalog is that of its members, and that of docs/reference/releases.md.
 
 use super::members;
 use crate::{Catalog, sdl};
@@ -180,15 +180,14 @@ fn a_catalog_requires_the_highest_level_of_its_members() {
 
 #[test]
 fn the_manual_has_the_store_format_of_each_feature() {
-    let page = include_str!("../../../../../docs/operating/upgrading.md");
-    let table = page.lines().skip_while(|line| !line.starts_with("| ever used | store format |"));
+    let page = include_str!("../../../../../docs/reference/releases.md");
     let mut rows: Vec<(&str, u8)> = Vec::new();
-    for line in table.skip(2).take_while(|line| line.starts_with('|')) {
-        let cells = Vec::from_iter(line.split('|').map(str::trim));
-        rows.push((cells[1], cells[2].parse().unwrap()));
+    for section in page.split("\n### Format ").skip(1) {
+        let (format, features) = section.split_once(',').unwrap();
+        rows.push((features, format.parse().unwrap()));
     }
     let formats = Vec::from_iter(rows.iter().map(|(_, format)| *format));
-    assert_eq!(formats, Vec::from_iter(1..=FeatureLevel::CURRENT.0), "each level has a row");
+    assert_eq!(formats, Vec::from_iter(1..=FeatureLevel::CURRENT.0), "each level has a section");
     for (words, declaration) in BY_MEMBER.iter().chain(BY_VALUE) {
         let documented = rows.iter().filter(|(features, _)| features.contains(words)).map(|(_, format)| *format);
         // Format 1 is that of level 0 too.
