@@ -180,7 +180,8 @@ export class Sender {
 
   /** Whether to give up a write that keeps failing while the server answers, so that the later ones go on. */
   private strike({ key }: Row, error: Error): boolean {
-    if (error instanceof VivariumError && error.code === 'RATE_LIMITED') return false;
+    // These would meet the later writes too.
+    if (error instanceof VivariumError && ['RATE_LIMITED', 'UNAVAILABLE'].includes(error.code)) return false;
     this.strikes = { key, count: this.strikes.key === key ? this.strikes.count + 1 : 1 };
     return this.strikes.count >= STRIKES_MAX;
   }

@@ -168,6 +168,16 @@ test('a write that a proxy always fails is reported, and the later ones go on', 
   await assert.rejects(large.result(), { name: 'OutcomeUnknownError' });
 });
 
+test('a write waits for a server that is unavailable, however many attempts that takes', async t => {
+  const errors = [{ message: 'No leader.', extensions: { code: 'UNAVAILABLE', retryable: true } }];
+  let refusals = 40;
+  const unavailable: typeof fetch = async (url, init) =>
+    isWrite(init) && refusals-- > 0 ? Response.json({ errors }, { status: 503 }) : fetch(url, init);
+  const { send } = await start(t, { fetch: unavailable }).load();
+  await (await send({ room: 'unavailable', text: 'a' })).result();
+  assert.deepEqual(await chat.stored('unavailable'), ['a']);
+});
+
 for (const [clock, shiftMs, hasDate, outcome] of [
   ["a wrong clock does not matter while the server's time is known", 30 * DAY_MS, true, 'committed'],
   ["without the server's time, a day on the device's clock ends it", DAY_MS, false, 'OutcomeUnknownError'],

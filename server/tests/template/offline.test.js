@@ -214,7 +214,7 @@ const ADD = 'mutation ($text: String!) { addTask(text: $text) { id } }';
 test("a write beyond the browser's quota is refused at once, and later ones go on", async () => {
   await buildBarePage();
   const { origin } = new URL(site.url);
-  // Chromium keeps what it knows of the free space, so the quota is lowered before a page of this browser writes.
+  // A new browser has not yet reserved any space under the earlier quota.
   await profile.quit();
   page = await profile.visit(`${site.url}bare.html`);
   const session = await page.context().newCDPSession(page);
@@ -233,6 +233,30 @@ test("a write beyond the browser's quota is refused at once, and later ones go o
   assert.deepEqual(outcomes, ['StorageError', ['addTask']]);
   assert.deepEqual(await committed(), ['Small']);
   await session.send('Storage.overrideQuotaForOrigin', { origin });
+});
+
+test('a file outlasts the browser, as it was when it was picked', async () => {
+  const path = join(site.app, 'vivarium/schema.graphql');
+  const type = 'type Scan @collection @access(to: [CREATE, READ], role: "user") { id: ID! file: File! }';
+  await site.stop();
+  writeFileSync(path, readFileSync(path, 'utf8') + type);
+  const picked = join(folder, 'scan.txt');
+  writeFileSync(picked, 'picked');
+  await page.evaluate(() => document.body.append(Object.assign(document.createElement('input'), { type: 'file' })));
+  await page.locator('input').setInputFiles(picked);
+  await page.evaluate(async url => {
+    const db = Reflect.get(window, 'connect')({ url, session: localStorage, offline: true });
+    const upload = db.write('scan', 'mutation ($file: Upload!) { createScan(data: { file: $file }) { scan { id } } }');
+    await upload({ file: document.querySelector('input')?.files?.[0] });
+  }, site.databaseUrl);
+  await profile.kill();
+  rmSync(picked);
+
+  await site.start();
+  page = await profile.visit(site.url);
+  const scans = async () => (await site.admin('{ scans(first: 9) { nodes { file { name size } } } }')).scans.nodes;
+  await until('the upload', async () => (await scans()).length > 0);
+  assert.deepEqual(await scans(), [{ file: { name: 'scan.txt', size: 6 } }]);
 });
 
 if (IS_LONG) {
@@ -256,6 +280,7 @@ if (IS_LONG) {
         [site.databaseUrl, LIST],
       );
     };
+    await page.goto(`${site.url}bare.html`);
     await measure();
     await until('the stored result', async () => (await stored(page)).includes('balcony'));
 
