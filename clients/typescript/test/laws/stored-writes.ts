@@ -303,7 +303,8 @@ async function checkHistory({ admin }: Database, calls: Call[], failed: FailedWr
 export const storedWrites: Law = {
   name: 'a stored write commits once and in order, or is reported',
   quickSeeds: 3,
-  casesPerSeed: 1,
+  // A seed is one story, which takes as long as several cases of another law.
+  casesPerSeed: 5,
   prelude: IN_TAB,
   plantedBugs: [
     {
