@@ -10,7 +10,8 @@
 //! If the file is saved while a change runs, both sides differ from the copy. The file then wins, as after any save, and
 //! a save never loses stored values without `--accept`.
 //!
-//! Invariant: an edit of the file is never overwritten.
+//! Invariant: the file is replaced only if it is unedited right before the rename. Editors take no lock, so no check
+//! can be later.
 
 use crate::project;
 use crate::terminal::{CliError, output};
@@ -78,16 +79,18 @@ pub fn write_back(applied: &str) -> Result<Option<String>, CliError> {
     let mut written = None;
     match (read(&path)?, copy) {
         (Some(file), _) if is_same(&file, applied) => {}
-        (Some(file), Some(copy)) if is_same(&file, &copy) => {
-            let text = in_style_of(&file, applied);
-            write(&path, &text)?;
-            output::print_info(&format!("The schema has changed, and {} is up to date.", path.display()));
-            written = Some(text);
+        (file, Some(copy)) => {
+            if let Some(file) = file.filter(|file| is_same(file, &copy)) {
+                let text = in_style_of(&file, applied);
+                written = replace_unedited(&path, &file, &text)?.then_some(text);
+            }
+            let name = path.display();
+            output::print_info(&if written.is_some() {
+                format!("The schema has changed, and {name} is up to date.")
+            } else {
+                format!("The schema has changed while {name} was being edited, so the file lacks that change.")
+            });
         }
-        (_, Some(_)) => output::print_info(&format!(
-            "The schema has changed while {} was being edited, so the file lacks that change.",
-            path.display()
-        )),
         // The data is older than the copy.
         (_, None) => {}
     }
@@ -152,14 +155,42 @@ fn read(path: &Path) -> Result<Option<String>, CliError> {
     }
 }
 
-/// Replaces a file at once. It keeps its permissions, and a symbolic link stays one.
 fn write(path: &Path, text: &str) -> Result<(), CliError> {
+    write_if(path, text, || true).map(drop)
+}
+
+/// Replaces the text `old` of a file. Returns false if the file has another text by then, which stays.
+fn replace_unedited(path: &Path, old: &str, new: &str) -> Result<bool, CliError> {
+    write_if(path, new, || fs::read_to_string(path).is_ok_and(|text| text == old))
+}
+
+/// Replaces a file at once, if `is_wanted` agrees. It keeps its permissions, and a symbolic link stays one.
+fn write_if(path: &Path, text: &str, is_wanted: impl FnOnce() -> bool) -> Result<bool, CliError> {
     let mode = path.metadata().map_or(0o600, |metadata| metadata.permissions().mode());
     let unfinished = AtomicFile::begin(path, mode)?;
     let written = unfinished.file().write_all(text.as_bytes());
-    written.and_then(|()| unfinished.finish()).map_err(|error| CliError::file("write", path, &error))
+    written.and_then(|()| unfinished.finish_if(is_wanted)).map_err(|error| CliError::file("write", path, &error))
 }
 
 fn lock() -> MutexGuard<'static, Option<String>> {
     FROM_FILE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_save_after_the_comparison_is_not_overwritten() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("schema.graphql");
+        fs::write(&path, "edited").unwrap();
+
+        assert_eq!(replace_unedited(&path, "compared", "applied").ok(), Some(false));
+        assert_eq!(fs::read_to_string(&path).unwrap(), "edited");
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "the temporary file is deleted");
+
+        assert_eq!(replace_unedited(&path, "edited", "applied").ok(), Some(true));
+        assert_eq!(fs::read_to_string(&path).unwrap(), "applied");
+    }
 }

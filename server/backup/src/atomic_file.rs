@@ -60,14 +60,28 @@ impl AtomicFile {
     /// # Errors
     /// An I/O error; the temporary file is then deleted.
     pub fn finish(self) -> io::Result<()> {
+        self.finish_if(|| true).map(drop)
+    }
+
+    /// As [`AtomicFile::finish`], unless `is_wanted` says no. It is asked after the sync, which may take long, and right
+    /// before the rename. Returns its answer.
+    ///
+    /// # Errors
+    /// As [`AtomicFile::finish`].
+    pub fn finish_if(self, is_wanted: impl FnOnce() -> bool) -> io::Result<bool> {
         self.file.sync_all()?;
+        if !is_wanted() {
+            return Ok(false);
+        }
+
         let mut files = files();
         std::fs::rename(&self.path, &self.target)?;
         // Another command may be writing a file with that name by now.
         files.remove(&self.path);
         drop(files);
         let folder = self.target.parent().filter(|folder| !folder.as_os_str().is_empty());
-        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()?;
+        Ok(true)
     }
 }
 
