@@ -415,4 +415,11 @@ fn privileged_commands_leave_their_files_to_the_owner_of_the_folder() {
         assert_eq!(String::from_utf8_lossy(&roots.stdout), "", "after {command:?}");
     }
     assert_eq!(Path::new(&secret).metadata().unwrap().uid(), 0);
+
+    let restored = test_dir.text("restored");
+    std::fs::create_dir(&restored).unwrap();
+    lchown(&restored, Some(NOBODY), Some(NOBODY)).unwrap();
+    succeed(&["restore", out.as_str(), "--data", restored.as_str()]);
+    let roots = Command::new("find").args([&restored, "-user", "root"]).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&roots.stdout), "", "after a restore");
 }

@@ -75,7 +75,6 @@ impl DataFolder {
             return Err(Error::Foreign { path: dir.into(), detail });
         }
         let lock = acquire_lock(dir)?;
-        OPENED.lock().unwrap_or_else(PoisonError::into_inner).insert(dir.into());
         if ours {
             check_format(dir)?;
         } else {
@@ -196,7 +195,10 @@ fn acquire_lock(dir: &Path) -> Result<File> {
     let path = dir.join(LOCK_FILE);
     let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path).map_err(io("open", &path))?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => {
+            OPENED.lock().unwrap_or_else(PoisonError::into_inner).insert(dir.into());
+            Ok(file)
+        }
         Err(TryLockError::WouldBlock) => Err(Error::Locked { path: dir.into() }),
         Err(TryLockError::Error(error)) => Err(io("lock", &path)(error)),
     }
