@@ -2,10 +2,11 @@
 //! lock the service out.
 //!
 //! Invariant: the owner can put links into the folder, and gains no file outside it by that. Each step is relative to
-//! an open folder, and a symbolic link is followed only to a folder that the owner has already.
+//! an open folder, a symbolic link is followed only to a folder that the owner has already, and a file with a second
+//! hard link stays root's.
 
 use crate::terminal::output;
-use rustix::fs::{AtFlags, CWD, Dir, FileType, Gid, Mode, OFlags, Stat, Uid, chownat, fchown, fstat, openat, statat};
+use rustix::fs::{AtFlags, CWD, Dir, FileType, Gid, Mode, OFlags, Stat, Uid, fchown, fstat, openat, statat};
 use rustix::io::{Errno, Result};
 use std::ffi::CStr;
 use std::os::fd::OwnedFd;
@@ -73,7 +74,14 @@ impl Owner {
         let as_folder = OFlags::DIRECTORY | OFlags::CLOEXEC;
         match FileType::from_raw_mode(status.st_mode) {
             FileType::RegularFile if is_roots(&status) => {
-                chownat(folder, name, Some(self.user), Some(self.group), AtFlags::SYMLINK_NOFOLLOW)
+                // The name may lead to another file by now, so the open file decides.
+                let as_file = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+                let file = openat(folder, name, as_file, Mode::empty())?;
+                let opened = fstat(&file)?;
+                if is_roots(&opened) && opened.st_nlink == 1 {
+                    fchown(&file, Some(self.user), Some(self.group))?;
+                }
+                Ok(())
             }
             // A file system has made this one, if the data folder is its root.
             FileType::Directory if name == c"lost+found" => Ok(()),

@@ -414,6 +414,8 @@ fn privileged_commands_leave_their_files_to_the_owner_of_the_folder() {
         let roots = Command::new("find").args([&data, "-user", "root"]).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&roots.stdout), "", "after {command:?}");
     }
+    std::fs::hard_link(&secret, test_dir.path("data/second-name")).unwrap();
+    succeed(&["check", "--data", data.as_str()]);
     assert_eq!(Path::new(&secret).metadata().unwrap().uid(), 0);
 
     let restored = test_dir.text("restored");
