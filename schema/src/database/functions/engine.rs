@@ -142,6 +142,12 @@ impl Engine {
         state.heap_bytes_max = state.heap_bytes_max.saturating_add(room);
     }
 
+    /// Makes room in the heap for so many more bytes of base64, which it holds twice while a file arrives.
+    pub(super) fn allow_base64(&self, bytes: usize) {
+        let mut state = lock(&self.host.0);
+        state.heap_bytes_max = state.heap_bytes_max.saturating_add(2 * bytes);
+    }
+
     pub(super) fn connect(&self, tx: Tx) {
         lock(&self.host.0).tx = Some(tx);
     }

@@ -195,6 +195,16 @@ fn a_file_that_is_misnamed_or_misused_is_refused() {
 }
 
 #[test]
+fn a_file_of_the_largest_size_can_be_read() {
+    run(async {
+        let host = open_with(SCANS, EXPORTS).await;
+        let size = Limits::default().function_heap_bytes_max / 4;
+        let asked = uploading("return (await ctx.readFile(file)).length", &Content::new(vec![7; size]));
+        assert_eq!(values(&answer(&host.main, &Session::admin(), asked).await), size.to_string());
+    });
+}
+
+#[test]
 fn a_file_that_the_heap_cannot_hold_can_still_be_sent() {
     run(async {
         let server = limited(Limits { function_heap_bytes_max: 4 << 20, ..Limits::default() }).await;

@@ -45,6 +45,7 @@ impl Action {
         call.allow_suspension();
         let mut step = call.start(&self.name, self.arguments.clone()).await?;
         let mut failures = BTreeMap::new();
+        let mut read_bytes_max = 0;
         for number in 0.. {
             let took = std::mem::take(&mut call.engine.took);
             database.counters().function_micros.fetch_add(took.as_micros() as u64, Relaxed);
@@ -61,6 +62,11 @@ impl Action {
             call = suspended.wake().await?;
             call.engine.with_tx(Tx::advance_clock);
             call.engine.with_tx(|tx| tx.effects.count_read(read_bytes));
+            // Files arrive one at a time, so only the largest needs room.
+            if read_bytes > read_bytes_max {
+                call.engine.allow_base64(read_bytes - read_bytes_max);
+                read_bytes_max = read_bytes;
+            }
             step = call.resume(json).await?;
         }
         let started = call.engine.with_tx(|tx| tx.effects.take());

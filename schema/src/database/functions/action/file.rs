@@ -20,7 +20,7 @@ use vivarium_storage::runtime::{self, mutant};
 
 /// A file counts this many times: as its bytes, and twice more as a body or as base64.
 const WEIGHT: usize = 3;
-/// The engine holds a file that it gets as bytes, and twice in base64. So a larger part of the heap cannot fit.
+/// A file that the code reads may take one such part of the heap, which leaves room to encode it and to send it.
 const HEAP_PARTS: usize = 4;
 
 /// The files of a request, with their memory.
