@@ -16,13 +16,20 @@ use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, FieldId, V
 pub(super) struct Checks {
     /// An error has the position of its check.
     has_positions: bool,
+    /// The checks of whole embedded values are left out, because some of their members may be samples.
+    is_for_literals: bool,
     collections: BTreeMap<CollectionId, Vec<CompiledCheck>>,
     embedded: BTreeMap<TypeId, Vec<CompiledCheck>>,
 }
 
 impl Checks {
     pub(super) fn new(deferred: &Deferred) -> Checks {
-        Checks { has_positions: deferred.is_for_sql(), collections: BTreeMap::new(), embedded: BTreeMap::new() }
+        Checks {
+            has_positions: deferred.is_for_sql(),
+            is_for_literals: false,
+            collections: BTreeMap::new(),
+            embedded: BTreeMap::new(),
+        }
     }
 
     /// Collects the checks that a document violates: those of its collection and of its embedded values. A test of
@@ -96,6 +103,9 @@ impl Checks {
             }
             let compiled = &self.embedded[&id];
             for (check, _) in embedded.checks.iter().zip(compiled).filter(|(_, compiled)| !compiled.holds_in(record)) {
+                if self.is_for_literals && check.field.is_none() {
+                    continue;
+                }
                 let held = |field: &Field| !record.field(field.id).is_null();
                 broken.take::<()>(Err(blamed((&embedded.name, &embedded.fields), check, held, path)));
             }
@@ -130,7 +140,33 @@ pub(super) fn violated_by_values(
             violations.push(blamed((&collection.name, &collection.fields), check, |_| true, path));
         }
     }
+    violations.extend(violated_by_members(catalog, collection, values, path));
     violations
+}
+
+/// As [`violated_by_values`], for the members of the embedded values among them.
+fn violated_by_members(
+    catalog: &Catalog,
+    collection: &Collection,
+    values: &[(FieldId, Value)],
+    path: &InputPath<'_>,
+) -> Vec<ApiError> {
+    let mut checks =
+        Checks { has_positions: false, is_for_literals: true, collections: BTreeMap::new(), embedded: BTreeMap::new() };
+    let mut broken = ApiErrorCollector::default();
+    for (id, value) in values {
+        let Some(field) = collection.field(*id).filter(|field| !field.is_file() && !value.is_null()) else { continue };
+        let FieldKind::Embedded(embedded) = field.kind else { continue };
+
+        let mut alone = DocumentBuilder::new();
+        alone.set(field.id, value.clone());
+        let Ok(document) = alone.finish(catalog.version, None) else { continue };
+        let stored = Document::trusted(&document).field(field.id);
+        if checks.evaluate_embedded(catalog, embedded, stored, &path.name(&field.name), &mut broken).is_err() {
+            return Vec::new();
+        }
+    }
+    broken.end().err().map_or_else(Vec::new, ApiError::all)
 }
 
 fn all(

@@ -10,13 +10,16 @@ type Task @collection @history {
   text: String! @search @check(expr: { ne: "" })
   due: Date
   at: GeoPoint
+  place: Place
   likes: Int! @default(value: 0)
   steps: [Step!]! @relation(inverse: "task")
 }
+type Place { city: String! @check(expr: { ne: "" }) zip: String @check(expr: { length: { gte: 2 } }) }
 type Step @collection { id: ID! task: Task! @relation(inverse: "steps") due: Date }
 "#;
 
-const REFUSED: [&str; 18] = [
+const REFUSED: [&str; 19] = [
+    r#"mutation { createTask(data: { text: "a", place: { city: "" } }) { task { id } } }"#,
     "mutation ($id: ID!) { updateTask(by: { id: $id }, data: { steps: { deleteMany: {} } }) { task { id } } }",
     "mutation ($id: ID!) { updateTask(by: { id: $id }, data: { text: null }) { task { id } } }",
     "mutation ($id: ID!) { updateTask(by: { id: $id }, data: { likes: 1 }, increment: { likes: 1 }) { task { id } } }",
@@ -38,7 +41,8 @@ const REFUSED: [&str; 18] = [
 ];
 
 /// Some values of their variables are refused, but not all.
-const ANSWERED: [&str; 11] = [
+const ANSWERED: [&str; 12] = [
+    r#"mutation ($zip: String!) { createTask(data: { text: "a", place: { city: "b", zip: $zip } }) { task { id } } }"#,
     "query ($unset: Int) { tasks(first: $unset, last: 5) { nodes { id } } }",
     "query ($n: Int!, $c: String) { tasks(first: $n, after: $c) { nodes { id } } }",
     "query ($t: String!) { tasks(search: { text: $t }, first: 5) { nodes { id } } }",
@@ -72,7 +76,7 @@ fn the_check_refuses_the_literals_that_the_server_refuses() {
         server.data(r#"mutation { createTask(data: { text: "a" }) { task { id } commit { version } } }"#, json!({}));
     let variables = json!({
         "id": created["createTask"]["task"]["id"], "v": created["createTask"]["commit"]["version"], "t": "a", "on": true,
-        "d": "2026-01-01", "n": 1, "w": {}, "p": { "latitude": 1, "longitude": 1 },
+        "d": "2026-01-01", "n": 1, "zip": "12", "w": {}, "p": { "latitude": 1, "longitude": 1 },
     });
     for (at, document) in documents.iter().enumerate() {
         let errors = &server.ask(document, variables.clone())["errors"];
