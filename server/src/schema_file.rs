@@ -178,7 +178,7 @@ impl SchemaFile {
             return self.apply_over(database, None).await;
         }
 
-        schema_sync::guard(database);
+        schema_sync::begin(database);
         let sdl = self.write_back(database).await?.unwrap_or_else(|| self.sdl.clone());
         SchemaFile { sdl, ..self.clone() }.apply_over(database, None).await
     }

@@ -6,6 +6,8 @@
 //! 1. A change that does not come from the file is refused while the file has edits that are not applied.
 //! 2. When the applied schema differs from the copy and the file does not, the schema is written to the file.
 //! 3. The copy is written last. After a crash before that, step 2 finds nothing to do, and the copy follows.
+//! 4. A start repeats step 2 only if step 1 has let a change pass since the file was last applied. Otherwise the copy
+//!    is merely outdated, and the user may have undone an edit.
 //!
 //! If the file is saved while a change runs, both sides differ from the copy. The file then wins, as after any save, and
 //! a save never loses stored values without `--accept`.
@@ -15,7 +17,7 @@
 
 use crate::project;
 use crate::terminal::{CliError, output};
-use std::fs;
+use std::fs::{self, Permissions};
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -34,9 +36,18 @@ pub fn applied_copy() -> PathBuf {
     project::data().join("applied.graphql")
 }
 
-/// Makes the database refuse changes that would overwrite an edit of the file.
-pub fn guard(database: &Database) {
+/// Exists if a change that does not come from the file has begun since the file was last applied.
+fn change_marker() -> PathBuf {
+    project::data().join("schema-changed")
+}
+
+/// Makes the database refuse changes that would overwrite an edit of the file, and forgets an outdated copy.
+pub fn begin(database: &Database) {
     database.set_schema_owner(Arc::new(permit));
+    if !change_marker().exists() {
+        // A first start has none.
+        let _ = fs::remove_file(applied_copy());
+    }
 }
 
 /// Lets the server apply a text that it has read from the file, even if the file is saved again meanwhile.
@@ -46,6 +57,8 @@ impl Applying<'_> {
     /// The permission ends when the result is dropped.
     pub fn begin(text: &str) -> Applying<'_> {
         *lock() = Some(text.to_owned());
+        // Most saves follow no other change.
+        let _ = fs::remove_file(change_marker());
         Applying(text)
     }
 
@@ -123,7 +136,7 @@ fn permit(applied: &str, next: &str) -> Result<(), String> {
             path.display()
         ));
     }
-    Ok(())
+    write(&change_marker(), "").map_err(|failure| failure.message)
 }
 
 /// Whether two texts differ only in what an editor or git changes by itself.
@@ -168,7 +181,9 @@ fn replace_unedited(path: &Path, old: &str, new: &str) -> Result<bool, CliError>
 fn write_if(path: &Path, text: &str, is_wanted: impl FnOnce() -> bool) -> Result<bool, CliError> {
     let mode = path.metadata().map_or(0o600, |metadata| metadata.permissions().mode());
     let unfinished = AtomicFile::begin(path, mode)?;
-    let written = unfinished.file().write_all(text.as_bytes());
+    // The umask has narrowed the mode.
+    let mut file = unfinished.file();
+    let written = file.set_permissions(Permissions::from_mode(mode)).and_then(|()| file.write_all(text.as_bytes()));
     written.and_then(|()| unfinished.finish_if(is_wanted)).map_err(|error| CliError::file("write", path, &error))
 }
 

@@ -28,7 +28,7 @@ impl Check {
     /// Checks the project in the working directory.
     ///
     /// # Errors
-    /// When a file is missing or cannot be written, or the schema or an operation is invalid.
+    /// When a file is missing, or the schema or an operation is invalid.
     pub fn run(self) -> Result<(), CliError> {
         let path = project::path(project::SCHEMA);
         if !path.exists() {
@@ -51,7 +51,10 @@ impl Check {
         let api = api_catalog(&catalog, &roles);
         let roles = types::role_list(&roles);
         let module_source = module.as_ref().map(ModuleFile::module);
-        write_types(&catalog, &api, &roles, module_source.as_ref())?;
+        // The checkout may be read-only, and the operations can still be checked.
+        if let Err(CliError { message, .. }) = write_types(&catalog, &api, &roles, module_source.as_ref()) {
+            output::print_info(&format!("Warning: the types are not written, and may be outdated. {message}"));
+        }
 
         let limits = &limits();
         let checker = SourceChecker { whole: &catalog, api: &catalog, limits };
@@ -72,12 +75,6 @@ impl Check {
 
 /// Writes the files that `dev` writes, so that a type checker sees the schema as it is now.
 fn write_types(whole: &Catalog, api: &Catalog, roles: &str, module: Option<&ModuleSource>) -> Result<(), CliError> {
-    if types::has_foreign_files() {
-        output::print_info(
-            "Warning: the types are not written, because files of your own in vivarium/ have their names.",
-        );
-        return Ok(());
-    }
     types::write_api(api, roles)?;
     let typescript = module.filter(|module| module.name == project::TYPESCRIPT_MODULE);
     typescript.map_or(Ok(()), |module| types::write_declarations(whole, &module.text))

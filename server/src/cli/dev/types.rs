@@ -125,7 +125,7 @@ fn replace(name: &str, text: &str) -> Result<(), CliError> {
     if old == text {
         return Ok(());
     }
-    if is_foreign(&old) {
+    if !old.is_empty() && !old.contains(HEADER) && !old.contains(HEADER_OF_COMMAND) {
         let message = format!(
             "`vivarium dev` did not write {}, and needs that name for the generated types. Move or delete the file.",
             path.display()
@@ -136,14 +136,4 @@ fn replace(name: &str, text: &str) -> Result<(), CliError> {
     let unfinished = project::path(&format!(".{name}.{}", std::process::id()));
     let written = fs::write(&unfinished, text).and_then(|()| fs::rename(&unfinished, &path));
     written.map_err(|error| CliError::file("write", &path, &error))
-}
-
-/// Whether the user has files of their own under the names of the generated ones.
-pub fn has_foreign_files() -> bool {
-    let names = ["api.graphql", "graphql.ts", "functions.d.ts"];
-    names.into_iter().any(|name| fs::read_to_string(project::path(name)).is_ok_and(|text| is_foreign(&text)))
-}
-
-fn is_foreign(text: &str) -> bool {
-    !text.is_empty() && !text.contains(HEADER) && !text.contains(HEADER_OF_COMMAND)
 }

@@ -88,6 +88,12 @@ fn a_start_finishes_a_write_that_a_crash_has_prevented() {
     project.run(0, &["dev", "--", "true"]);
     assert_eq!(project.read("schema.graphql"), with_plants);
 
+    // Without a change from elsewhere, such a copy means that the user has undone an edit.
+    project.save("schema.graphql", NOTES);
+    project.save(".dev/data/applied.graphql", NOTES);
+    project.run(4, &["dev", "--", "true"]);
+    assert_eq!(project.read("schema.graphql"), NOTES);
+
     // The first remedy for an edit that loses values keeps them.
     project.save("schema.graphql", &format!("{NOTES}\n"));
     let printed = project.run(4, &["dev", "--", "true"]);
