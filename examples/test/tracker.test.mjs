@@ -23,7 +23,7 @@ describe('tracker', () => {
     return mailedToken(email, 'verify', () => auth('sign-up', { email, password: PASSWORD, data: { name } }));
   };
   const enrol = async name => {
-    assert.equal(await auth('verify', { token: await signUp(name) }), 200);
+    assert.equal(await auth('verify', { token: await signUp(name), password: PASSWORD }), 200);
     return app.enter('sign-in', { email: `${name}@example.com`, password: PASSWORD });
   };
 
@@ -297,9 +297,9 @@ describe('tracker', () => {
   test('mail for invitations, verification and reset', async () => {
     const dee = { email: 'dee@example.com', password: PASSWORD };
     const token = await signUp('dee');
-    assert.equal(await auth('sign-in', dee), 403);
-    assert.equal(await auth('verify', { token }), 200);
-    assert.equal(await auth('verify', { token }), 401);
+    assert.equal(await auth('sign-in', dee), 401);
+    assert.equal(await auth('verify', { token, password: PASSWORD }), 200);
+    assert.equal(await auth('verify', { token, password: PASSWORD }), 401);
 
     const reset = await mailedToken(dee.email, 'reset', () => auth('mail', { email: dee.email, kind: 'RESET' }));
     assert.equal(await auth('password', { token: reset, new: 'battery staple' }), 200);

@@ -1,9 +1,11 @@
-//! What an erasure writes beside its deletions: markers, the removal of accounts, and audit entries.
+//! What an erasure writes beside its deletions: markers, the removal of accounts and sign-ups, and audit entries.
 //!
 //! The store does the rest from these cells alone (docs/decisions/0066).
 
 use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
+use crate::auth::pending_sign_ups::PendingSignUps;
+use crate::auth::user::Directory;
 use crate::catalog::{FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::meta::{self, Marker};
 use crate::stored_catalog::StoredCatalog;
@@ -52,6 +54,7 @@ impl Erasure<'_> {
             transaction.put(Space::Meta, record.marker(), Vec::new());
             // In any collection: it may have had `@account` before.
             Account::erase(transaction, database, *id)?;
+            PendingSignUps::erase(transaction, Directory { database, catalog }, *id).await?;
         }
         meta::put(transaction, count_key, &count);
         let collections = BTreeSet::from_iter(self.records.iter().map(|id| id.collection));

@@ -11,6 +11,7 @@ import { until } from '../../test/deployment.mjs';
 
 export const TEMPLATE = fileURLToPath(new URL('..', import.meta.url));
 export const PASSWORD = 'correct horse battery';
+const PASSWORD_HASH = '$argon2id$v=19$m=19456,t=2,p=1$zQhoGKam8LL73aRp4H2nQA$Jqdxz111hyOEJQj9nmNCIkDRBzizDgWNaMVRvCcD9Ms';
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('VIVARIUM_BINARY is not set: use check.sh');
 const SOURCES = ['index.html', 'package.json', 'tsconfig.json', 'vite.config.ts', 'src', 'vivarium'];
 
@@ -108,14 +109,15 @@ export class Project {
     return data;
   }
 
-  /** The session of a new user, whom the admin has verified. Its key exempts the calls from rate limits. */
+  /** The session of a new, verified user, whom the admin has created. Its key exempts the calls from rate limits. */
   async signUp(name) {
-    const credentials = { email: emailOf(name), password: PASSWORD };
+    const email = emailOf(name);
     const key = this.read(this.adminKeyFile).trim();
-    await this.post('/auth/sign-up', { ...credentials, data: { name } }, key);
-    const data = `{ verifiedAt: "${new Date().toISOString()}" }`;
-    await this.admin(`mutation { updateUser(by: { email: "${emailOf(name)}" }, data: ${data}) { user { id } } }`);
-    return this.post('/auth/sign-in', credentials, key);
+    const data = `{ email: "${email}", name: "${name}", verifiedAt: "${new Date().toISOString()}" }`;
+    await this.admin(`mutation { createUser(data: ${data}) { user { id } } }`);
+    const query = `mutation { setPasswordHash(user: "${email}", hash: "${PASSWORD_HASH}") }`;
+    await this.post('/admin/graphql', { query }, key);
+    return this.post('/auth/sign-in', { email, password: PASSWORD }, key);
   }
 }
 

@@ -38,7 +38,7 @@ pub(crate) struct Authenticator {
 #[derive(Clone, Copy)]
 enum Bearer<'a> {
     Token(&'a Token),
-    Jwt(&'a Jwt),
+    Jwt(&'a Arc<Jwt>),
 }
 
 /// A principal, and whether its roles apply to the whole cluster.

@@ -18,6 +18,10 @@ pub(crate) enum CellKind {
     Identity = 9,
     SignInMails = 10,
     SpentFlow = 11,
+    SignUp = 12,
+    SignUpAddress = 13,
+    SignUpToken = 14,
+    SignUpBytes = 15,
 }
 
 impl CellKind {
@@ -32,6 +36,10 @@ impl CellKind {
     /// Whether backups leave it out, so that a restore cannot revive what was ended or used since.
     pub(crate) fn is_transient(self) -> bool {
         matches!(self, CellKind::SessionToken | CellKind::MailToken | CellKind::SignInMails | CellKind::SpentFlow)
+            || matches!(
+                self,
+                CellKind::SignUp | CellKind::SignUpAddress | CellKind::SignUpToken | CellKind::SignUpBytes
+            )
             || (self == CellKind::Identity && mutant("backup-omits-identities"))
     }
 
@@ -52,6 +60,10 @@ impl CellKind {
             Identity,
             SignInMails,
             SpentFlow,
+            SignUp,
+            SignUpAddress,
+            SignUpToken,
+            SignUpBytes,
         ];
         Some((owner, kinds.into_iter().find(|kind| *kind as u8 == *tag)?, id))
     }

@@ -28,6 +28,8 @@ pub(super) struct Credential {
     cells: Vec<Key>,
     /// The user's record and its version. Ordinary mutations change it without moving the revocation marker.
     pub user: Option<(GlobalId, Version)>,
+    /// A JWT as the server has read it. With other settings of its issuer, the same text has other contents.
+    jwt: Option<Arc<Jwt>>,
     revocation: Version,
     schema: u32,
     /// When to verify again: at the expiry, or when another day's use has to be recorded.
@@ -53,7 +55,7 @@ impl Credential {
 
 impl Verifier<'_> {
     /// Whether the result of a verification in another snapshot, older or newer, is valid in this one.
-    pub(super) async fn still_holds(&mut self, cached: &Credential, jwt: Option<&Jwt>) -> Result<bool, Error> {
+    pub(super) async fn still_holds(&mut self, cached: &Credential, jwt: Option<&Arc<Jwt>>) -> Result<bool, Error> {
         if cached.revocation != Marker::Revocation(cached.owner).version(self.transaction)
             && !mutant("cached-credential-survives-revoke")
         {
@@ -61,6 +63,9 @@ impl Verifier<'_> {
             return Ok(false);
         }
         if self.now >= cached.fresh_until || cached.schema != self.directory.catalog.version {
+            return Ok(false);
+        }
+        if cached.jwt.as_ref() != jwt && !mutant("cached-jwt-keeps-roles") {
             return Ok(false);
         }
         let user = match (cached.user, jwt) {
@@ -117,7 +122,7 @@ impl Verifier<'_> {
         Ok(self.credential(database, user_principal(&account.user), Some(&account), fresh_until))
     }
 
-    pub(super) async fn jwt(&mut self, jwt: &Jwt) -> Result<Credential, Refusal> {
+    pub(super) async fn jwt(&mut self, jwt: &Arc<Jwt>) -> Result<Credential, Refusal> {
         if self.now >= jwt.expires_at {
             return Err(Refusal::invalid("the JWT has expired"));
         }
@@ -141,6 +146,7 @@ impl Verifier<'_> {
         };
         let mut credential = self.credential(self.directory.database, principal, account.as_ref(), jwt.expires_at);
         credential.cells.push(cell);
+        credential.jwt = Some(jwt.clone());
         Ok(credential)
     }
 
@@ -156,6 +162,7 @@ impl Verifier<'_> {
             owner,
             cells: account.map(Account::key).into_iter().collect(),
             user: account.map(|account| (account.user.id, account.user.cell.version)),
+            jwt: None,
             revocation: Marker::Revocation(owner).version(self.transaction),
             schema: self.directory.catalog.version,
             fresh_until,

@@ -34,6 +34,9 @@ enum Holder {
         id: u64,
     },
     Key(Digest),
+    /// The text of a JWT, which the server verifies again for each download.
+    Bearer(String),
+    /// The contents of a JWT, for members of older releases, and for callers within the process.
     Jwt {
         digest: Digest,
         subject: String,
@@ -44,10 +47,19 @@ enum Holder {
     },
 }
 
+/// What a file token stands for. It has yet to be authenticated.
+pub enum FileCredential {
+    /// A session, or a key.
+    Session(Session),
+    /// The text of a JWT, which must pass the current settings and keys of its issuer.
+    Jwt(Secret),
+}
+
 impl Grant {
-    /// For a session that has been authenticated in this transaction.
+    /// For a session that has been authenticated in this transaction. `jwt_text` is the text of its JWT, if it has one.
     pub(crate) async fn of(
         session: &Session,
+        jwt_text: Option<&Secret>,
         transaction: &mut Transaction,
         database: DatabaseId,
         now: u64,
@@ -62,13 +74,16 @@ impl Grant {
             }
             Claim::Jwt(jwt) => {
                 expires_at = expires_at.min(jwt.expires_at);
-                Holder::Jwt {
-                    digest: jwt.digest,
-                    subject: jwt.subject.clone(),
-                    roles: jwt.roles.clone(),
-                    claims: Claims::clone(&jwt.claims),
-                    issued_at: jwt.issued_at,
-                    expires_at: jwt.expires_at,
+                match jwt_text {
+                    Some(text) => Holder::Bearer(text.expose().to_owned()),
+                    None => Holder::Jwt {
+                        digest: jwt.digest,
+                        subject: jwt.subject.clone(),
+                        roles: jwt.roles.clone(),
+                        claims: Claims::clone(&jwt.claims),
+                        issued_at: jwt.issued_at,
+                        expires_at: jwt.expires_at,
+                    },
                 }
             }
             Claim::Assumed(_) | Claim::Anonymous(_) | Claim::Development(_) => {
@@ -93,12 +108,13 @@ impl Grant {
     }
 
     /// `None` if it stands for a session that has ended.
-    pub(crate) async fn into_session(
+    pub(crate) async fn into_credential(
         self,
         transaction: &mut Transaction,
         database: DatabaseId,
-    ) -> Result<Option<Session>, Error> {
-        Ok(match self.holder {
+    ) -> Result<Option<FileCredential>, Error> {
+        let session = match self.holder {
+            Holder::Bearer(text) => return Ok(Some(FileCredential::Jwt(Secret::new(text)))),
             Holder::Key(digest) => Some(Session::token(Token { kind: TokenKind::Key, digest })),
             Holder::Session { user, id } => {
                 let account = Account::by_id(transaction, database, &user).await?;
@@ -109,6 +125,7 @@ impl Grant {
                 let claims = Arc::new(claims);
                 Some(Session::jwt(Arc::new(Jwt { digest, subject, roles, claims, issued_at, expires_at })))
             }
-        })
+        };
+        Ok(session.map(FileCredential::Session))
     }
 }

@@ -3,6 +3,7 @@
 use super::account::{Account, SessionToken};
 use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
+use super::pending_sign_ups::{self, PendingSignUps};
 use super::time::DAY;
 use super::{Digest, sign_in_mails};
 use crate::GlobalId;
@@ -58,13 +59,22 @@ async fn grants_nothing(transaction: &mut Transaction, key: &[u8], value: &[u8],
             Account::by_identity(transaction, owner, digest).await?.is_none()
                 && !may_be_undropped(transaction, owner, &meta::decode::<String>(value)?).await?
         }
-        // By its version, which needs no key.
         CellKind::SignInMails => {
-            let cell = transaction.peek_in(Space::Meta, &kind.key(owner, id)).await?;
-            cell.is_none_or(|cell| cell.version.0 + sign_in_mails::MEMORY <= now)
+            is_unwritten_since(transaction, key, now.saturating_sub(sign_in_mails::MEMORY)).await?
         }
+        CellKind::SignUp | CellKind::SignUpAddress | CellKind::SignUpToken => {
+            is_unwritten_since(transaction, key, now.saturating_sub(pending_sign_ups::LIFETIME)).await?
+        }
+        // It is removed with the last sign-up.
+        CellKind::SignUpBytes => false,
         CellKind::SpentFlow => meta::decode::<u64>(value)? <= now,
     })
+}
+
+/// Judges a cell by its version, which needs no key.
+async fn is_unwritten_since(transaction: &mut Transaction, key: &[u8], time: u64) -> Result<bool> {
+    let cell = transaction.peek_in(Space::Meta, &key.into()).await?;
+    Ok(cell.is_none_or(|cell| cell.version.0 <= time))
 }
 
 /// Whether a missing user was deleted by a drop of its collection whose history is retained. An undrop needs its
@@ -89,6 +99,7 @@ pub(crate) async fn remove(transaction: &mut Transaction, key: &[u8], now: u64) 
     {
         match CellKind::split(&key) {
             Some((_, CellKind::ApiKey, _)) => meta::decode::<ApiKey>(&cell.value)?.revoke(transaction, now),
+            Some((database, CellKind::SignUp, id)) => PendingSignUps::remove(transaction, database, id)?,
             _ => transaction.delete(Space::Meta, key),
         }
     }

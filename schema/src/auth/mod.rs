@@ -17,6 +17,7 @@ pub(crate) mod garbage;
 mod identity;
 pub(crate) mod links;
 mod mail;
+pub(crate) mod pending_sign_ups;
 pub mod scram;
 mod session;
 pub(crate) mod session_cutoff;
@@ -33,6 +34,7 @@ pub use audit::{AuditEntry, AuditReport};
 pub(crate) use authenticator::Authenticator;
 pub use cluster::cursor_key;
 pub(crate) use cluster::{create_cursor_key, require_level};
+pub use file_token::FileCredential;
 pub use flow::{Flow, FlowPurpose};
 pub use identity::{
     Identity, Refusal, Scope, backup_only, invalid_proof, invalid_token, single_purpose, wrong_password,

@@ -26,7 +26,7 @@ pub(crate) enum Claim {
 }
 
 /// A JWT whose signature, issuer and audience the server has verified.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Jwt {
     /// The digest of the token's text.
     pub digest: Digest,

@@ -5,9 +5,9 @@
 use super::account::{MAIL_INTERVAL_MIN, MAILS_MAX};
 use super::cells::CellKind;
 use super::time::{DAY, MINUTE};
-use super::user::Directory;
+use super::user::{Directory, logins_unindexed};
 use super::{Digest, Mail, MailKind, Secret, Token, TokenKind, invalid_proof};
-use crate::{ApiError, Code, TransactionError, meta};
+use crate::{ApiError, TransactionError, meta};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
@@ -51,8 +51,7 @@ impl SignInMails {
         login: &str,
         now: u64,
     ) -> Result<SignInMails, TransactionError> {
-        let unindexed = || ApiError::new(Code::Unavailable, "The index of logins is being built. Try again later.");
-        let key = key(transaction, directory, login)?.ok_or_else(unindexed)?;
+        let key = key(transaction, directory, login)?.ok_or_else(logins_unindexed)?;
         let mut state: State = meta::get(transaction, &key)?.unwrap_or_default();
         state.mails.retain(|mail| now < mail.sent_at + LIFETIME);
         state.wrong_codes.retain(|time| now < time + MEMORY);
@@ -142,10 +141,9 @@ impl SignInMails {
     }
 }
 
-/// The entry of an encrypted login is a keyed hash, so the key then does not confirm a guess at the address.
 fn key(transaction: &Transaction, directory: Directory<'_>, login: &str) -> Result<Option<Key>, TransactionError> {
-    directory.unlock(transaction)?;
-    Ok(directory.login_entry(login).map(|entry| CellKind::SignInMails.key(directory.database, &Digest::of(&entry).0)))
+    let address = directory.address_digest(transaction, login)?;
+    Ok(address.map(|address| CellKind::SignInMails.key(directory.database, &address.0)))
 }
 
 /// People type a code in groups.

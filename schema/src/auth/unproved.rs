@@ -1,8 +1,9 @@
 //! The mark of an account whose address was only typed in: by a sign-up, or by a caller with a JWT.
 //!
-//! Invariant: only the commit that creates a user writes the mark. A session, a proof, or a change by an admin removes it
-//! for good, so a first proof never drops data that anybody but the stranger has relied on.
+//! Invariant: only a commit that creates a user writes the mark. A session, a proof, or an admin's change of the address
+//! or the password removes it for good.
 
+use super::Digest;
 use super::account::{Account, AccountState};
 use super::cells::CellKind;
 use super::user::User;
@@ -19,6 +20,14 @@ pub(crate) enum Unproved {
     SignUp(Vec<FieldId>),
     /// A caller with a JWT has created its own record, and can use it without a proof.
     Jwt,
+}
+
+/// What the mark of a sign-up keeps of its `data`. Earlier releases wrote none.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct SignUpData {
+    pub digest: Digest,
+    /// Whether a trigger has seen the new record.
+    pub has_met_trigger: bool,
 }
 
 impl Unproved {
@@ -45,7 +54,7 @@ impl Unproved {
     ) -> Result<(), Error> {
         if let Some(user) = User::read(transaction, database, user).await? {
             let mut account = Account::of(transaction, user)?;
-            account.state.unproved = mark;
+            account.set_mark(mark);
             account.save(transaction);
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
 use super::mail::is_one_recipient;
-use super::{LinkedIdentity, Passkey, check_address};
+use super::{Digest, LinkedIdentity, Passkey, check_address};
 use crate::catalog::{FieldKind, Scalar, SignInMethods};
 use crate::login::{UserIndex, normalize_login};
 use crate::{ApiError, Catalog, Code, GlobalId, Input, TransactionError, blind_keys, scalar};
@@ -65,6 +65,11 @@ impl User {
     /// one with the same id.
     pub(crate) fn created(&self) -> Version {
         Document::trusted(&self.cell.value).created().unwrap_or(self.cell.version)
+    }
+
+    /// Whether a later commit than its first has written the record.
+    pub(crate) fn was_changed(&self) -> bool {
+        self.cell.version != self.created()
     }
 
     pub(crate) fn login(&self, catalog: &Catalog) -> Option<&str> {
@@ -170,8 +175,15 @@ impl Directory<'_> {
         UserIndex::of_logins(self.catalog, self.database)?.entry(login)
     }
 
+    /// What stands for a login in the key of a cell. The entry of an encrypted login is a keyed hash, so the digest then
+    /// does not confirm a guess at the address.
+    pub(super) fn address_digest(self, transaction: &Transaction, login: &str) -> Result<Option<Digest>, Error> {
+        self.unlock(transaction)?;
+        Ok(self.login_entry(login).map(|entry| Digest::of(&entry)))
+    }
+
     /// Without this, a locked index would find nobody.
-    pub(super) fn unlock(self, transaction: &Transaction) -> Result<(), Error> {
+    fn unlock(self, transaction: &Transaction) -> Result<(), Error> {
         self.catalog.users().map_or(Ok(()), |users| blind_keys::unlock(transaction, self.database, users))
     }
 
@@ -190,4 +202,9 @@ impl Directory<'_> {
         self.by_id(transaction, GlobalId { collection: account.collection, document: key::document_id(&cell.value)? })
             .await
     }
+}
+
+/// The error for a login that has no [`Directory::address_digest`].
+pub(crate) fn logins_unindexed() -> ApiError {
+    ApiError::new(Code::Unavailable, "The index of logins is being built. Try again later.")
 }

@@ -106,6 +106,7 @@ impl Attempt<'_> {
         self.database.change_login(&mut self.transaction, account.user.id.document, &new).await?;
         // The account still has its record from before the change, so this evicts if that was unverified.
         account = self.prove_address(account, Proof::NewAddress { session: own }).await?.account;
+        self.end_pending_sign_ups(&new)?;
         self.fire_triggers_as(account.user.id.document).await?;
         if !mutant("token-outlives-change-of-address") {
             account.invalidate_all_mails();

@@ -10,6 +10,7 @@ mod mail;
 mod methods;
 mod notices;
 mod proof;
+mod sign_up;
 mod users;
 
 pub use accounts::Accounts;

@@ -10,8 +10,10 @@ use crate::auth::normalize_login;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::unproved::Unproved;
 use crate::auth::user::User;
+use crate::catalog::ChangeKind;
 use crate::commit::TransactOptions;
-use crate::database::sign_up_data::{given_fields, with_required_values};
+use crate::database::account_record::NewRecord;
+use crate::database::sign_up_data::{self, given_fields, with_required_values};
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -24,6 +26,8 @@ pub(super) enum Proof<'a> {
     Token,
     /// With that token and the account's password.
     TokenAndPassword,
+    /// With that token and a JWT of the account's subject.
+    TokenAndJwt,
     /// With a code, a reset or a provider, which say nothing about who has created the account.
     Mailbox { data_json: Option<&'a str> },
     /// With the token of a `NEW_EMAIL` mail, in this session of the account.
@@ -76,16 +80,22 @@ impl Attempt<'_> {
         let login = account.user.login(&self.catalog).map(normalize_login).unwrap_or_default();
         let (directory, transaction) = self.directory();
         SignInMails::revoke(transaction, directory, &login)?;
-        let mark = account.state.unproved.clone();
-        if let (Proof::Mailbox { data_json }, Some(mark)) = (proof, &mark)
+        if !matches!(proof, Proof::NewAddress { .. }) {
+            self.end_pending_sign_ups(&login)?;
+        }
+        let is_marked = account.state.unproved.is_some();
+        if let Proof::Mailbox { data_json } = proof
+            && is_marked
             && !mutant("first-proof-keeps-strangers-data")
         {
-            let account = Box::pin(self.sign_up_over(account, mark, &login, data_json)).await?;
-            return Ok(Proved { account, is_created: true });
+            let merged = with_required_values(&self.catalog, Document::trusted(&account.user.cell.value), data_json);
+            let record = NewRecord { login: &login, data_json: merged.as_deref(), is_proved: true };
+            return Ok(Proved { account: Box::pin(self.replace_user(account, record)).await?, is_created: true });
         }
         let (kept, confirms_subject) = match proof {
             Proof::Token => (Kept::Password, true),
-            Proof::TokenAndPassword => (Kept::Password, mark.is_some()),
+            Proof::TokenAndPassword => (Kept::Password, is_marked),
+            Proof::TokenAndJwt => (Kept::Nothing, true),
             Proof::Mailbox { .. } => (Kept::Nothing, false),
             Proof::NewAddress { session } => (Kept::Session(session), false),
         };
@@ -107,7 +117,9 @@ impl Attempt<'_> {
         data_json: Option<&str>,
     ) -> Result<Proved, TransactionError> {
         let Some(account) = holder else {
-            return Ok(Proved { account: self.create_verified_user(login, data_json).await?, is_created: true });
+            self.end_pending_sign_ups(login)?;
+            let account = self.create_user(NewRecord { login, data_json, is_proved: true }).await?;
+            return Ok(Proved { account, is_created: true });
         };
         refuse_blocked(&account)?;
         if self.belongs_to_issuer(&account) {
@@ -122,59 +134,69 @@ impl Attempt<'_> {
         account.state.unproved.is_some() && account.user.verified(&self.catalog) == Some(false)
     }
 
-    /// Takes the login from an unproved user. A sign-up to which nothing refers is deleted, and any other record stays.
+    /// Takes the login from an unproved user. A sign-up is deleted if nothing refers to it and nobody has changed it,
+    /// and any other record stays.
     pub(super) async fn release_address(&mut self, mut holder: Account) -> Result<(), TransactionError> {
         let is_sign_up = matches!(holder.state.unproved, Some(Unproved::SignUp(_)));
         holder.evict(&mut self.transaction, Kept::Nothing)?;
         holder.save(&mut self.transaction);
-        if is_sign_up && self.database.delete_unreferenced_user(&mut self.transaction, &holder.user).await? {
+        let is_disposable = is_sign_up && (!holder.user.was_changed() || mutant("first-proof-deletes-changed-record"));
+        if is_disposable && self.database.delete_unreferenced_user(&mut self.transaction, &holder.user).await? {
             return Ok(());
         }
         let login = self.catalog.account.and_then(|account| account.login).expect("the user has a login");
         self.database.clear_unique_field(&mut self.transaction, &holder.user, login).await
     }
 
-    /// Signs the owner of an address up, in place of the unproved user that has it.
-    async fn sign_up_over(
+    /// Signs somebody up in place of the unproved user that has the address.
+    pub(super) async fn replace_user(
         &mut self,
         mut holder: Account,
-        mark: &Unproved,
-        login: &str,
-        data_json: Option<&str>,
+        record: NewRecord<'_>,
     ) -> Result<Account, TransactionError> {
-        let catalog = self.catalog.clone();
-        let merged = with_required_values(&catalog, Document::trusted(&holder.user.cell.value), data_json);
-        let written = match mark {
-            Unproved::SignUp(written) if self.can_reuse_record(&holder.user, written) => written,
-            _ => {
-                self.release_address(holder).await?;
-                return self.create_verified_user(login, merged.as_deref()).await;
-            }
+        let written = match holder.state.unproved.clone() {
+            Some(Unproved::SignUp(written)) if self.sets_no_relation(&written) => Some(written),
+            _ => None,
         };
-        let id = holder.user.id;
-        let mut replaced = given_fields(&catalog, data_json);
-        replaced.extend(written);
+        let is_same_data = holder.has_sign_up_data(sign_up_data::digest(record.data_json))
+            || (written.as_ref().is_some_and(Vec::is_empty) && sign_up_data::is_empty(record.data_json));
+        let Some(mut replaced) = written.filter(|_| is_same_data || !self.has_met_trigger(&holder)) else {
+            self.release_address(holder).await?;
+            return self.create_user(record).await;
+        };
+
+        let id = holder.user.id.document;
         holder.evict(&mut self.transaction, Kept::Nothing)?;
-        if !replaced.is_empty() {
-            self.database.recreate_account(&mut self.transaction, &holder.user, merged.as_deref(), &replaced).await?;
-            holder = self.new_account(id.document).await?;
+        if !is_same_data {
+            replaced.extend(given_fields(&self.catalog, record.data_json));
+            self.database.recreate_account(&mut self.transaction, &holder.user, record, &replaced).await?;
+            holder = self.new_account(id).await?;
         }
-        self.evict_subject(&holder.user).await?;
-        self.database.mark_verified(&mut self.transaction, id.document).await?;
-        self.fire_triggers_as(id.document).await?;
+        if record.is_proved {
+            self.evict_subject(&holder.user).await?;
+            self.database.mark_verified(&mut self.transaction, id).await?;
+            self.fire_triggers_as(id).await?;
+        }
         Ok(holder)
     }
 
-    /// Whether new values for the fields that a sign-up has `written` leave nothing of it. Through a relation, a stranger
-    /// may have written other records that refer to the user, so the owner then needs another id.
-    fn can_reuse_record(&self, user: &User, written: &[FieldId]) -> bool {
+    /// Through a relation, a stranger may have written other records that refer to the user, so the owner then needs
+    /// another id.
+    fn sets_no_relation(&self, written: &[FieldId]) -> bool {
         let users = self.catalog.users().expect("the schema has users");
-        let document = Document::trusted(&user.cell.value);
         let is_plain = |id: &FieldId| users.field(*id).is_some_and(|field| field.relation().is_none());
-        // A file that a function has added cannot be copied.
-        let has_other_file =
-            users.file_fields().any(|field| !written.contains(&field.id) && !document.field(field.id).is_null());
-        (written.iter().all(is_plain) || mutant("first-proof-keeps-strangers-records")) && !has_other_file
+        written.iter().all(is_plain) || mutant("first-proof-keeps-strangers-records")
+    }
+
+    /// Whether a trigger has seen the data of a sign-up. Nothing says what it has made of them, so an owner with other
+    /// data needs another id.
+    fn has_met_trigger(&self, holder: &Account) -> bool {
+        let at_creation = match holder.state.sign_up_data {
+            Some(data) => data.has_met_trigger,
+            None => self.has_user_trigger(ChangeKind::Created),
+        };
+        let later = holder.user.was_changed() && self.has_user_trigger(ChangeKind::Updated);
+        (at_creation || later) && !mutant("first-proof-keeps-what-trigger-made")
     }
 
     /// Removes a user's JWT subject, which is a way into the account like an identity.

@@ -17,11 +17,21 @@ use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
 use serde_json::json;
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
-use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
+use vivarium_storage::{Document, DocumentId, FieldId, Value, ValueRef};
 
 /// The caller of a sign-up.
 pub(crate) fn new_user(id: DocumentId) -> Arc<Principal> {
     Arc::new(Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() })
+}
+
+/// The record that a sign-up asks for.
+#[derive(Clone, Copy)]
+pub(crate) struct NewRecord<'a> {
+    pub login: &'a str,
+    /// Its other fields.
+    pub data_json: Option<&'a str>,
+    /// Whether the sender has proved the address.
+    pub is_proved: bool,
 }
 
 /// How a user's record fares under the `CREATE` rules that apply to a sign-up.
@@ -39,51 +49,59 @@ impl Database {
         caller.api.catalog.users().is_some_and(|users| users.operations.create)
     }
 
-    /// Creates a user's record as that user, under the rules. `data_json` has its other fields.
+    /// Creates a user's record as that user, under the rules.
     pub(crate) async fn create_account(
         &self,
         transaction: &mut Transaction,
         id: DocumentId,
-        login: &str,
-        data_json: Option<&str>,
+        record: NewRecord<'_>,
     ) -> Result<(), TransactionError> {
         let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(id));
         let closed =
             || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
         let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;
         let field = caller.api.catalog.account.and_then(|account| users.field(account.login?)).ok_or_else(closed)?;
-        let mut data = self.sign_up_data(&caller, users, (field, login), data_json)?;
+        let mut data = self.sign_up_data(&caller, users, (field, record.login), record.data_json)?;
         data.push(("id".to_owned(), Input::String(GlobalId { collection: users.id, document: id }.to_string())));
-        let mut deferred = Deferred::default();
+        let awaits_proof = !record.is_proved && caller.schema.catalog.account.is_some_and(|it| it.verified.is_some());
+        let mut deferred = if awaits_proof { Deferred::for_unproved_sign_up() } else { Deferred::default() };
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
         writer.check_deferred().await
     }
 
     /// Signs a user up again under the same id, so that references to it stay. The fields in `replaced` are taken from
-    /// `data_json` or get their defaults, and all others keep their values.
+    /// `record` or get their defaults, and all others keep their values.
     pub(crate) async fn recreate_account(
         &self,
         transaction: &mut Transaction,
         user: &User,
-        data_json: Option<&str>,
+        record: NewRecord<'_>,
         replaced: &[FieldId],
     ) -> Result<(), TransactionError> {
         let catalog = self.compiled_schema(transaction).await?.catalog.clone();
         let users = catalog.users().expect("the user has a record");
         let id = user.id.document;
-        let mut deferred = Deferred::default();
-        let view = View::new(self.node(), self.id(), &catalog, transaction);
-        self.writer(view, &mut deferred, Origin::Application).discard(users, id).await?;
-        self.create_account(transaction, id, user.login(&catalog).unwrap_or_default(), data_json).await?;
-
         let before = Document::trusted(&user.cell.value);
         let mut kept = Vec::new();
+        let mut kept_files = Vec::new();
         for field in &users.fields {
-            if field.is_stored() && field.computed.is_none() && !field.is_file() && !replaced.contains(&field.id) {
+            if field.is_stored() && field.computed.is_none() && !replaced.contains(&field.id) {
                 kept.push((field.id, before.field(field.id).to_value()));
+                kept_files.extend(field.is_file().then_some((field.id, Value::Null)));
             }
         }
+
+        // This state is never committed, so its checks do not count.
+        let mut unchecked = Deferred::default();
+        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        let mut writer = self.writer(view, &mut unchecked, Origin::Application);
+        // The record is discarded without the files that stay, which leaves their bytes.
+        writer.set_stored(users, id, kept_files).await?;
+        writer.discard(users, id).await?;
+        self.create_account(transaction, id, record).await?;
+
+        let mut deferred = Deferred::default();
         let view = View::new(self.node(), self.id(), &catalog, transaction);
         let mut writer = self.writer(view, &mut deferred, Origin::Application);
         writer.set_stored(users, id, kept).await?;

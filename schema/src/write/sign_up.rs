@@ -1,14 +1,15 @@
-//! The writes that concern a user whose address nobody has proved: keeping its mark true, and taking its sign-up back.
+//! The writes that concern a user whose address nobody has proved: keeping its mark true, keeping its sign-up from
+//! other records, and taking that sign-up back.
 
 use super::Writer;
 use super::delete::link_sides;
 use super::revision::Revision;
 use super::working_set::WorkingSet;
 use crate::auth::unproved::Unproved;
-use crate::catalog::{Collection, foreign_keys};
+use crate::catalog::{Collection, Field, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, UNCOMMITTED};
-use crate::{GlobalId, TransactionError, spelling};
+use crate::{ApiError, Code, GlobalId, TransactionError, spelling};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value};
 
@@ -35,12 +36,12 @@ impl WorkingSet<'_> {
         self.view.set_unproved(GlobalId { collection: users.id, document: id }, Some(Unproved::Jwt)).await
     }
 
-    /// Removes the mark of an unproved user if this update of the record `old` is an admin's decision about that user.
+    /// Removes the mark of an unproved user if this update of the record `old` is an admin's decision about its
+    /// address. No other update says that the sign-up's data is the owner's.
     pub(super) async fn accept_sign_up(&mut self, old: &Cell, revision: &Revision<'_>) -> Result<(), TransactionError> {
         let Some(account) = self.catalog.account else { return Ok(()) };
         let before = Document::trusted(&old.value);
-        let is_new = old.version == UNCOMMITTED && before.created().is_none();
-        if self.is_restricted() || is_new || mutant("first-proof-drops-what-admin-changed") {
+        if self.is_restricted() || is_new(old) || mutant("first-proof-drops-what-admin-changed") {
             return Ok(());
         }
         let changes = |field: Option<FieldId>| {
@@ -50,12 +51,31 @@ impl WorkingSet<'_> {
         let user = GlobalId { collection: account.collection, document: revision.id };
         let is_accepted = match self.view.unproved(user)? {
             None => false,
-            // A stranger can make a function run, for example a trigger that counts followers.
-            Some(Unproved::SignUp(_)) => changes_address || !self.deferred.is_for_function,
+            Some(Unproved::SignUp(_)) => changes_address,
             // A first proof takes only the login from such a user.
             Some(Unproved::Jwt) => changes_address || changes(account.subject),
         };
         if is_accepted { self.view.set_unproved(user, None).await } else { Ok(()) }
+    }
+
+    /// Refuses to change a reference of the record `old` for a sign-up that anybody may have sent, unless that sign-up
+    /// has created the record.
+    pub(super) fn refuse_unproved_change(
+        &self,
+        collection: &Collection,
+        field: &Field,
+        old: &Cell,
+        path: &InputPath<'_>,
+    ) -> Result<(), ApiError> {
+        if !self.deferred.is_unproved_sign_up || is_new(old) || mutant("unproved-sign-up-takes-records") {
+            return Ok(());
+        }
+        let message = format!(
+            "A sign-up cannot change {}.{} of another record before its address is proved: connect the record after \
+             signing in, or add pendingSignUps: true to @account.",
+            collection.name, field.name
+        );
+        Err(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()))
     }
 }
 
@@ -87,7 +107,7 @@ impl Writer<'_> {
         self.working_set().remove(collection, id).await
     }
 
-    /// Sets fields of a record to values as they are stored. None of them may be a file.
+    /// Sets fields of a record to values as they are stored. The bytes of files are neither written nor removed.
     pub(crate) async fn set_stored(
         &mut self,
         collection: &Collection,
@@ -103,7 +123,13 @@ impl Writer<'_> {
         }
         spelling::forget_changed(before, &mut fields);
         let root = InputPath::Root(&[]);
-        let revision = working_set.next_revision(collection, id, &cell, fields, &root).await?;
+        let mut revision = working_set.next_revision(collection, id, &cell, fields, &root).await?;
+        revision.files.clear();
         working_set.write(revision, &root).await
     }
+}
+
+/// Whether this transaction has created a record.
+fn is_new(record: &Cell) -> bool {
+    record.version == UNCOMMITTED && Document::trusted(&record.value).created().is_none()
 }

@@ -25,6 +25,9 @@ const INDEXED: &str = "indexed";
 const INDEXED_SCHEMA: &str = r#"type Note @collection {
   id: ID! text: String @search number: Int! @autoIncrement @sequence(cycle: true)
   cites: [Note!]! @relation(inverse: "citedBy") citedBy: [Note!]! @relation(inverse: "cites") @access(to: [READ, LINK])
+}
+type User @collection @account(login: "email", verified: "verifiedAt", pendingSignUps: true) {
+  id: ID! email: Email! @unique verifiedAt: DateTime
 }"#;
 /// A quota that restricts nothing.
 const AMPLE: u32 = 1_000_000;

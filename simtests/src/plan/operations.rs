@@ -247,7 +247,7 @@ pub enum Feature {
     SessionQuota,
     /// A schema with a module, in a database of its own.
     Functions,
-    /// A schema with `@search`, a sequence that cycles and `LINK` on a field, in a database of its own.
+    /// A schema with `@search`, a sequence that cycles, `LINK` on a field and pending sign-ups, in a database of its own.
     TextIndex,
 }
 
@@ -259,7 +259,7 @@ impl Feature {
             Feature::Expiry => 3,
             Feature::SessionQuota => 5,
             Feature::Functions => 7,
-            Feature::TextIndex => 10,
+            Feature::TextIndex => 11,
         }
     }
 }

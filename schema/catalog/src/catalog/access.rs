@@ -61,6 +61,9 @@ pub struct Account {
     /// How the users with a login sign in.
     #[serde(default, skip_serializing_if = "SignInMethods::is_default")]
     pub methods: SignInMethods,
+    /// Whether a sign-up with a password creates its record only when its address is proved.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pending_sign_ups: bool,
 }
 
 /// How the catalog of a set of roles restricts a field. Never stored.

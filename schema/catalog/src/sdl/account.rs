@@ -90,6 +90,11 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
     } else if each.value("login").is_none() && each.value("verified").is_some() {
         report.add(each.place("verified"), "account", "verified confirms a login: add login: \"FIELD\".");
     }
+    let pending_sign_ups = each.is_true("pendingSignUps");
+    if pending_sign_ups && each.value("verified").is_none() {
+        let message = "A pending sign-up waits for the proof of its address: add verified: \"FIELD\" to @account.";
+        report.add(each.place("pendingSignUps"), "account", message);
+    }
     let methods = methods(&each, report);
     let mut field = |argument: &str, wanted: &str, fits: &dyn Fn(&Field) -> bool| {
         let name = each.text(argument)?;
@@ -127,6 +132,7 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
             is_plain(field, Scalar::DateTime) && !field.required && field.default.is_none() && !field.updated_at
         }),
         methods,
+        pending_sign_ups,
     }
 }
 

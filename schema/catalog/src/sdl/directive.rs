@@ -226,6 +226,7 @@ const RULES: &[Rule] = &[
             ("role", ArgumentType::Text, false),
             ("subject", ArgumentType::Text, false),
             ("verified", ArgumentType::Text, false),
+            ("pendingSignUps", ArgumentType::Boolean, false),
             ("mail", ArgumentType::Text, false),
             ("methods", ArgumentType::Names(SIGN_IN_METHODS), false),
         ],

@@ -100,15 +100,137 @@ fn a_reset_keeps_a_required_value_unless_a_rule_names_its_field() {
 }
 
 #[test]
-fn a_sign_up_that_an_admin_has_changed_keeps_its_data() {
+fn a_required_value_is_kept_unless_a_rule_reads_that_very_field() {
+    let notes = |condition: &str| {
+        format!(
+            r#"type Note @collection @access(to: [READ], role: "user", where: {condition}) {{
+                id: ID! name: String owner: User! carer: String @computed(expr: "owner.name") }}"#
+        )
+    };
     run(async {
-        let host = Host::open(&with_fields("name: String bio: String")).await;
-        let user = abandon(&host, ANN, json!({ "name": "Ann" })).await;
-        mutate(&host.main, &format!(r#"updateUser(by: {{ id: "{user}" }}, data: {{ bio: "checked" }})"#)).await;
-        let mail = host.mail(ANN, MailKind::SignIn).await.unwrap();
-        assert!(!host.accounts().sign_in_by_link(&mail.token, Some(r#"{"name":"Other"}"#)).await.unwrap().is_created);
-        assert_eq!(read(&host, user, "name bio").await, json!({ "name": "Ann", "bio": "checked" }));
-        assert_eq!(host.password(ANN).await, None);
+        for (condition, is_kept) in [
+            (r#"{ name: { ne: "internal" } }"#, true),
+            (r#"{ owner: { name: { eq: "$user.email" } } }"#, false),
+            (r#"{ not: { owner: { lower: { ne: "$user.email" } } } }"#, false),
+            (r#"{ carer: { eq: "$user.email" } }"#, false),
+        ] {
+            let users = with_fields(r#"name: String! lower: String @computed(expr: "lower(name)", stored: true)"#);
+            let host = Host::open(&format!("{users} {}", notes(condition))).await;
+            abandon(&host, ANN, json!({ "name": "eve@example.com" })).await;
+            let mail = host.mail(ANN, MailKind::SignIn).await.unwrap();
+            assert_eq!(host.by_link(&mail).await.is_ok(), is_kept, "{condition}");
+        }
+    });
+}
+
+#[test]
+fn a_sign_up_that_an_admin_has_changed_is_replaced_and_never_deleted() {
+    run(async {
+        let schema = with_fields("name: String bio: String picture: File boss: User @relation(onDelete: SET_NULL)");
+        let host = Host::open(&schema.replace("@history", r#"@access(to: [READ], role: "user")"#)).await;
+        let (eve, _) = host.enter("eve@example.com").await;
+        let plain = abandon(&host, ANN, json!({ "name": "Eve", "boss": null })).await;
+        let related = abandon(&host, BOB, json!({ "boss": { "connect": { "id": eve.to_string() } } })).await;
+        let picture = r#"{ name: "a.txt", type: "text/plain", base64: "aGk=" }"#;
+        let update = format!(
+            r#"updateUsers(where: {{ bio: {{ isNull: true }} }}, data: {{ bio: "checked", picture: {picture} }})"#
+        );
+        mutate(&host.main, &update).await;
+
+        assert_eq!(host.enter(ANN).await.0, plain);
+        assert_eq!(read(&host, plain, "name bio").await, json!({ "name": null, "bio": "checked" }));
+        let lines = super::exports::export(&host, Default::default()).await;
+        assert_eq!(lines.iter().find(|line| line["email"] == ANN).unwrap()["picture"]["base64"], "aGk=");
+        assert_ne!(host.enter(BOB).await.0, related);
+        assert_eq!(read(&host, related, "bio").await, json!({ "bio": "checked" }));
+    });
+}
+
+#[test]
+fn a_sign_up_that_an_admin_has_handed_over_keeps_its_data() {
+    run(async {
+        let host = Host::open(ALL_METHODS).await;
+        let user = abandon(&host, ANN, json!({ "name": "Bob" })).await;
+        host.rename(user, BOB).await;
+        assert_eq!(host.enter(BOB).await.0, user);
+        assert_eq!(read(&host, user, "name").await["name"], "Bob");
+    });
+}
+
+#[test]
+fn a_record_keeps_its_id_only_if_its_trigger_has_seen_the_owners_data() {
+    run(async {
+        let schema =
+            with_fields("name: String bio: String").replace("@history", r#"@trigger(run: "seen", on: [CREATED])"#);
+        let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+        crate::functions::fixture::apply(&host.main, &schema, Some("export function seen() {}")).await.unwrap();
+        for (address, data, keeps_id) in
+            [(ANN, r#"{ "bio": "b", "name": "a" }"#, true), (BOB, r#"{"name":"a"}"#, false)]
+        {
+            let user = abandon(&host, address, json!({ "name": "a", "bio": "b" })).await;
+            let mail = host.mail(address, MailKind::SignIn).await.unwrap();
+            let entered = host.accounts().sign_in_by_link(&mail.token, Some(data)).await.unwrap();
+            assert_eq!(entered.session.user == user, keeps_id, "{data}");
+        }
+    });
+}
+
+#[test]
+fn a_form_that_comes_again_with_its_password_keeps_the_mail_and_the_newest_data() {
+    let schema = with_fields("name: String @unique boss: User @relation(onDelete: SET_NULL)");
+    run(async {
+        for has_relation in [false, true] {
+            let host = Host::open(&schema.replace("@history", r#"@access(to: [READ], role: "user")"#)).await;
+            host.enter(BOB).await;
+            let boss = if has_relation { json!({ "connect": { "email": BOB } }) } else { Value::Null };
+            let form = |name: &str| json!({ "name": name, "boss": boss });
+            let mut mails = Vec::new();
+            for data in [form("An"), form("An"), form("Ann"), json!({})] {
+                let answer = host.accounts().sign_up(ANN, &hash("own"), Some(&data.to_string())).await.unwrap();
+                let SignedUp::Pending(mail) = answer else { panic!("an unverified user has no session") };
+                mails.extend(mail);
+            }
+            assert_eq!(mails.len(), 1, "one mail a minute");
+
+            let mailed = token(&mails[0].token);
+            let stored = host.accounts().password_of_mail(mailed).await.unwrap().unwrap();
+            let user = host.accounts().verify_login_with_password(mailed, &stored).await.unwrap();
+            let seen = read(&host, user, "name boss { id }").await;
+            assert!(seen["name"] == "Ann" && seen["boss"].is_object() == has_relation, "{seen}");
+        }
+    });
+}
+
+#[test]
+fn a_reset_to_the_password_of_a_sign_up_confirms_it() {
+    run(async {
+        let host = Host::open(&with_fields("name: String")).await;
+        for (address, password, name) in [(ANN, "stranger", json!("typed")), (BOB, "other", Value::Null)] {
+            let user = abandon(&host, address, json!({ "name": "typed" })).await;
+            let mailed = token(&host.mail(address, MailKind::Reset).await.unwrap().token);
+            host.accounts().reset_password(mailed, &hash(password)).await.unwrap();
+            assert_eq!(read(&host, user, "name").await["name"], name);
+        }
+    });
+}
+
+#[test]
+fn an_unproved_sign_up_creates_related_records_and_takes_none() {
+    run(async {
+        let tasks = r#"type Task @collection @access(to: [CREATE, READ, UPDATE], role: "user") {
+            id: ID! number: Int! @unique user: User @relation(inverse: "tasks") }"#;
+        let users = with_fields(r#"tasks: [Task!]! @relation(inverse: "user")"#);
+        let host = Host::open(&format!("{users} {tasks}")).await;
+        mutate(&host.main, "createTask(data: { number: 1 })").await;
+        abandon(&host, ANN, json!({ "tasks": { "create": [{ "number": 2 }] } })).await;
+        let connect = Some(r#"{ "tasks": { "connect": [{ "number": 1 }] } }"#);
+        for address in [ANN, BOB] {
+            assert_eq!(code(host.accounts().sign_up(address, &hash("x"), connect).await), Code::Forbidden);
+        }
+
+        let mail = host.mail(BOB, MailKind::SignIn).await.unwrap();
+        let user = host.accounts().sign_in_by_link(&mail.token, connect).await.unwrap().session.user;
+        assert_eq!(read(&host, user, "tasks { totalCount }").await["tasks"]["totalCount"], 1);
     });
 }
 

@@ -1,10 +1,11 @@
 //! JWTs that the server has verified.
 
 use super::fixture::*;
+use super::ways::{ALL_METHODS, visitor};
 use std::sync::Arc;
-use vivarium_schema::Session;
-use vivarium_schema::auth::{Digest, Jwt};
+use vivarium_schema::auth::{Digest, Jwt, MailKind};
 use vivarium_schema::control::{Accounts, Users};
+use vivarium_schema::{Code, Session};
 
 fn claims(host: &Host, subject: &str) -> Jwt {
     let runtime = host.node().runtime();
@@ -68,5 +69,38 @@ fn a_blocked_user_is_refused_with_new_tokens_too() {
         assert!(!host.accepts(&issue(&host, "s")).await);
         Users::of(&host.main).unblock(&Session::admin(), "s").await.unwrap();
         assert!(host.accepts(&issue(&host, "s")).await);
+    });
+}
+
+#[test]
+fn a_token_that_the_server_reads_differently_is_not_taken_from_the_cache() {
+    run(async {
+        let host = Host::open(USERS).await;
+        let before = claims(&host, "s");
+        assert!(host.identify(&Session::jwt(Arc::new(before.clone()))).await.principal.roles.contains("editor"));
+        let after = Jwt { roles: [].into(), subject: "staff:s".to_owned(), ..before };
+        let principal = host.identify(&Session::jwt(Arc::new(after))).await.principal;
+        assert!(!principal.roles.contains("editor") && principal.name == "jwt:staff:s");
+    });
+}
+
+#[test]
+fn a_user_of_an_issuer_proves_their_address_with_their_own_jwt() {
+    run(async {
+        for methods in ["PASSWORD, CODE", "CODE"] {
+            let host = Host::open(&ALL_METHODS.replace("PASSWORD, CODE, PROVIDER, PASSKEY", methods)).await;
+            mutate(&host.main, &format!(r#"createUser(data: {{ email: "{ANN}", subject: "ann" }})"#)).await;
+            let mailed = token(&host.mail(ANN, MailKind::Verify).await.unwrap().token);
+            assert_eq!(code(host.accounts().verify_login_as(&visitor(), mailed).await), Code::BadUserInput);
+            assert_eq!(
+                code(host.accounts().verify_login_as(&issue(&host, "eve"), mailed).await),
+                Code::Unauthenticated
+            );
+
+            let user = host.accounts().verify_login_as(&issue(&host, "ann"), mailed).await.unwrap();
+            assert_eq!(host.identify(&issue(&host, "ann")).await.user, Some(user));
+            assert!(host.accounts().is_verified(ANN).await.unwrap());
+            assert!(host.mail(ANN, MailKind::SignIn).await.is_none());
+        }
     });
 }

@@ -3,6 +3,7 @@
 //! Several actors use the same addresses, and each address has one owner, who alone reads its mail and never confirms a
 //! stranger's sign-up. Admins change users and the schema meanwhile. No model predicts the answers: the law only asserts
 //! that no other actor reads what is the owner's, that the owner can get in, and that real accounts keep their data.
+//! `proved_sign_ups.rs` has the stronger law that holds with pending sign-ups alone.
 
 use crate::auth::fixture::*;
 use crate::auth::ways::*;
@@ -24,9 +25,11 @@ const ADDRESSES: [&str; 4] = ["ann@x.io", "ann.new@x.io", "bob@x.io", "eve@x.io"
 const METHODS: [&str; 4] = ["PASSWORD, CODE, PROVIDER, PASSKEY", "PASSWORD", "PROVIDER", "PASSWORD, PROVIDER, PASSKEY"];
 /// After so many minutes, the mails that others have requested no longer keep the owner from requesting one.
 const MAIL_MINUTES: u32 = 61;
+/// The name that an admin gives.
+const EDITED: &str = "edited";
 
 const SCHEMA: &str = r#"
-    type User @collection @account(login: "email", subject: "sub", verified: "verifiedAt", methods: [METHODS])
+    type User @collection @account(login: "email", subject: "sub", verified: "verifiedAt", methods: [METHODS]) TRIGGER
       @access(to: [READ], role: "user")
       @access(to: [CREATE, UPDATE], role: "user", where: { id: { eq: "$user.id" } })
       @access(to: [CREATE], role: "user", where: { sub: { eq: "$jwt.sub" } }) {
@@ -36,6 +39,7 @@ const SCHEMA: &str = r#"
       verifiedAt: DateTime @access(to: [READ])
       name: String
       delegate: String
+      invite: String
       assistant: User @relation(onDelete: SET_NULL)
       shares: [Share!]! @relation(inverse: "owner", onDelete: CASCADE)
     }
@@ -55,6 +59,11 @@ const SCHEMA: &str = r#"
       owner: User! @default(value: "$user.id") @readOnly @relation(onDelete: CASCADE)
     }
     type Letter @collection @access(to: [READ], role: "user", where: { to: { eq: "$user.email" } }) { id: ID! to: Email! }"#;
+const MODULE: &str = r#"export async function share(changes, tx) {
+    for (const { id, after } of changes.filter(({ after }) => after.invite)) await tx.admin(
+        `mutation ($id: ID!, $to: String!) { createShare(data: { reader: $to, owner: { connect: { id: $id } } }) { __typename } }`,
+        { id, to: after.invite });
+}"#;
 
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
@@ -62,7 +71,7 @@ mod planted_bugs {
         unproved_address_passes_rules: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         first_proof_keeps_strangers_data: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         first_proof_keeps_strangers_records: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
-        first_proof_drops_what_admin_changed: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
+        first_proof_keeps_what_trigger_made: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         verification_evicts_nobody: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         jwt_holds_unproved_address: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         unproved_address_keeps_provider_out: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
@@ -77,7 +86,18 @@ struct Holder {
     name: Value,
 }
 
+/// What a run adds to the schema.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Mode {
+    Plain,
+    /// A trigger shares a new user's notes with the actor that their `invite` names.
+    Trigger,
+    /// That trigger, and `pendingSignUps` in most versions of the schema.
+    Pending,
+}
+
 struct World {
+    mode: Mode,
     host: Host,
     rng: Rng,
     minutes: u32,
@@ -99,12 +119,14 @@ fn owner_of(address: &str) -> &'static str {
     ACTORS.into_iter().find(|actor| address.starts_with(actor)).unwrap()
 }
 
-fn schema(methods: &str) -> String {
-    SCHEMA.replace("METHODS", methods)
+fn schema(mode: Mode, methods: &str) -> String {
+    let trigger = if mode == Mode::Plain { "" } else { r#"@trigger(run: "share", on: [CREATED])"# };
+    let pending = if mode == Mode::Pending { "pendingSignUps: true, methods:" } else { "methods:" };
+    SCHEMA.replace("METHODS", methods).replace("TRIGGER", trigger).replace("methods:", pending)
 }
 
-fn schema_without_verified() -> String {
-    let schema = schema("PASSWORD, PASSKEY").replace(r#"verified: "verifiedAt", "#, "");
+fn schema_without_verified(mode: Mode) -> String {
+    let schema = schema(mode, "PASSWORD, PASSKEY").replace(r#"verified: "verifiedAt", "#, "");
     schema.replace("verifiedAt: DateTime @access(to: [READ])", "").replace("$user.email", "nobody@x.io")
 }
 
@@ -158,7 +180,10 @@ impl World {
         }
         if !self.established.contains_key(&user) {
             let name = self.name_of(user).await;
-            assert!(name.is_null() || name == actor, "{actor} has got the name that {name} has written");
+            assert!(
+                name.is_null() || name == actor || name == EDITED,
+                "{actor} has got the name that {name} has written"
+            );
             self.established.insert(user, name);
         }
         let write =
@@ -170,7 +195,9 @@ impl World {
     /// In another actor's address, the data also gives the stranger a way to the owner's notes.
     async fn sign_up(&mut self, actor: &'static str, address: &str) {
         let mut data = json!({ "name": actor });
-        if actor != owner_of(address) {
+        if actor != owner_of(address) && self.mode != Mode::Plain && self.rng.percent(50) {
+            data["invite"] = json!(actor);
+        } else if actor != owner_of(address) {
             match (self.rng.below(3), self.newest_session(actor)) {
                 (0, Some((own, _))) => data["assistant"] = json!({ "connect": { "id": own.to_string() } }),
                 (0 | 1, _) => data["delegate"] = json!(actor),
@@ -255,15 +282,20 @@ impl World {
             return None;
         }
         let mailed = token(&mail.token);
-        let user = match self.host.accounts().password_of_mail(mailed).await.unwrap() {
+        let user = match self.host.accounts().password_of_mail(mailed).await.ok().flatten() {
             Some(stored) if stored.hash.expose() == owner => {
                 self.host.accounts().verify_login_with_password(mailed, &stored).await.unwrap()
             }
-            None if self.has_jwt_for(owner, address).await => self.host.accounts().verify_login(mailed).await.unwrap(),
+            None if self.has_jwt_for(owner, address).await => {
+                self.host.accounts().verify_login_as(&self.jwt(owner), mailed).await.unwrap()
+            }
             _ => return None,
         };
         let name = self.name_of(user).await;
-        assert!(name == owner || self.established.contains_key(&user), "{owner} has lost the data of their sign-up");
+        assert!(
+            name == owner || name == EDITED || self.established.contains_key(&user),
+            "{owner} has lost the data of their sign-up"
+        );
         self.established.entry(user).or_insert(name);
         self.try_others(address).await;
         Some(())
@@ -364,7 +396,10 @@ impl World {
         if is_free {
             self.update(holder.id, &format!(r#"email: "{other}", sub: null"#)).await;
         } else if !holder.is_verified && self.rng.percent(50) {
-            self.update(holder.id, r#"name: "edited""#).await;
+            // This says nothing about whose data the record has.
+            let update = format!(r#"updateUser(by: {{ id: "{}" }}, data: {{ name: "{EDITED}" }})"#, holder.id);
+            mutate(&self.host.main, &update).await;
+            self.established.entry(holder.id).and_modify(|name| *name = json!(EDITED));
         } else {
             self.delete(holder.id).await;
         }
@@ -378,7 +413,10 @@ impl World {
     async fn change_schema(&mut self) {
         self.verifies = !self.verifies || self.rng.percent(60);
         self.methods = *self.rng.pick(&METHODS);
-        apply(&self.host.main, &if self.verifies { schema(self.methods) } else { schema_without_verified() }).await;
+        let is_switched_off = self.mode == Mode::Pending && (!self.verifies || self.rng.percent(40));
+        let mode = if is_switched_off { Mode::Trigger } else { self.mode };
+        let next = if self.verifies { schema(mode, self.methods) } else { schema_without_verified(mode) };
+        apply(&self.host.main, &next).await;
     }
 
     fn wait(&mut self, minutes: u32) {
@@ -454,12 +492,17 @@ impl World {
 
 #[test]
 fn only_the_owner_gets_an_address_and_nobody_locks_them_out() {
-    for seed in law_seeds(2, STEPS) {
-        println!("seed {seed}");
+    let modes = [Mode::Plain, Mode::Trigger, Mode::Pending];
+    for (seed, mode) in law_seeds(2, STEPS).flat_map(|seed| modes.map(|mode| (seed, mode))) {
+        println!("seed {seed}, {mode:?}");
         run(async {
             let methods = if seed.is_multiple_of(2) { METHODS[0] } else { METHODS[3] };
+            let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+            let module = Some(MODULE).filter(|_| mode != Mode::Plain);
+            crate::functions::fixture::apply(&host.main, &schema(mode, methods), module).await.unwrap();
             let mut world = World {
-                host: Host::open(&schema(methods)).await,
+                mode,
+                host,
                 methods,
                 rng: Rng::new(seed),
                 minutes: 0,

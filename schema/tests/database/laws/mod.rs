@@ -16,6 +16,7 @@ mod engine_turns;
 mod fair_queue;
 mod optional_paths;
 mod previews;
+mod proved_sign_ups;
 mod refused_changes;
 mod reused_engines;
 mod search_pages;

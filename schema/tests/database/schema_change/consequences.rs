@@ -84,6 +84,28 @@ async fn a_plan_says_when_a_verification_begins_to_need_the_password() {
 }
 
 #[tokio::test]
+async fn a_plan_warns_of_early_records_until_sign_ups_are_pending() {
+    let early = r#"type User @collection @account(login: "email", verified: "at") @access(to: [CREATE], role: "user") {
+        id: ID! email: Email! @unique at: DateTime @access(to: [READ]) }"#;
+    let pending = early.replace(r#""at")"#, r#""at", pendingSignUps: true)"#);
+    let Host { main: db, .. } = &Host::open(early).await;
+    let mut plans = vec![plan(db, &early.replace("id: ID!", "id: ID! name: String")).await, plan(db, &pending).await];
+    let Host { main: db, .. } = &Host::open(&pending).await;
+    plans.push(plan(db, early).await);
+    assert_snapshot!(plans.join("\n"), @r"
+    Safe User.name: Adds the field.
+    Safe User.name: Opens the field to every caller that the rules of User admit.
+    Safe schema: Warning: a sign-up creates its User before the address is proved, so a stranger can create one for any address. Add pendingSignUps: true to @account.
+
+    Safe User: Adds pendingSignUps: a sign-up creates its record only when its address is proved. Open sign-ups can still be finished.
+    Breaking User: /auth/verify needs the user's password beside the token from now on. A page that posts only the token gets 400, and no new user can finish a sign-up there.
+
+    Safe User: Removes pendingSignUps: a sign-up creates its record at once. Open sign-ups can still be finished.
+    Safe schema: Warning: a sign-up creates its User before the address is proved, so a stranger can create one for any address. Add pendingSignUps: true to @account.
+    ");
+}
+
+#[tokio::test]
 async fn a_plan_says_what_begins_to_expire() {
     let Host { main: db, .. } = &Host::open(LINKS).await;
     create(db, "Link", "permanent", "").await;

@@ -78,7 +78,8 @@ pub struct Verification {
 }
 
 impl Form for Verification {
-    const SHAPE: &str = r#"the string "token", and "password" if there are several ways to sign in"#;
+    const SHAPE: &str =
+        r#"the string "token", and "password" if the schema has pendingSignUps or several ways to sign in"#;
 }
 
 #[derive(Deserialize)]

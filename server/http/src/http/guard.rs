@@ -173,7 +173,8 @@ async fn forward(context: &RequestContext<'_>, database: &Database, request: &Re
     Ok(())
 }
 
-async fn session(
+/// The identity that a credential claims. Only a JWT is verified here.
+pub(super) async fn session(
     context: &RequestContext<'_>,
     database: &Database,
     credential: Credential<'_>,

@@ -1,5 +1,6 @@
 //! Tokens of an outside issuer, from a JWKS file to a rule.
 
+use super::tenants::reload;
 use crate::app::*;
 use crate::files::Sample;
 use crate::harness::TestDir;
@@ -74,6 +75,30 @@ fn a_file_token_has_the_claims_and_the_life_of_its_jwt() {
     assert_eq!([&own, &other].map(|url| app.get(url, None).status), [200, 404]);
     app.administer("", r#"mutation { signOutSubject(subject: "ada") }"#);
     unauthenticated(&app.get(&own, None));
+}
+
+#[test]
+fn a_reload_reaches_a_known_jwt_and_its_file_token() {
+    let (app, jwt) = (start(UNLIMITED), signed(1, json!({}), json!({})));
+    let report = json!({ "org": "a", "file": Sample::text("a").json() });
+    let url = app.post("/rest/reports", Some(&app.admin), &report).json()["file"]["url"].take();
+    let link = format!("{}?t={}", url.as_str().unwrap(), token(&app.post("/auth/file-token", Some(&jwt), &json!({}))));
+    let config = std::fs::read_to_string(app.dir.path("vivarium.toml")).unwrap().replace(UNLIMITED, "");
+    let is_analyst = || app.get("/auth/session", Some(&jwt)).text().contains("analyst");
+    assert!(is_analyst());
+
+    reload(&app, &config.replace(r#""app""#, r#"["app", "another"]"#));
+    assert_eq!(app.get(&link, None).status, 200);
+    reload(&app, &config.replace(r#"roles = "roles""#, r#"roles = "groups""#));
+    assert!(!is_analyst());
+    assert_eq!(app.get(&link, None).status, 404);
+
+    let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "one", "x": BASE64.encode(key(2).public_key()) });
+    app.dir.write("jwks.json", &json!({ "keys": [jwk] }).to_string());
+    for next in [config.as_str(), ""] {
+        reload(&app, next);
+        unauthenticated(&app.get(&link, None));
+    }
 }
 
 #[test]

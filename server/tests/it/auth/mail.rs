@@ -79,6 +79,47 @@ fn mailed_tokens_verify_and_reset_once_and_reveal_no_address() {
 }
 
 #[test]
+fn a_repeated_form_keeps_its_data_and_only_an_early_one_has_a_record() {
+    for is_pending in [true, false] {
+        let outside = Outside::start();
+        let dir = TestDir::new();
+        let config = outside.config(&dir);
+        let app = App::start_in(
+            dir,
+            &ALL_METHODS.replace("methods", &format!("pendingSignUps: {is_pending}, methods")),
+            &config,
+        );
+        let post = |route: &str, body: &Value| app.post(&format!("/auth/{route}"), None, body);
+        let users = || {
+            data(&app.post("/graphql", Some(&app.admin), &query("{ users { nodes { name } } }")))["users"]["nodes"]
+                .take()
+        };
+        let form = json!({ "email": ADA, "password": PASSWORD, "data": { "name": "Ada" } });
+        assert_eq!(post("sign-up", &form).status, 202);
+        let mailed = outside.mail()["token"].take();
+        assert_eq!(post("sign-up", &form).status, 202);
+        assert_eq!(users() == json!([]), is_pending);
+
+        refused(&post("verify", &json!({ "token": mailed })), 400, "BAD_USER_INPUT");
+        unauthenticated(&post("verify", &json!({ "token": mailed, "password": "another password" })));
+        assert_eq!(post("verify", &json!({ "token": mailed, "password": PASSWORD })).status, 200);
+        token(&post("sign-in", &login(ADA, PASSWORD)));
+        assert_eq!(users(), json!([{ "name": "Ada" }]));
+    }
+}
+
+#[test]
+fn a_reset_to_the_same_password_keeps_the_data_of_a_sign_up() {
+    let (app, hook) = start("info");
+    app.post("/auth/sign-up", None, &json!({ "email": ADA, "password": PASSWORD, "data": { "name": "Ada" } }));
+    receive(&hook, "VERIFY", 200);
+    app.post("/auth/mail", None, &json!({ "email": ADA, "kind": "RESET" }));
+    let reset = json!({ "token": receive(&hook, "RESET", 200), "new": PASSWORD });
+    let session = token(&app.post("/auth/password", None, &reset));
+    assert_eq!(data(&app.post("/graphql", Some(&session), &query("{ me { name } }")))["me"]["name"], "Ada");
+}
+
+#[test]
 fn no_secret_reaches_the_log_the_data_folder_or_a_backup() {
     let (app, hook) = start("trace");
     app.post("/auth/sign-up", None, &login(ADA, PASSWORD));

@@ -31,7 +31,7 @@ fn start(dir: TestDir, functions: &str, config: &str) -> App {
 }
 
 /// Replaces the configuration, and returns the line that reports the reload.
-fn reload(app: &App, config: &str) -> String {
+pub(super) fn reload(app: &App, config: &str) -> String {
     app.dir.write("vivarium.toml", &format!("{UNLIMITED}{config}"));
     app.signal("HUP");
     app.await_log("vivarium::reload")

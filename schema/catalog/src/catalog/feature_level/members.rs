@@ -156,7 +156,7 @@ structs! {
     ForeignKeyMapping @ 0 {
         name, on_update, restricts_deletes, deferral, is_match_full, order, types @ 5, fields @ 9, parts @ 9
     }
-    Account @ 2 { collection, login, role, subject, verified, methods @ 9 }
+    Account @ 2 { collection, login, role, subject, verified, methods @ 9, pending_sign_ups @ 11 }
     Rule @ 2 { operations, roles, filter, check }
     BucketRule @ 3 { bucket, rule, owner }
     History @ 3 { retain_micros }

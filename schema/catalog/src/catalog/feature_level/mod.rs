@@ -45,6 +45,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases ignore the methods of @account, and would drop identities and passkeys.",
     },
     Feature {
+        is_used: |catalog| catalog.account.is_some_and(|account| account.pending_sign_ups),
+        level: FeatureLevel::PENDING_SIGN_UPS,
+        reason: "Older releases ignore pendingSignUps, and would create a user before the address is proved.",
+    },
+    Feature {
         is_used: has_live_data,
         level: FeatureLevel::LIVE_DATA,
         reason: "Older releases ignore @history, @ttl and @bucket.",

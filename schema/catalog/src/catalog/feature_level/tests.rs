@@ -17,6 +17,10 @@ const BY_MEMBER: &[(&str, &str)] = &[
     (NONE, r#"{ a: Int! @autoIncrement @sequence(kind: SERIAL) @unique(sql: "one", constraint: UNIQUE) }"#),
     ("`@account`", r#"@account(subject: "a") { a: String! @unique }"#),
     ("`methods` of accounts", r#"@account(login: "a", methods: [PASSWORD, PASSKEY]) { a: String! @unique }"#),
+    (
+        "`pendingSignUps`",
+        r#"@account(login: "a", verified: "b", pendingSignUps: true) { a: String! @unique b: DateTime }"#,
+    ),
     ("`@access`", r#"@access(to: READ, role: "a") { }"#),
     ("`@access`", r#"{ a: Int @access(to: READ, role: "a") }"#),
     ("`@access`", r#"@access(to: READ, role: "a") { a: String @default(value: "$jwt.sub") }"#),

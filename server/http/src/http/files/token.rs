@@ -2,10 +2,13 @@
 
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
+use crate::http::credential::{self, Credential};
+use crate::http::guard;
 use crate::http::response::{self, HttpError};
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use serde_json::json;
+use vivarium_schema::auth::FileCredential;
 use vivarium_schema::{Code, Database, Session, scalar};
 
 /// Issues a token for the caller's credential.
@@ -15,12 +18,13 @@ pub async fn issue(context: &RequestContext<'_>, caller: &Caller, request: &Requ
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }
     // Otherwise an admin would take its own rights for those of the user that it names.
-    if request.headers().contains_key(&crate::http::credential::VIEW_AS) {
+    if request.headers().contains_key(&credential::VIEW_AS) {
         return Err(HttpError::bad_request(
             "A file token cannot stand for another caller. Send Vivarium-As with the download.",
         ));
     }
-    let issued = context.service.database(caller)?.file_token(&caller.session).await?;
+    let text = credential::token_text(request);
+    let issued = context.service.database(caller)?.file_token_with_text(&caller.session, Some(&text)).await?;
     let mut expires_at = Vec::new();
     scalar::write_date_time(issued.expires_at.cast_signed(), &mut expires_at);
     let body = json!({ "token": issued.token.expose(), "expiresAt": String::from_utf8_lossy(&expires_at) });
@@ -39,6 +43,9 @@ pub async fn session(
     request: &Request,
 ) -> Result<Session, HttpError> {
     let Some(token) = parameter(request, "t") else { return Ok(context.anonymous()) };
-    let session = database.open_file_token(token).await?;
-    session.ok_or_else(|| context.reject_token("the file token is invalid, has expired, or its session has ended"))
+    match database.file_credential(token).await? {
+        Some(FileCredential::Session(session)) => Ok(session),
+        Some(FileCredential::Jwt(text)) => guard::session(context, database, Credential::Bearer(text.expose())).await,
+        None => Err(context.reject_token("the file token is invalid, has expired, or its session has ended")),
+    }
 }

@@ -1,0 +1,313 @@
+//! Signing up with a password.
+//!
+//! With `pendingSignUps`:
+//! 1. The sign-up is rehearsed, so that the form gets its errors. Then only the form is stored, and a token is mailed.
+//! 2. The token and the form's password create the user, and end all sign-ups of the address. If the schema refuses the
+//!    form by then, nothing changes.
+//!
+//! Without it, the sign-up creates the user at once, and marks it as [`Unproved`]. `proof.rs` says what becomes of it.
+//!
+//! Invariant: if the schema verifies logins, a taken address gets the answer that a free one gets.
+
+use super::Accounts;
+use super::accounts::refuse_blocked;
+use super::mail::invalid_verification;
+use super::proof::Proof;
+use crate::auth::account::Account;
+use crate::auth::pending_sign_ups::{PendingSignUps, SignUpForm};
+use crate::auth::unproved::{SignUpData, Unproved};
+use crate::auth::user::logins_unindexed;
+use crate::auth::{Mail, MailKind, Secret, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
+use crate::catalog::{ChangeKind, SignInMethod};
+use crate::database::account_record::{NewRecord, new_user};
+use crate::database::request::execution::Execution;
+use crate::database::sign_up_data;
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, GlobalId, TransactionError};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{DocumentId, Space};
+
+/// The longest mail address.
+const LOGIN_BYTES_MAX: usize = 254;
+
+impl<'f> Accounts<'f> {
+    /// Signs a user up with a password, under the schema's CREATE rules. `data_json` holds the record's other fields.
+    /// A `hash` that equals that of [`Accounts::password_of_sign_up`] shows that the same person signs up again.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
+    /// verifies logins; those of creating a record.
+    pub fn sign_up(
+        self,
+        login: &'f str,
+        hash: &'f Secret,
+        data_json: Option<&'f str>,
+    ) -> BoxFuture<'f, Result<SignedUp, TransactionError>> {
+        Box::pin(async move {
+            let form = &SignUpForm {
+                login: normalize_login(login),
+                password_hash: hash.expose().to_owned(),
+                data_json: data_json.map(str::to_owned),
+            };
+            if !(1..=LOGIN_BYTES_MAX).contains(&form.login.len()) || form.login.contains(char::is_control) {
+                let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
+                return Err(ApiError::new(Code::BadUserInput, message).into());
+            }
+            self.database
+                .transact(self.database.control_options(), |attempt| Box::pin(attempt.sign_up(login, form)))
+                .await
+        })
+    }
+
+    /// The password hash of a login, if its user is only an unproved sign-up.
+    ///
+    /// # Errors
+    /// As [`Accounts::password_of_login`].
+    pub fn password_of_sign_up(
+        self,
+        login: &'f str,
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.database.begin_read().await?;
+            attempt.require_method(SignInMethod::Password)?;
+            let holder = attempt.account_by_login(login).await?;
+            Ok(holder.filter(|holder| attempt.is_unproved(holder)).and_then(Account::stored_password))
+        })
+    }
+
+    /// Creates the user of a pending sign-up, after the server has verified its password.
+    pub(super) async fn prove_sign_up(
+        self,
+        token: Token,
+        matched: &StoredPassword,
+    ) -> Result<GlobalId, TransactionError> {
+        self.database
+            .transact(self.database.control_options(), |attempt| Box::pin(attempt.prove_sign_up(token, matched)))
+            .await
+    }
+}
+
+impl Attempt<'_> {
+    /// The form of the pending sign-up that a token was mailed for. It outlasts the removal of `pendingSignUps`.
+    pub(super) fn pending_form(&mut self, token: Token) -> Result<Option<SignUpForm>, TransactionError> {
+        Ok(PendingSignUps::form_of_token(&mut self.transaction, self.database.id(), token.digest, self.now)?)
+    }
+
+    /// Issues another token for the newest pending sign-up of a login, if there is one.
+    pub(super) fn mail_sign_up_again(&mut self, login: &str) -> Result<Option<Mail>, TransactionError> {
+        if !self.has_method(SignInMethod::Password) {
+            return Ok(None);
+        }
+        let runtime = self.database.node().runtime();
+        let (directory, transaction) = self.directory();
+        let Some(pending) = PendingSignUps::of(transaction, directory, &normalize_login(login))? else {
+            return Ok(None);
+        };
+        Ok(pending.mail_again(transaction, runtime)?)
+    }
+
+    /// Removes the pending sign-ups of a login that has been proved.
+    pub(super) fn end_pending_sign_ups(&mut self, login: &str) -> Result<(), TransactionError> {
+        if mutant("proof-leaves-other-sign-ups") {
+            return Ok(());
+        }
+        let (directory, transaction) = self.directory();
+        Ok(PendingSignUps::end(transaction, directory, login)?)
+    }
+
+    /// Whether a user is only an unproved sign-up, and has the password with this hash.
+    pub(super) fn has_signed_up_with(&self, holder: &Account, hash: &str) -> bool {
+        self.is_unproved(holder) && holder.state.password.as_deref() == Some(hash)
+    }
+
+    /// Whether a trigger watches this kind of change of users.
+    pub(super) fn has_user_trigger(&self, kind: ChangeKind) -> bool {
+        let users = self.catalog.account.map(|account| account.collection);
+        self.catalog.logic.triggers.iter().any(|it| Some(it.collection) == users && it.on.contains(&kind))
+    }
+
+    /// Creates a user, who is verified if its address is proved.
+    pub(super) async fn create_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
+        let document = self.database.node().runtime().document_id();
+        self.database.create_account(&mut self.transaction, document, record).await?;
+        let account = self.new_account(document).await?;
+        if record.is_proved {
+            self.database.mark_verified(&mut self.transaction, document).await?;
+            self.fire_triggers_as(document).await?;
+        }
+        Ok(account)
+    }
+
+    /// The empty account of a user that this transaction has created, who is also the caller of its triggers.
+    pub(super) async fn new_account(&mut self, document: DocumentId) -> Result<Account, TransactionError> {
+        let collection = self.catalog.account.expect("a user was created").collection;
+        let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
+        let account = self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?;
+        self.fire_triggers_as(document).await?;
+        Ok(account)
+    }
+
+    /// Makes a user the caller of this commit's triggers.
+    pub(super) async fn fire_triggers_as(&mut self, user: DocumentId) -> Result<(), TransactionError> {
+        if !self.catalog.logic.triggers.is_empty() {
+            let (database, principal) = (self.database, new_user(user));
+            let user = database.user_record(&self.catalog, &principal, &mut self.transaction).await?;
+            let caller = database.authorize_principal(self.schema.clone(), principal, user.as_ref());
+            self.execution = Some(Box::new(Execution::new(database, caller, database.default_deadline())));
+        }
+        Ok(())
+    }
+
+    /// `spelling` is the login as it was typed.
+    async fn sign_up(&mut self, spelling: &str, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
+        self.require_method(SignInMethod::Password)?;
+        let is_pending = self.has_pending_sign_ups();
+        let Some(mut holder) = self.account_by_login(spelling).await? else {
+            if is_pending && !mutant("pending-sign-up-creates-record") {
+                self.rehearse(form, &form.login).await?;
+                return self.add_pending(form).await;
+            }
+            let mut account = self.create_user(unproved_record(form)).await?;
+            self.mark_sign_up(&mut account, form);
+            return self.welcome(account);
+        };
+
+        if self.has_signed_up_with(&holder, &form.password_hash) && !holder.state.blocked {
+            let data_json = form.data_json.as_deref();
+            if sign_up_data::is_empty(data_json) || holder.has_sign_up_data(sign_up_data::digest(data_json)) {
+                return self.welcome(holder);
+            }
+            if !is_pending {
+                return Box::pin(self.correct_sign_up(holder, form)).await;
+            }
+        }
+
+        self.rehearse_over(form, &holder).await?;
+        if is_pending && self.is_unproved(&holder) && !holder.state.blocked {
+            return self.add_pending(form).await;
+        }
+        Ok(self.offer_reset(&mut holder)?)
+    }
+
+    fn has_pending_sign_ups(&self) -> bool {
+        self.catalog.account.is_some_and(|account| account.pending_sign_ups)
+    }
+
+    /// Fails if creating the user would fail even if the login were free, which may be taken in the spelling `stored`.
+    /// Writes nothing.
+    async fn rehearse(&mut self, form: &SignUpForm, stored: &str) -> Result<(), TransactionError> {
+        let record = NewRecord { is_proved: self.has_pending_sign_ups(), ..unproved_record(form) };
+        self.database
+            .transact(self.database.control_options().nested().dry_run(), |attempt| {
+                Box::pin(async move {
+                    for spelling in [record.login, stored] {
+                        let (directory, transaction) = attempt.directory();
+                        if let Some(entry) = directory.login_entry(spelling) {
+                            transaction.delete(Space::Index, entry);
+                        }
+                    }
+                    attempt.create_user(record).await.map(drop)
+                })
+            })
+            .await
+    }
+
+    /// As [`Attempt::rehearse`], for a login that `holder` has. A trigger may have stored that login as a unique value,
+    /// and its refusal would reveal the user. So a form that a made-up login at the same domain gets through also passes.
+    async fn rehearse_over(&mut self, form: &SignUpForm, holder: &Account) -> Result<(), TransactionError> {
+        let stored = holder.user.login(&self.catalog).unwrap_or(&form.login);
+        let refusal = match self.rehearse(form, stored).await {
+            Err(TransactionError::Failed(refusal)) if refusal.code != Code::Forbidden => refusal,
+            outcome => return outcome,
+        };
+        if self.has_user_trigger(ChangeKind::Created) {
+            let domain = form.login.rfind('@').map_or("", |at| &form.login[at..]);
+            let login = format!("{:016x}{domain}", self.database.node().runtime().random());
+            if self.rehearse(&SignUpForm { login, ..form.clone() }, stored).await.is_ok() {
+                return Ok(());
+            }
+        }
+        Err(TransactionError::Failed(refusal))
+    }
+
+    async fn add_pending(&mut self, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
+        let runtime = self.database.node().runtime();
+        let (directory, transaction) = self.directory();
+        let pending = PendingSignUps::of(transaction, directory, &form.login)?.ok_or_else(logins_unindexed)?;
+        Ok(SignedUp::Pending(pending.add(transaction, form.clone(), runtime).await?))
+    }
+
+    async fn prove_sign_up(&mut self, token: Token, matched: &StoredPassword) -> Result<GlobalId, TransactionError> {
+        self.require_method(SignInMethod::Password)?;
+        let form = self.pending_form(token)?.ok_or_else(invalid_verification)?;
+        if form.password_hash != matched.hash.expose() {
+            return Err(wrong_password().into());
+        }
+
+        let data_json = form.data_json.as_deref();
+        let mut account = match self.account_by_login(&form.login).await? {
+            None => self.create_user(NewRecord { login: &form.login, data_json, is_proved: true }).await?,
+            Some(holder) if self.is_unproved(&holder) => {
+                refuse_blocked(&holder)?;
+                self.prove_address(holder, Proof::Mailbox { data_json }).await?.account
+            }
+            Some(_) => {
+                let message = "This address has got an account meanwhile: sign in, or reset the password.";
+                return Err(ApiError::new(Code::UniqueViolation, message).into());
+            }
+        };
+        self.end_pending_sign_ups(&form.login)?;
+        account.set_password(&matched.hash);
+        account.save(&mut self.transaction);
+        Ok(account.user.id)
+    }
+
+    /// Gives the new user of a sign-up its password and its mark.
+    fn mark_sign_up(&self, account: &mut Account, form: &SignUpForm) {
+        let data_json = form.data_json.as_deref();
+        account.set_password(&Secret::new(form.password_hash.clone()));
+        account.state.unproved = Some(Unproved::SignUp(sign_up_data::given_fields(&self.catalog, data_json)));
+        account.state.sign_up_data = Some(SignUpData {
+            digest: sign_up_data::digest(data_json),
+            has_met_trigger: self.has_user_trigger(ChangeKind::Created),
+        });
+    }
+
+    /// Replaces the data of a sign-up that its sender has sent again. The mails that it has got stay valid, and still
+    /// count towards their limit.
+    async fn correct_sign_up(&mut self, mut holder: Account, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
+        let mails = holder.take_mails();
+        let contested = holder.state.contested;
+        let mut account = self.replace_user(holder, unproved_record(form)).await?;
+        self.mark_sign_up(&mut account, form);
+        account.adopt_mails(&mut self.transaction, mails);
+        account.state.contested = contested;
+        self.welcome(account)
+    }
+
+    /// Completes the sign-up of a user that has a record.
+    fn welcome(&mut self, mut account: Account) -> Result<SignedUp, TransactionError> {
+        if account.user.verified(&self.catalog).is_none() {
+            return self.start_session(account).map(SignedUp::SignedIn);
+        }
+        account.save(&mut self.transaction);
+        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Verify)))
+    }
+
+    /// Completes a sign-up with a taken login.
+    fn offer_reset(&mut self, account: &mut Account) -> Result<SignedUp, ApiError> {
+        if account.user.verified(&self.catalog).is_none() {
+            return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
+        }
+        account.state.contested = account.user.verified(&self.catalog) == Some(false);
+        // Saved even without a mail, so that the response waits for a commit, as it does for a new login.
+        account.save(&mut self.transaction);
+        // The owner must not confirm the earlier sign-up's password by following the wrong mail.
+        account.invalidate_mails(MailKind::Verify);
+        Ok(SignedUp::Pending(self.issue_mail(account, MailKind::Reset)))
+    }
+}
+
+fn unproved_record(form: &SignUpForm) -> NewRecord<'_> {
+    NewRecord { login: &form.login, data_json: form.data_json.as_deref(), is_proved: false }
+}
