@@ -64,7 +64,7 @@ export interface Auth {
    * With the option `offline`, a sign-out first deletes what is stored for the user. If a stored write waits or has
    * failed, that needs `discard`: without it the call throws `PRECONDITION_FAILED`, and the user stays signed in.
    */
-  signOut(options: { discard?: boolean | undefined }): Promise<void>;
+  signOut(options?: { discard?: boolean | undefined }): Promise<void>;
   /** Replaces the session's token, in all tabs. A session stays valid without this. */
   refresh(): Promise<SignedIn>;
   /** Has a code and a link mailed, for `signIn`. */

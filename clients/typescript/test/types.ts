@@ -55,3 +55,6 @@ export function useTypes() {
   // @ts-expect-error: a variable is missing
   send({});
 }
+
+/** A sign-out can be the handler of an event, whose members are none of its options. */
+export const signOutOnClick = (db: Client): ((event: MouseEvent) => void) => db.auth.signOut;
