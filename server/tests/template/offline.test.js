@@ -2,7 +2,7 @@
 // before it. With LONG_TESTS, the browser is killed 200 times, and the time to a stored result is measured.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -128,10 +128,26 @@ test('a sign-out asks about a waiting write, and leaves nothing for the next use
   assert.deepEqual(await committed(), ['After the refused one', 'Of Bob']);
 });
 
-test('a deploy reaches an open page, and the new version opens offline', async () => {
+test('a deploy reaches an open page once it is complete, and the new version opens offline', async () => {
   const path = join(site.app, 'src/Header.tsx');
   writeFileSync(path, readFileSync(path, 'utf8').replace('<h1>Tasks', '<h1>Chores'));
-  await site.run('npx vite build');
+  await site.run('npx vite build --outDir next');
+  const deploy = (/** @type {string} */ name) => renameSync(join(site.app, 'next', name), join(site.app, 'dist', name));
+  for (const name of ['index.html', 'service-worker.js']) deploy(name);
+  const state = await page.evaluate(async () => {
+    const registration = await navigator.serviceWorker.ready;
+    return new Promise(resolve => {
+      registration.addEventListener('updatefound', () => {
+        const worker = registration.installing;
+        worker?.addEventListener('statechange', () => resolve(worker.state));
+      });
+      registration.update();
+    });
+  });
+  assert.equal(state, 'redundant');
+
+  rmSync(join(site.app, 'dist/assets'), { recursive: true });
+  deploy('assets');
   await page.evaluate(() => dispatchEvent(new Event('online')));
   await page.getByText('A new version is ready.').waitFor();
   await screenshot(page, 'update');

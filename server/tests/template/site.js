@@ -94,7 +94,9 @@ export class Site {
   /** @type {import('node:http').RequestListener} */
   #serveFile = (incoming, outgoing) => {
     const { pathname } = new URL(incoming.url ?? '', this.url);
-    const path = join(this.app, 'dist', extname(pathname) ? pathname : 'index.html');
+    // Like many hosts, it sends the page in place of any missing file.
+    const isFile = extname(pathname) && existsSync(join(this.app, 'dist', pathname));
+    const path = join(this.app, 'dist', isFile ? pathname : 'index.html');
     if (!existsSync(path)) return void outgoing.writeHead(404).end();
     outgoing
       .writeHead(200, { 'content-type': TYPES[extname(path)], 'cache-control': 'no-store' })

@@ -25,9 +25,19 @@ const PAGE = urlOf('./');
 const CACHE = `${PAGE} ${BUILD.version}`;
 const FILES = BUILD.files.map(urlOf);
 
+/** While a deploy is being copied, a file may be missing, and many hosts then send the page in its place. */
+async function download(url: string) {
+  const response = await fetch(url, { cache: 'no-cache' });
+  const isPage = response.headers.get('content-type')?.startsWith('text/html');
+  if (!response.ok || (isPage && url !== PAGE && !url.endsWith('.html'))) throw new Error(`${url} is missing.`);
+  return { url, response: new Response(await response.blob(), response) };
+}
+
+/** If a file is missing, it keeps none, and the next check for a deploy tries again. */
 async function install() {
+  const downloads = await Promise.all([PAGE, ...FILES].map(download));
   const cache = await caches.open(CACHE);
-  await cache.addAll([new Request(PAGE, { cache: 'reload' }), ...FILES]);
+  for (const { url, response } of downloads) await cache.put(url, response);
   await worker.skipWaiting();
 }
 
