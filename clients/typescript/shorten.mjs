@@ -9,7 +9,7 @@ import { build } from 'esbuild';
 const INTERNAL = `
   account adopt advance ageMs apply ask askedMs avoid begin calls causes cell controller countWrites delayMs during end ended
   follow followsRedirects generation hasReturned hasWritten init isAsking isInFlight isInside isLive isRead
-  isRepeatable isStored isTransient joinStored markStored leave limit listeners mayBeAwaited mayResume mayRetry onEnd onLeave onSend onStall onUserChange
+  isRepeatable isStored isTransient joinStored markStored leave limit listeners mayBeAwaited mayResume mayRetry onDelay onEnd onLeave onSend onStall onUserChange
   options owners path pause pending places receivers reconnected release reset response restart results save
   sendTo setStatus snapshot sockets socketsBlockedUntil source spare start state stateOf staysUntil stop
   stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs writes`;

@@ -1,6 +1,6 @@
 // What the option `offline` loads: the outbox and the stored results of whoever is signed in.
-// Invariant: each user has an outbox and results of their own. A user's results are deleted when the session ends, and
-// the writes at a sign-out.
+// Invariant: each user has an outbox and results of their own. A user's results are deleted when the session ends, or
+// else when the next page opens, and the writes at a sign-out.
 
 import { localError } from './errors.js';
 import { IndexedDb } from './indexed-db.js';
@@ -13,7 +13,7 @@ import { listen } from './platform.js';
 import type { Session } from './session.js';
 import { type Show, StoredResults } from './stored-results.js';
 import { Tabs } from './tabs.js';
-import { UserStore } from './user-store.js';
+import { ownersOfCopies, UserStore } from './user-store.js';
 import type { Place } from './write-queue.js';
 
 export class Device {
@@ -25,6 +25,7 @@ export class Device {
   /** Writes are stored, and a sign-out deletes them, in the order of the calls. */
   private lastCall: Promise<unknown> = Promise.resolve();
   private hasAskedToPersist = false;
+  private unclaimUser: (() => void) | undefined;
 
   /** `barrier` holds up this tab's writes until the earlier ones are read. `firstUser` was signed in at `connect`. */
   constructor(stores: Stores, barrier: Place, firstUser: string | undefined) {
@@ -94,6 +95,22 @@ export class Device {
   private openOutbox(barrier: Place): void {
     this.outbox = new Outbox(this.context, this.storeOf(this.session.account.value?.user.id), barrier);
     this.storedResults = new StoredResults(this.outbox);
+    this.unclaimUser?.();
+    this.unclaimUser = this.context.tabs.claim(claimOf(this.outbox.store));
+    this.forgetOthers().catch(error => this.outbox.report('forgetting', error));
+  }
+
+  /** A session can end while no page is open, as one in `sessionStorage` does. There each tab may also have its own user. */
+  private async forgetOthers(): Promise<void> {
+    const prefix = this.storeOf(undefined).owner;
+    const owners = [...(await ownersOfCopies(this.database))].filter(owner => owner.startsWith(prefix));
+    const isOwn = (store: UserStore) => store.owner === this.outbox.store.owner;
+    const forgetUnclaimed = async (store: UserStore) => {
+      if (isOwn(store) || (await this.context.tabs.isClaimed(claimOf(store)))) return;
+      // That user may have signed in during the wait.
+      if (!isOwn(store)) this.forget(store);
+    };
+    await Promise.all(owners.map(owner => forgetUnclaimed(this.storeOf(owner.slice(prefix.length)))));
   }
 
   private storeOf(user: string | undefined): UserStore {
@@ -106,4 +123,9 @@ export class Device {
   private forget(store: UserStore): void {
     store.removeCopies().catch(error => this.outbox.report('forgetting', error));
   }
+}
+
+/** What a tab claims while the store's user is signed in there. The owner alone names the lock of the sender. */
+function claimOf({ owner }: UserStore): string {
+  return `user ${owner}`;
 }

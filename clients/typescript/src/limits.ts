@@ -45,6 +45,8 @@ export const ANSWER_MS_REUSED = 1_000;
 export const ANSWER_MS_MAX = 60_000;
 /** The attempts of a stored write that may fail while the server answers probes. They take over a minute. */
 export const STRIKES_MAX = 25;
+/** A tab that does not answer another within this time counts as frozen or closed. */
+export const TAB_ANSWER_MS_MAX = 3_000;
 /** How far a clock may go back by a correction, or between the nodes of a cluster. */
 export const CLOCK_STEP_MS_MAX = 60_000;
 

@@ -162,12 +162,15 @@ export class Outbox implements Queue {
   private async hold(key: string, place: Place): Promise<void> {
     const { stores, tabs } = this.context;
     const release = await tabs.lock(key, stores.session.timeoutMs);
+    // An earlier write, such as an upload, may take longer than the other tabs wait for a lock.
+    const unclaim = tabs.claim(key);
     const [turn, wake] = deferred();
     place.wake = wake;
     place.onLeave = wake;
     this.turns.set(key, turn);
     turn.then(() => {
       this.turns.delete(key);
+      unclaim();
       release();
     });
     stores.session.writes.advance();

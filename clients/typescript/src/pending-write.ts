@@ -38,13 +38,17 @@ export function pendingWrite(session: Session, { ordered }: { ordered: boolean }
       writes.advance();
     }
   };
-  const awaitTurn = (signal: AbortSignal | undefined) => {
-    const [turn, wake] = deferred();
+  const awaitTurn = async (signal: AbortSignal | undefined) => {
+    const [turn, end] = deferred<Error | undefined>();
+    const wake = () => end(undefined);
     const unwatch = account.watch(() => account.generation !== generation && wake());
-    if (place && account.generation === generation) place.wake = wake;
-    else wake();
+    if (place && account.generation === generation) {
+      place.wake = wake;
+      place.onDelay = error => session.mayRetry(0, ageMs(), windowMs) || end(error);
+    } else wake();
     writes.advance();
-    return untilAborted(turn, signal).finally(unwatch);
+    const error = await untilAborted(turn, signal).finally(unwatch);
+    if (error) throw error;
   };
   const calling = place && options.token ? ask() : undefined;
   // `begin` reports the failure.

@@ -83,10 +83,15 @@ export class Sender {
     }
   }
 
-  private rest(error: Error, failures: number): Promise<void> {
+  private async rest(error: Error, failures: number): Promise<void> {
     this.answer = undefined;
     const askedMs = askedDelayMs(undefined, error instanceof VivariumError ? error.errors : undefined);
-    return this.session.pause(this.session.delayMs(failures, askedMs), undefined, error);
+    await this.session.pause(this.session.delayMs(failures, askedMs), undefined, error);
+
+    // This follows the pause, during which the computer may have slept.
+    if (!this.queue.head()) return;
+    const delay = new NetworkError(`An earlier, stored write is still waiting: ${error.message}`, { cause: error });
+    for (const place of this.session.writes.places) place.onDelay?.(delay);
   }
 
   /** Returns the error if the write goes on waiting. */

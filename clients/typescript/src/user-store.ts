@@ -25,6 +25,15 @@ interface Copy {
   remove(): void;
 }
 
+/** Those who have a result or a committed write on this device, in any database. */
+export function ownersOfCopies(database: IndexedDb): Promise<Set<string>> {
+  return database.transact('read', async ({ rows, sizes }) => {
+    const keys = (await settled(sizes.getAllKeys())) as [owner: string, key: string][];
+    const all: Row[] = await settled(rows.getAll());
+    return new Set([...keys.map(([owner]) => owner), ...all.filter(row => row.commit).map(row => row.owner)]);
+  });
+}
+
 export class UserStore {
   constructor(
     private readonly database: IndexedDb,
@@ -75,12 +84,17 @@ export class UserStore {
   /** The earlier result is deleted also if this one does not fit. */
   async saveResult(key: string, result: StoredResult): Promise<void> {
     const size: Size = { key, bytes: bytesOf(key + result.text), storedAtMs: Date.now() };
-    const hasFitted = await this.database.transact('write', async tables => {
+    const saving = this.database.transact('write', async tables => {
       this.removeResults(tables, [this.owner, key]);
       if (!(await this.makeRoom(tables, await this.rowsIn(tables), size.bytes))) return false;
       tables.values.put(result, [this.owner, key]);
       tables.sizes.put(size, [this.owner, key]);
       return true;
+    });
+    const hasFitted = await saving.catch(async error => {
+      // The browser's quota has undone the deletion too.
+      await this.removeResult(key);
+      throw error;
     });
     if (!hasFitted) throw new StorageError(`A result of ${size.bytes} bytes does not fit into the store.`);
   }

@@ -23,6 +23,8 @@ export interface Place {
   /** Is called while it is the first. */
   wake?(): void;
   onLeave?(): void;
+  /** Is called while a stored write keeps failing. That write waits without a limit, which those behind it must not. */
+  onDelay?(error: Error): void;
   /** It stands for writes that are stored on the device, which the outbox counts. */
   isStored?: boolean;
   /** The calls of `token` that were running when the write was called, and those of them that may have called it. */

@@ -77,7 +77,11 @@ export async function contentOf(body: string | FormData, bytesMax: number): Prom
     if (bytes > bytesMax) throw new StorageError(`The write takes more than the ${bytesMax} bytes of the store.`);
     files.push({ at, name: file.name, blob: new Blob([await file.arrayBuffer()], { type: file.type }) });
   }
-  return { operation, files, bytes };
+
+  const content = { operation, files, bytes };
+  // A row that cannot be read would keep every later page from reading the others.
+  operationOf(content);
+  return content;
 }
 
 /** The operation of a row, with its files in their places. */
@@ -86,7 +90,8 @@ export function operationOf(row: Content): { variables?: Record<string, unknown>
   for (const { at, name, blob } of row.files) {
     const names = at.split('.');
     const last = names.pop() as string;
-    const parent = names.reduce((value, member) => value[member] as typeof value, operation);
+    const parent = names.reduce((value, member) => value?.[member] as typeof value, operation);
+    if (parent?.[last] !== null) throw new TypeError(`The file at ${at} is under a name with a dot.`);
     parent[last] = new File([blob], name, { type: blob.type });
   }
   return operation;

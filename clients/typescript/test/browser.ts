@@ -12,6 +12,8 @@ export const IN_TAB = `const location = { href: 'http://app.test/' };
 
 const never = () => new Promise<never>(() => {});
 
+type Message = { kind: string };
+
 interface LockRequest {
   tab: Tab;
   name: string;
@@ -57,6 +59,8 @@ export class Browser {
   readonly indexedDB = new IDBFactory();
   readonly locks = new Locks();
   readonly tabs = new Set<Tab>();
+  /** How often a tab has asked the others about a claim. */
+  questions = 0;
 
   /** `client` must have the prelude `IN_TAB`. */
   constructor(private readonly client: ClientPackage) {}
@@ -86,7 +90,7 @@ export class Tab {
   readonly db: Client;
   private readonly life = new AbortController();
   private readonly transactions = new Set<IDBTransaction>();
-  private readonly channel: { onmessage?: () => void; postMessage(): void };
+  private readonly channel: { onmessage?: (event: { data: Message }) => void; postMessage(data: Message): void };
 
   constructor(
     private readonly browser: Browser,
@@ -95,8 +99,11 @@ export class Tab {
   ) {
     const { storage, locks, tabs } = browser;
     tabs.add(this);
-    const postMessage = () => {
-      for (const other of tabs) if (other !== this && this.isOpen) setImmediate(() => other.channel.onmessage?.());
+    const postMessage = (data: Message) => {
+      if (data.kind === 'question') browser.questions++;
+      for (const other of tabs) {
+        if (other !== this && this.isOpen) setImmediate(() => other.channel.onmessage?.({ data }));
+      }
     };
     const channel = { postMessage };
     this.channel = channel;

@@ -1,11 +1,25 @@
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import type { Client, Document, LiveState, Options, OutboxState } from '@vivarium-db/client';
+import { IDBObjectStore } from 'fake-indexeddb';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { Browser, IN_TAB } from './browser.js';
 import { startServer } from './notes.js';
 import { NO_BACKOFF, patchedPackage } from './patched.js';
-import { dispatch, Network, newUser, Paged, type Post, Posts, record, Send, startChat, texts } from './posts.js';
+import {
+  dispatch,
+  Me,
+  Network,
+  newUser,
+  Paged,
+  type Post,
+  Posts,
+  record,
+  Send,
+  SharedStorage,
+  startChat,
+  texts,
+} from './posts.js';
 
 const chat = await startChat();
 const url = chat.server.origin;
@@ -144,6 +158,41 @@ test('stored writes and others commit in the order of their calls, also if anoth
   assert.deepEqual(await chat.stored(room), ['1', '2', '3', '4']);
 });
 
+test('another tab keeps that order behind a write that takes long', async t => {
+  const { browser, open } = start(t);
+  const room = 'slow';
+  let finish: (() => void) | undefined;
+  const slow: typeof fetch = async (url, init) => {
+    if (String(init?.body).includes('upload')) await new Promise<void>(resolve => (finish = resolve));
+    return fetch(url, init);
+  };
+  const { db, send } = await open({ fetch: slow });
+  const upload = db.request(Send, { room, text: 'upload' });
+  const write = await send({ room, text: 'caption' });
+
+  // Each question follows the end of the other tab's patience.
+  await open({ timeoutMs: 500 });
+  await until('a second question', async () => browser.questions > 1 || (await chat.stored(room)).length > 0);
+  finish?.();
+  await Promise.all([upload, write.result()]);
+  assert.deepEqual(await chat.stored(room), ['upload', 'caption']);
+});
+
+test('a write that is not stored keeps its time limit behind a stored one', async t => {
+  const { network, load } = start(t, { retryWindowMs: 50 });
+  const room = 'overdue';
+  network.isOnline = false;
+  const { db, send } = await load();
+  const stored = await send({ room, text: 'stored' });
+  const payment = db.request(Send, { room, text: 'payment' }).catch(error => error.name);
+  const { failures } = network;
+  await until('over 50 ms offline', () => network.failures > failures + 100);
+  network.isOnline = true;
+  assert.equal(await payment, 'NetworkError');
+  await stored.result();
+  assert.deepEqual(await chat.stored(room), ['stored']);
+});
+
 test('a frozen tab does not hold up the others for ever', async t => {
   const { open } = start(t);
   let thaw: (() => void) | undefined;
@@ -238,6 +287,31 @@ test("a session that ends deletes the results, and keeps the writes for its user
   await until('her write', async () => (await chat.stored('ended')).join() === 'of Bob,of Ada');
 });
 
+test('a session that has vanished leaves only its waiting writes, and the user of another tab keeps all', async t => {
+  const { browser, network, open, storesResult } = start(t);
+  const [ada, bob] = [newUser(), newUser()];
+  const signUp = async (user: typeof ada) => {
+    const tab = await browser.open({ url, fetch: network.fetch, session: new SharedStorage() });
+    await tab.db.auth.signUp(user);
+    await tab.db.live(Me).first();
+    await storesResult(user.email);
+    await (await sender(tab.db)({ room: 'vanished', text: user.email })).result();
+    return tab;
+  };
+  const adas = await signUp(ada);
+  await signUp(bob);
+  network.isOnline = false;
+  await sender(adas.db)({ room: 'vanished', text: 'waiting' });
+  adas.kill();
+
+  await open();
+  const textOf = async (table: 'writes' | 'results') =>
+    (await browser.table(table)).map(row => row.text ?? row.operation).join();
+  await until('no result of Ada', async () => !(await textOf('results')).includes(ada.email));
+  assert.ok((await textOf('results')).includes(bob.email));
+  assert.deepEqual((await textOf('writes')).match(/user\d+@example.com|waiting/g), [bob.email, 'waiting']);
+});
+
 test('a sign-out needs `discard` for the write of any tab, and then leaves nothing', async t => {
   const { browser, network, open, storesResult } = start(t);
   const { db } = await open({ fetch });
@@ -266,6 +340,20 @@ test('a result that the server now refuses is deleted', async t => {
   const { db } = await load({ fetch: async () => Response.json({ errors }, { status: 403 }) });
   await record(t, db.live(Posts, { room: 'revoked' })).reaches(state => state.error && !state.data);
   await until('no result', async () => (await browser.table('results')).length === 0);
+});
+
+test("a result beyond the browser's quota still deletes the earlier one", async t => {
+  const { browser, load, storesResult } = start(t);
+  const { db } = await load();
+  await db.request(Send, { room: 'quota', text: 'earlier' });
+  record(t, db.live(Posts, { room: 'quota' }));
+  await storesResult('earlier');
+  t.mock.method(IDBObjectStore.prototype, 'put', () => {
+    throw new DOMException('The quota is used up.', 'QuotaExceededError');
+  });
+  await db.request(Send, { room: 'quota', text: 'later' });
+  await reaches(db, state => state.error);
+  assert.deepEqual(await browser.table('results'), []);
 });
 
 test('in a full store results give way, and then a write is refused and never sent', async t => {
@@ -312,6 +400,13 @@ test('a file is stored with its write, within the bound', async t => {
   assert.deepEqual(await later.db.request('{ docs { nodes { file { name size } } } }'), {
     docs: { nodes: [{ file: { name: 'näme.txt', size: 8 } }] },
   });
+});
+
+test('a write that could not be read again is not stored', async t => {
+  const { browser, load } = start(t);
+  const write = (await load()).db.write('dotted', 'mutation { nothing }');
+  await assert.rejects(write({ files: { 'a.txt': new Blob(['a']) } }), TypeError);
+  assert.deepEqual(await browser.table('writes'), []);
 });
 
 test('a row has the members that the pages of earlier deploys have written', async t => {
