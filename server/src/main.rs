@@ -1,5 +1,6 @@
 //! The `vivarium` binary: reads the command line, runs one command, exits with that command's code.
 
+mod allocation_probe;
 mod allocator;
 mod app_sources;
 mod atomic_file;
@@ -31,6 +32,7 @@ mod terminal;
 
 fn main() -> std::process::ExitCode {
     build_kind::disable_planted_bugs();
+    allocation_probe::start();
     let code = cli::run();
     folder_owner::hand_over_opened();
     code

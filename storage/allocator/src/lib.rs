@@ -3,6 +3,8 @@
 //! A task swaps its own count in while it is polled, so the count follows one operation from thread to thread.
 //! This code is a crate of its own so that debug builds can optimise it: every allocation runs it.
 
+pub mod process;
+
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
@@ -36,6 +38,7 @@ pub fn count() -> Count {
 
 #[inline]
 fn add(bytes: isize) {
+    process::add(bytes);
     let count = COUNT.get();
     // Between operations, a thread's count is arbitrary and may wrap.
     let bytes = count.bytes.wrapping_add(bytes);
@@ -44,6 +47,7 @@ fn add(bytes: isize) {
 
 #[inline]
 fn subtract(bytes: isize) {
+    process::add(bytes.wrapping_neg());
     let count = COUNT.get();
     COUNT.set(Count { bytes: count.bytes.wrapping_sub(bytes), ..count });
 }

@@ -25,6 +25,7 @@ impl Allocations {
         if cfg!(madsim) {
             return;
         }
+        vivarium_allocator::process::note_look();
         let own = |bytes: isize| usize::try_from(bytes).unwrap_or(0).saturating_sub(self.cache_growth_bytes);
         let Count { bytes, peak_bytes } = count();
         self.bytes = own(bytes);
@@ -50,6 +51,17 @@ impl Allocations {
 /// The most that the current operation has had allocated since its last [`Allocations::update`], caches included.
 pub(super) fn allocated_peak_bytes() -> usize {
     usize::try_from(count().peak_bytes).unwrap_or(0)
+}
+
+/// Runs `work`, and also returns the memory that it has allocated and not freed: that of its result, as a rule.
+///
+/// Where the allocator does not count, as in a simulation, that is what `work` has announced with [`super::keep`].
+pub fn weigh<T>(work: impl FnOnce() -> T) -> (T, usize) {
+    let allocated_before = count().bytes;
+    let kept_before = super::kept();
+    let result = work();
+    let allocated_bytes = usize::try_from(count().bytes.wrapping_sub(allocated_before)).unwrap_or(0);
+    (result, if allocated_bytes > 0 && !cfg!(madsim) { allocated_bytes } else { super::kept() - kept_before })
 }
 
 /// Runs `operation` under a count of its own, on whichever thread polls it. Calls `at_end` under that count too.

@@ -10,6 +10,7 @@ mod claim;
 mod process;
 mod transaction_claim;
 
+pub use allocations::weigh;
 pub use body_claim::{BodyClaim, BodyOwner, Sender};
 #[expect(deprecated, reason = "programs of earlier releases still compile")]
 pub use claim::exceeds_limit;
