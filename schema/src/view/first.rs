@@ -1,7 +1,7 @@
 //! Chooses the first record of a route in an order, for many starts at once.
 
 use super::fold::Folded;
-use super::follow::{Ends, Starts, batches, pairs};
+use super::follow::{Batch, Ends, Starts, pairs};
 use super::gate::Evaluation;
 use super::memo::{Remembered, Subject};
 use super::{Record, View};
@@ -89,8 +89,9 @@ impl View<'_> {
         let mut best = vec![Vec::<u8>::new(); starts.ids.len()];
         let mut held = 0;
         let pairs = pairs(ends.lists);
-        for pairs in batches(&pairs, unwritten) {
-            let records = self.records_of_batch(ranking.target, pairs, unwritten).await?;
+        let mut rest = pairs.as_slice();
+        while !rest.is_empty() {
+            let Batch { pairs, records } = self.take_batch(ranking.target, &mut rest, unwritten).await?;
             let positions = self.positions(ranking.keys, &records).await?;
             let offer = |pair: usize| {
                 let (id, start) = pairs[pair];

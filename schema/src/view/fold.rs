@@ -3,7 +3,7 @@
 //! For a large part of a collection's parents, one pass over the children's columns replaces the index.
 //! Parents that a step leads to the same record share the summary of what lies beyond it.
 
-use super::follow::{Lists, Starts, batches, pairs, pairs_in_order};
+use super::follow::{Batch, Lists, Starts, pairs, pairs_in_order};
 use super::gate::{BATCH, Evaluation};
 use super::held::ID_STEPS;
 use super::memo::{Remembered, Subject};
@@ -198,8 +198,9 @@ impl<'a> View<'a> {
             }
             let mut pairs = if is_ordered { pairs_in_order(ends.lists) } else { pairs(ends.lists) };
             pairs.iter_mut().for_each(|(_, parent)| *parent += from);
-            for pairs in batches(&pairs, unwritten) {
-                let mut records = self.records_of_batch(route.target, pairs, unwritten).await?;
+            let mut rest = pairs.as_slice();
+            while !rest.is_empty() {
+                let Batch { pairs, mut records } = self.take_batch(route.target, &mut rest, unwritten).await?;
                 if let Some(filter) = filter {
                     let verdicts = self.verdicts(filter, &records).await?;
                     folding.retain_matching(&mut records, &verdicts, pairs);

@@ -35,6 +35,12 @@ pub(super) struct Ends {
     pub(super) has_unwritten: bool,
 }
 
+/// Some [`pairs`], and the visible records that were read for them, ascending.
+pub(super) struct Batch<'p> {
+    pub(super) pairs: &'p [(DocumentId, usize)],
+    pub(super) records: Vec<Record>,
+}
+
 /// A leg that has led each start to at most one record.
 pub(super) struct StepToOne {
     ends: Ends,
@@ -227,17 +233,36 @@ impl View<'_> {
         Ok(Some(StepToOne { frontier: ascending(ends.lists.concat()), ends }))
     }
 
-    /// The visible records of one of the [`batches`], ascending.
-    pub(super) async fn records_of_batch(
+    /// Reads the records of the next batch of [`pairs`], and removes that batch from `rest`. Long documents end a batch
+    /// early, and the unwritten record has a batch of its own.
+    pub(super) async fn take_batch<'p>(
         &mut self,
         collection: CollectionId,
-        pairs: &[(DocumentId, usize)],
+        rest: &mut &'p [(DocumentId, usize)],
         unwritten: Option<&Record>,
-    ) -> Result<Vec<Record>, TransactionError> {
-        let ids = ascending(pairs.iter().map(|(id, _)| *id).collect());
-        match unwritten {
-            Some(record) if ids == [record.id] => Ok(vec![record.clone()]),
-            _ => self.visible(collection, &ids).await,
+    ) -> Result<Batch<'p>, TransactionError> {
+        let all = *rest;
+        let mut pairs = &all[..all.len().min(BATCH)];
+        if let Some(record) = unwritten
+            && let Some(at) = pairs.iter().position(|(id, _)| *id == record.id)
+        {
+            if at == 0 {
+                *rest = &all[1..];
+                return Ok(Batch { pairs: &all[..1], records: vec![record.clone()] });
+            }
+            pairs = &pairs[..at];
+        }
+
+        loop {
+            let ids = ascending(pairs.iter().map(|(id, _)| *id).collect());
+            let (records, count) = self.first_visible(collection, &ids).await?;
+            let covered = pairs.iter().take_while(|(id, _)| *id <= ids[count - 1]).count();
+            if covered >= count {
+                *rest = &all[covered..];
+                return Ok(Batch { pairs: &all[..covered], records });
+            }
+            // The pairs do not ascend, so the records that fit are not those of the first pairs.
+            pairs = &pairs[..count];
         }
     }
 
@@ -309,9 +334,15 @@ impl View<'_> {
     async fn referenced(&mut self, hop: &Hop, path: &[FieldId], starts: Starts<'_>) -> Result<Lists, TransactionError> {
         let of = |record: &Record| referenced_ids(record.document(), path);
         let mut lists: Lists = if starts.records.is_empty() {
-            // The starts have been admitted, and no rule masks a reference.
-            let records = self.including_hidden().records(hop.from, starts.ids).await?;
-            records.iter().map(|record| record.as_ref().map(of).unwrap_or_default()).collect()
+            let mut lists = vec![Vec::new(); starts.ids.len()];
+            let mut rest = starts.ids;
+            while !rest.is_empty() {
+                // The starts have been admitted, and no rule masks a reference.
+                for record in self.including_hidden().take_visible(hop.from, &mut rest).await? {
+                    lists[starts.ids.partition_point(|id| *id < record.id)] = of(&record);
+                }
+            }
+            lists
         } else {
             starts.records.iter().map(|record| of(record)).collect()
         };
@@ -336,14 +367,4 @@ pub(super) fn pairs_in_order(lists: Lists) -> Vec<(DocumentId, usize)> {
         pairs.extend(ids.into_iter().map(|id| (id, at)));
     }
     pairs
-}
-
-/// Divides [`pairs`] into the batches whose records are read at once. The unwritten record has a batch of its own.
-pub(super) fn batches<'p>(
-    pairs: &'p [(DocumentId, usize)],
-    unwritten: Option<&Record>,
-) -> Vec<&'p [(DocumentId, usize)]> {
-    let Some(record) = unwritten else { return pairs.chunks(BATCH).collect() };
-    let runs = pairs.chunk_by(|one, next| one.0 != record.id && next.0 != record.id);
-    runs.flat_map(|run| run.chunks(BATCH)).collect()
 }

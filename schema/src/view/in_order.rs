@@ -4,7 +4,7 @@
 
 use super::View;
 use super::filter_match::ascending;
-use super::follow::{Ends, Starts, batches};
+use super::follow::{Ends, Starts};
 use super::gate::Evaluation;
 use crate::TransactionError;
 use crate::filter::{Leg, Reach, Route, SortKey};
@@ -120,8 +120,9 @@ impl View<'_> {
         // Each record, ascending, and whether its place depends on a value that cannot be computed.
         let mut all: Vec<(Placed, bool)> = Vec::with_capacity(distinct.len());
         let mut held = 0;
-        for batch in batches(&distinct, unwritten) {
-            let records = self.records_of_batch(among.target, batch, unwritten).await?;
+        let mut rest = distinct.as_slice();
+        while !rest.is_empty() {
+            let records = self.take_batch(among.target, &mut rest, unwritten).await?.records;
             let positions = self.positions(keys, &records).await?;
             let bytes = positions.iter().map(|position| 2 * size_of::<Placed>() + position.bytes.len()).sum();
             self.hold_bytes(&mut held, bytes).await?;

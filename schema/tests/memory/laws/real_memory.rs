@@ -22,6 +22,8 @@ const ROUNDS_PER_SCHEMA: usize = 2;
 /// A few drawn operations copy the long values for minutes, because the small limit leaves no room to remember them.
 /// Their batches repeat, so their peak is known long before their end.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// At most one of so many operations may end by its deadline, because the law has not seen the rest of its work.
+const LATE_PARTS: usize = 8;
 const SCAN_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
@@ -176,6 +178,7 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
         let mut visitor = Visitor { admin: &admin, database, session, round: 0 };
         let mut answered = 0;
         let mut refused = 0;
+        let mut late = Vec::new();
         let mut violations = Vec::new();
         for seed in seeds {
             let mut rng = Rng::new(seed);
@@ -196,7 +199,9 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
                     match response["errors"][0]["message"].as_str() {
                         None => answered += 1,
                         Some(message) if message.contains("_bytes_max") => refused += 1,
-                        Some(_) if response["errors"][0]["extensions"]["code"] == "DEADLINE_EXCEEDED" => {}
+                        Some(_) if response["errors"][0]["extensions"]["code"] == "DEADLINE_EXCEEDED" => {
+                            late.push(context.clone())
+                        }
                         // A visitor is not told why a function has failed.
                         Some(_) if matches!(way, Way::Function) => refused += 1,
                         Some(_) => violations.push(format!("unexpected error, {context}")),
@@ -210,6 +215,9 @@ fn an_operation_holds_at_most_a_few_times_its_limit() {
         }
         assert!(violations.is_empty(), "{}", violations.join("\n\n"));
         assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
+        let count = answered + refused + late.len();
+        println!("{answered} answered, {refused} refused, {} late", late.len());
+        assert!(late.len() * LATE_PARTS <= count, "of {count}, these have met their deadline:\n{}", late.join("\n\n"));
     });
 }
 
