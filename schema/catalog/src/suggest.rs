@@ -4,6 +4,8 @@ use vivarium_storage::meter;
 
 /// The minimum similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
 const SIMILARITY_MIN: f64 = 0.8;
+/// A longer name gets no suggestion and is none: a comparison takes the product of both lengths, and cannot be interrupted.
+const NAME_BYTES_MAX: usize = 1 << 10;
 
 /// Terms of other APIs, with our equivalents.
 const SYNONYMS: [(&str, &str); 16] = [
@@ -32,11 +34,15 @@ pub fn did_you_mean<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -
 
 /// The name that resembles `given` most, if one does.
 pub fn nearest<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+    if given.len() > NAME_BYTES_MAX {
+        return None;
+    }
     let given = given.to_lowercase();
+    let known = known.into_iter().filter(|name| name.len() <= NAME_BYTES_MAX);
     let alike = |name: &'k str| (similarity(&given, name), name);
     // Ties go to the name declared first.
     let nearer = |best: (f64, &'k str), next: (f64, &'k str)| if next.0 > best.0 { next } else { best };
-    known.into_iter().map(alike).reduce(nearer).filter(|(alike, _)| *alike >= SIMILARITY_MIN).map(|(_, name)| name)
+    known.map(alike).reduce(nearer).filter(|(alike, _)| *alike >= SIMILARITY_MIN).map(|(_, name)| name)
 }
 
 fn similarity(given: &str, name: &str) -> f64 {
@@ -83,5 +89,7 @@ mod tests {
         }
         assert_eq!(did_you_mean("contains", ["containedIn", "has"]), " Did you mean has?");
         assert_eq!(did_you_mean("name", []), "");
+        let long = "a".repeat(500_000);
+        assert_eq!(did_you_mean(&long, [&long[1..]]), "");
     }
 }

@@ -4,6 +4,7 @@
 
 use super::Request;
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// Far more than an app has. With that many, all are forgotten.
@@ -11,8 +12,8 @@ const LOGGED_MAX: usize = 1_000;
 /// Enough of a document to recognise it.
 const EXCERPT_CHARS_MAX: usize = 60;
 
-/// The operations and warnings that were logged. A live query would repeat its own with each result.
-static LOGGED: OnceLock<Mutex<BTreeSet<(String, String)>>> = OnceLock::new();
+/// The hashes of the operations and warnings that were logged. A live query would repeat its own with each result.
+static LOGGED: OnceLock<Mutex<BTreeSet<u64>>> = OnceLock::new();
 
 /// From now on, this process logs each warning of a response, once for each operation.
 pub fn log_response_warnings() {
@@ -30,7 +31,7 @@ pub(super) fn log(request: &Request, warnings: &[String]) {
         logged.clear();
     }
     for warning in warnings {
-        if logged.insert((operation.to_owned(), warning.clone())) {
+        if logged.insert(BuildHasherDefault::<DefaultHasher>::default().hash_one((operation, warning))) {
             tracing::warn!(target: "vivarium::response", operation, "{warning}");
         }
     }

@@ -22,6 +22,8 @@ const DATABASES_MAX: usize = 1_024;
 const TEXTS_MAX: usize = 4_096;
 /// Longer documents are truncated.
 const DOCUMENT_BYTES_MAX: usize = 8 * 1024;
+/// Longer names of operations are truncated.
+const NAME_BYTES_MAX: usize = 256;
 
 /// The operations that this node has executed since it started.
 #[derive(Default)]
@@ -153,7 +155,7 @@ impl OperationStats {
         OperationStats {
             document,
             cut,
-            name: call.name.map(str::to_owned),
+            name: call.name.map(|name| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()),
             mutation: call.mutation,
             calls: 0,
             failures: 0,
