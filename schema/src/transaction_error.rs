@@ -41,8 +41,9 @@ impl From<Exceeded> for TransactionError {
                 ApiError::new(Code::Unavailable, message).into()
             }
             Exceeded::Memory => {
-                let message = "The arguments of the operation need more memory than limits.memory_bytes_max allows. \
-                               Each use of a variable or a fragment counts: use them less often, or send less at once.";
+                let message = "The fields and arguments of the operation need more memory than limits.memory_bytes_max \
+                               allows. Each use of a variable or a fragment counts: use them less often, or send less \
+                               at once.";
                 ApiError::new(Code::QueryTooComplex, message).into()
             }
         }

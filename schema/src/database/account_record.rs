@@ -278,7 +278,7 @@ impl Database {
             users.create_type(),
             users.create_field()
         );
-        let (prepared, _) = caller.api.prepare(&self.inner.limits, &query, None).map_err(chained)?;
+        let (prepared, _) = caller.api.prepare(self, &self.inner.limits, &query, None).map_err(chained)?;
         let variables = json!({ "data": data }).to_string();
         // The client has sent no variable.
         let reworded = |failure: ApiError| {

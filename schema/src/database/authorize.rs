@@ -8,7 +8,6 @@ use crate::access::{Arguments, Principal, Roles, USER, all_roles};
 use crate::auth::Identity;
 use crate::commit::OpenTransaction;
 use crate::migrate::Upgrades;
-use crate::plan::Limits;
 use crate::plan::variables::UserIdText;
 use crate::query::Signature;
 use crate::view::{Policy, Record, Sharing, View};
@@ -234,7 +233,7 @@ impl Database {
             let rights = postcard::to_stdvec(&(name, &roles, &arguments)).expect("plain inputs can be serialized");
             hash([rights.as_slice()].into_iter())
         };
-        let api = schema.role_api(&roles, &self.inner.limits);
+        let api = schema.role_api(&roles);
         let fingerprint = fingerprint_with(&principal.name);
         let policy_fingerprint = fingerprint_with("");
         let mut policy = Policy::new(catalog.clone(), roles.clone(), arguments);
@@ -357,10 +356,10 @@ impl Authorization {
     }
 
     /// Makes the operation read as of `version`, with the API of the schema that was chosen for it.
-    pub(super) fn move_to(&mut self, version: Version, limits: &Limits) {
+    pub(super) fn move_to(&mut self, version: Version) {
         self.as_of = Some(version);
         self.api = match &self.restriction {
-            Some(restriction) => self.schema.role_api(&restriction.roles, limits),
+            Some(restriction) => self.schema.role_api(&restriction.roles),
             None => self.schema.admin_api.clone(),
         };
     }

@@ -1,9 +1,11 @@
 //! One generated API, compiled, and the documents that were prepared against it.
 
+use super::Database;
+use super::plan_cache::{DocumentKeyRef, PlanCache};
+use super::request::prepared_operation::metered;
 #[cfg(not(madsim))]
 use crate::api::compile;
 use crate::api::federation;
-use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
 use crate::{ApiError, Catalog, api};
@@ -11,11 +13,8 @@ use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Name, Schema};
-use quick_cache::{Equivalent, Weighter};
 use std::sync::{Arc, OnceLock};
-
-/// Bytes of a document that count as one prepared plan.
-const DOCUMENT_BYTES: usize = 4 << 10;
+use vivarium_storage::meter::{self, Meter};
 
 /// The API of admins, or of one set of roles.
 pub(crate) struct CompiledApi {
@@ -25,7 +24,8 @@ pub(crate) struct CompiledApi {
     generated: OnceLock<Generated>,
     /// The schema with the federation fields; compiled on a gateway's first request.
     subgraph: OnceLock<Valid<Schema>>,
-    prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
+    /// Made for the first document.
+    plans: OnceLock<Arc<PlanCache>>,
 }
 
 /// The GraphQL schema of a catalog.
@@ -35,42 +35,9 @@ pub(super) struct Generated {
     pub(super) implementers: HashMap<Name, Implementers>,
 }
 
-#[derive(PartialEq, Eq, Hash)]
-struct DocumentKey {
-    query: Box<str>,
-    operation: Option<Box<str>>,
-}
-
-/// A [`DocumentKey`] that is borrowed from a request.
-#[derive(Hash)]
-struct DocumentKeyRef<'a> {
-    query: &'a str,
-    operation: Option<&'a str>,
-}
-
-impl Equivalent<DocumentKey> for DocumentKeyRef<'_> {
-    fn equivalent(&self, key: &DocumentKey) -> bool {
-        *self.query == *key.query && self.operation == key.operation.as_deref()
-    }
-}
-
-#[derive(Clone)]
-struct PlanWeighter;
-
-impl Weighter<DocumentKey, Arc<PreparedDocument>> for PlanWeighter {
-    fn weight(&self, key: &DocumentKey, _: &Arc<PreparedDocument>) -> u64 {
-        1 + (key.query.len() / DOCUMENT_BYTES) as u64
-    }
-}
-
 impl CompiledApi {
-    pub(super) fn new(catalog: Arc<Catalog>, limits: &Limits) -> CompiledApi {
-        CompiledApi {
-            catalog,
-            generated: OnceLock::new(),
-            subgraph: OnceLock::new(),
-            prepared: bounded_cache(limits.plans_max, PlanWeighter),
-        }
+    pub(super) fn new(catalog: Arc<Catalog>) -> CompiledApi {
+        CompiledApi { catalog, generated: OnceLock::new(), subgraph: OnceLock::new(), plans: OnceLock::new() }
     }
 
     pub(super) fn generated(&self) -> &Generated {
@@ -82,32 +49,38 @@ impl CompiledApi {
     }
 
     pub(super) fn plan_count(&self) -> usize {
-        self.prepared.len()
+        self.plans.get().map_or(0, |plans| plans.count())
     }
 
     /// The parsed and validated document, and whether it came from the cache.
     ///
     /// # Errors
-    /// Those of [`PreparedDocument::new`]; they are not cached.
+    /// Those of [`PreparedDocument::new`] and of the meter; they are not cached.
     pub(super) fn prepare(
         &self,
+        database: &Database,
         limits: &Limits,
         query: &str,
         operation: Option<&str>,
     ) -> Result<(Arc<PreparedDocument>, bool), Vec<ApiError>> {
-        if let Some(prepared) = self.prepared.get(&DocumentKeyRef { query, operation }) {
+        let memory = &database.inner.shared.plans;
+        let plans = self.plans.get_or_init(|| memory.new_cache(limits));
+        let key = DocumentKeyRef { query, operation };
+        if let Some(prepared) = plans.get(key) {
             return Ok((prepared, true));
         }
+
         let schema = if federation::may_be_selected(query) {
             self.subgraph
                 .get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.generated().sdl)))
         } else {
             &self.generated().schema
         };
-        let prepared = Arc::new(PreparedDocument::new(schema, limits, query, operation)?);
-        let key = DocumentKey { query: query.into(), operation: operation.map(Into::into) };
-        self.prepared.insert(key, prepared.clone());
-        Ok((prepared, false))
+        let (prepared, bytes) = metered(&mut Meter::default(), || {
+            let (prepared, bytes) = meter::weigh(|| PreparedDocument::new(schema, limits, query, operation));
+            Ok((prepared?, bytes))
+        })?;
+        Ok((plans.offer(memory, key, prepared, bytes), false))
     }
 }
 

@@ -43,7 +43,7 @@ impl CompiledSchema {
         CompiledSchema {
             version,
             is_locked: blind_keys::is_locked(&catalog),
-            admin_api: Arc::new(CompiledApi::new(catalog.clone(), limits)),
+            admin_api: Arc::new(CompiledApi::new(catalog.clone())),
             catalog,
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),
             callers: CallerCache::new(limits),
@@ -59,9 +59,9 @@ impl CompiledSchema {
     }
 
     /// The API of a set of roles, generated on first use.
-    pub(super) fn role_api(&self, roles: &Roles, limits: &Limits) -> Arc<CompiledApi> {
+    pub(super) fn role_api(&self, roles: &Roles) -> Arc<CompiledApi> {
         self.role_apis.get(roles).unwrap_or_else(|| {
-            let api = Arc::new(CompiledApi::new(Arc::new(role_catalog(&self.catalog, roles)), limits));
+            let api = Arc::new(CompiledApi::new(Arc::new(role_catalog(&self.catalog, roles))));
             self.role_apis.insert(roles.clone(), api.clone());
             api
         })

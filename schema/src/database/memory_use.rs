@@ -48,6 +48,11 @@ impl Database {
         }
     }
 
+    /// The memory of the cached documents and plans of all databases of the node.
+    pub fn plan_bytes(&self) -> usize {
+        self.inner.shared.plans.bytes()
+    }
+
     /// The memory of the compiled rules of this database's recent callers.
     pub fn policy_bytes(&self) -> usize {
         self.inner.compiled_schema.load().callers.bytes()

@@ -25,6 +25,7 @@ mod loggable;
 mod memory_use;
 mod outage;
 mod past;
+mod plan_cache;
 mod quota;
 pub(crate) mod registry;
 mod renamed;
@@ -140,6 +141,7 @@ struct Shared {
     requests: Arc<RequestMemory>,
     /// The part of `memory` for vector caches.
     vector_memory: MemoryBudget,
+    plans: plan_cache::PlanMemory,
     engines: functions::Engines,
     outbox: jobs::Outbox,
     failures: background::Failures,
@@ -333,6 +335,7 @@ impl Database {
             engines: functions::Engines::new(&limits, &memory),
             requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),
+            plans: plan_cache::PlanMemory::new(&limits),
             memory,
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),

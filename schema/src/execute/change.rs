@@ -4,7 +4,7 @@
 //! the same version as the record.
 
 use super::change_links::{RelationWrites, Relinked};
-use super::json::{JsonWriter, Written};
+use super::json::{JsonWriter, Null, Written};
 use super::level::{Child, Resolver};
 use super::weights::Weights;
 use crate::catalog::{AccessOperation, ChangeKind};
@@ -79,7 +79,7 @@ pub(super) enum Purpose<'a> {
 /// A record that the caller may see, and whether it matches the filter.
 type Seen = Option<(Record, bool)>;
 
-/// Appends a commit's changes to a stream's list, which has `written` elements so far. May set `out.too_large`.
+/// Appends a commit's changes to a stream's list, which has `written` elements so far.
 pub(crate) async fn write_changes(
     resolver: &mut Resolver<'_>,
     root: &Selected<Root>,
@@ -95,14 +95,19 @@ pub(crate) async fn write_changes(
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
-        // Both records are nullable, so only the size can fail a change.
-        let outcome = resolver.reader.view.compute(|| out.change(plan, &level, change))?;
-        if outcome.is_err() || out.answer.data.len() > out.bytes_max {
-            out.too_large = true;
-            break;
+        let write = || {
+            out.change(plan, &level, change)?;
+            out.check_size()?;
+            if out.answer.failures.len() > failures {
+                out.place(failures, &PathItem::Index(*written))?;
+                out.place(failures, &PathItem::Name(root.key.to_string()))?;
+            }
+            Ok::<(), Null>(())
+        };
+        if resolver.reader.view.compute(write)?.is_err() {
+            let refusal = out.refusal.take().expect("both records are nullable, so only a limit can fail a change");
+            return Err(TransactionError::Failed(refusal));
         }
-        out.place(failures, || PathItem::Index(*written));
-        out.place(failures, || PathItem::Name(root.key.to_string()));
         *written += 1;
     }
     Ok(())

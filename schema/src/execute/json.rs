@@ -3,6 +3,8 @@
 //! A null in a non-null position propagates to the nearest nullable ancestor, as the specification says.
 
 use super::abstract_type::AbstractTypeLevel;
+use super::json_introspection::Introspection;
+use super::json_size::ResponseSize;
 use super::level::{Child, ConnectionLevel, Level, Resolver};
 use super::roots::RootLevel;
 use crate::plan::bound::Bound;
@@ -13,7 +15,7 @@ use crate::view::Record;
 use crate::{ApiError, Code, GlobalId, PathItem, TransactionError, filter, scalar};
 use vivarium_storage::document::FieldTable;
 use vivarium_storage::engine::Quoted;
-use vivarium_storage::meter::{self, Holding};
+use vivarium_storage::meter;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef, Version};
 
@@ -46,16 +48,11 @@ impl ResponseData {
     }
 }
 
-/// The output after which the writer charges the meter.
-pub(crate) const UNCHECKED_BYTES: usize = 64 << 10;
-/// A smaller response grows as any vector does.
-const LARGE_BYTES: usize = 4 << 20;
-
 /// A null that propagates to the parent.
 #[derive(Debug)]
 pub(crate) struct Null;
 
-pub(super) type Written = Result<(), Null>;
+pub(crate) type Written = Result<(), Null>;
 
 /// Writes one response.
 pub(crate) struct JsonWriter<'a> {
@@ -67,12 +64,11 @@ pub(crate) struct JsonWriter<'a> {
     pub(crate) shown: Version,
     /// Whether that is a version which the caller has asked for, by `@asOf` or in a history.
     pub(crate) is_past: bool,
-    /// The results of `__schema` and `__type`, by response key.
-    pub(crate) introspection: &'a [(String, Vec<u8>)],
-    pub(crate) bytes_max: usize,
-    pub(crate) too_large: bool,
-    /// The size of the output at which the meter is charged next.
-    pub(crate) unchecked_end: usize,
+    /// Set if the operation has `__schema`, `__type` or `_service`.
+    pub(crate) introspection: Option<&'a Introspection<'a>>,
+    pub(crate) size: ResponseSize<'a>,
+    /// The error that replaces the whole response, such as that of a limit.
+    pub(crate) refusal: Option<Box<ApiError>>,
     /// What it has shown so far. Only for a response that will be stored does it begin as nothing.
     pub(crate) quoted: Quoted,
 }
@@ -141,14 +137,10 @@ impl JsonWriter<'_> {
                 let message = "An argument of the field is null, and its type allows no null: give it a value.";
                 let mut failure = ApiError::new(Code::BadUserInput, message);
                 failure.locations = vec![root.location];
-                self.answer.failures.push(failure);
+                self.report(failure)?;
                 if matches!(kind, Root::Nodes { .. }) { Err(Null) } else { self.null() }
             }
-            (Root::Introspection, _) => {
-                let introspection = self.introspection;
-                let found = introspection.iter().find(|(key, _)| **key == *root.key);
-                self.raw(found.map_or(b"null", |(_, json)| json.as_slice()))
-            }
+            (Root::Introspection, _) => self.introspection(&root.key),
             (Root::AbstractType(plan), RootLevel::AbstractType(level)) => self.abstract_type(plan, level, 0),
             (Root::Get { record, .. }, RootLevel::Get(level)) => match level.records.first() {
                 Some(found) => self.nullable(|out| out.record(record, found, &level.children, 0)),
@@ -165,8 +157,9 @@ impl JsonWriter<'_> {
             (Root::Kv(plan), RootLevel::Kv(outcome)) => self.kv(plan, outcome),
             (Root::Function(plan), RootLevel::Function(Ok(level))) => self.call(plan, level),
             (Root::Function(plan), RootLevel::Function(Err(failure))) => {
-                let located = |failure| ApiError { locations: vec![root.location], ..failure };
-                self.answer.failures.extend(failure.clone().all().into_iter().map(located));
+                for failure in failure.clone().all() {
+                    self.report(ApiError { locations: vec![root.location], ..failure })?;
+                }
                 if plan.required { Err(Null) } else { self.null() }
             }
             _ => unreachable!("each root has its own level"),
@@ -179,33 +172,8 @@ impl JsonWriter<'_> {
         self.nullable(|out| out.record(&variants[variant], &level.records[at], &level.children, at))
     }
 
-    /// Aborts a response that exceeds its size limit, and charges the meter for one that grows.
-    #[inline]
-    pub(super) fn check_size(&mut self) -> Written {
-        if self.answer.data.len() > self.bytes_max.min(self.unchecked_end) { self.count_size() } else { Ok(()) }
-    }
-
-    #[cold]
-    fn count_size(&mut self) -> Written {
-        let bytes = self.answer.data.len();
-        if bytes > self.bytes_max {
-            self.too_large = true;
-            return Err(Null);
-        }
-        meter::charge(bytes - self.unchecked_end + UNCHECKED_BYTES);
-        // The buffer grows by doubling.
-        meter::hold_now(Holding::Response, 2 * bytes);
-        if bytes > LARGE_BYTES.max(self.bytes_max / 4) && self.answer.data.capacity() < self.bytes_max {
-            // Further doubling could take three times the limit, while it copies. The last value may cross the limit.
-            self.answer.data.reserve_exact(self.bytes_max + self.bytes_max / 8 - bytes);
-        }
-        self.unchecked_end = bytes + UNCHECKED_BYTES;
-        Ok(())
-    }
-
     /// Writes a record as an object. `at` is its index in its level.
     pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
-        self.check_size()?;
         self.quoted.add(record.id);
         let source = Source::Record { record, at, collection: plan.collection };
         let scope = Scope { source, fields: record.document().table(), plans: &plan.children, children };
@@ -229,19 +197,9 @@ impl JsonWriter<'_> {
         };
         let value = scope.fields.encoded(*field);
         match (leaf, value.utf8()) {
-            (Leaf::Scalar(_), Some(text)) => {
-                // Aliases repeat a long value within one record.
-                if text.len() > UNCHECKED_BYTES {
-                    self.check_size()?;
-                }
-                scalar::write_utf8(text, &mut self.answer.data)
-            }
+            (Leaf::Scalar(_), Some(text)) => scalar::write_utf8(text, &mut self.answer.data),
             _ => match value.decode() {
                 ValueRef::Null => return self.absent(*required, selected),
-                value @ ValueRef::Bytes(_) => {
-                    self.check_size()?;
-                    self.leaf(leaf, value)
-                }
                 value => self.leaf(leaf, value),
             },
         }
@@ -249,7 +207,6 @@ impl JsonWriter<'_> {
     }
 
     fn other_field(&mut self, selected: &Selected<RecordField>, scope: &Scope<'_>) -> Written {
-        self.check_size()?;
         match &selected.kind {
             RecordField::Leaf { .. } => unreachable!("`field` writes leaves"),
             RecordField::Id => {
@@ -366,14 +323,13 @@ impl JsonWriter<'_> {
     /// Writes the page of the parent at `parent`.
     fn connection(&mut self, plan: &ConnectionPlan, level: &ConnectionLevel, parent: usize) -> Written {
         let page = level.pages[parent];
-        self.warn_of_full_page(plan.slot, plan.outputs, page);
+        self.warn_of_full_page(plan.slot, plan.outputs, page)?;
         self.object(&plan.fields, |out, _, field| match &field.kind {
             ConnectionField::Typename(name) => out.raw(name),
             ConnectionField::Nodes { view } => out.list(page.start..page.start + page.count, |out, at| {
                 out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
             }),
             ConnectionField::Edges(fields) => out.list(page.start..page.start + page.count, |out, at| {
-                out.check_size()?;
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
@@ -410,7 +366,7 @@ impl JsonWriter<'_> {
         let lists = &self.bound.abstract_type(plan.slot).lists;
         let order = &lists[0].order;
         let page = level.pages[parent];
-        self.warn_of_full_page(plan.slot, plan.outputs, page);
+        self.warn_of_full_page(plan.slot, plan.outputs, page)?;
         let all = page.start..page.start + page.count;
         let node = |out: &mut Self, view: usize, at: usize| {
             let (member, place) = level.order[at];
@@ -421,7 +377,6 @@ impl JsonWriter<'_> {
             ConnectionField::Typename(name) => out.raw(name),
             ConnectionField::Nodes { view } => out.list(all.clone(), |out, at| node(out, *view, at)),
             ConnectionField::Edges(fields) => out.list(all.clone(), |out, at| {
-                out.check_size()?;
                 let (member, place) = level.order[at];
                 let (record, rank) = (&level.records[member][place], level.ranks.get(at));
                 out.object(fields, |out, _, field| match &field.kind {
@@ -447,12 +402,13 @@ impl JsonWriter<'_> {
 
     /// A full page counts as cut unless its total says otherwise. A search for one more record could read the whole
     /// collection, and so exceed a limit that the page does not.
-    fn warn_of_full_page(&mut self, slot: usize, outputs: Outputs, page: Page) {
+    fn warn_of_full_page(&mut self, slot: usize, outputs: Outputs, page: Page) -> Written {
         if let Some(pitfall) = self.bound.pitfalls.of_page(slot, page.count)
             && (!outputs.total || page.total > page.count as u64)
         {
-            self.answer.warn(pitfall.to_string());
+            self.warn(pitfall.to_string())?;
         }
+        Ok(())
     }
 
     fn page_info(&mut self, fields: &[Selected<PageInfoField>], order: &Order, keys: &SortKeys, page: Page) -> Written {
@@ -518,7 +474,7 @@ impl JsonWriter<'_> {
         let mut failure =
             ApiError::new(Code::InternalServerError, format!("the required field {} is null in storage", selected.key));
         failure.locations = vec![selected.location];
-        self.answer.failures.push(failure);
+        self.report(failure)?;
         Err(Null)
     }
 
@@ -527,8 +483,10 @@ impl JsonWriter<'_> {
         let mark = self.answer.data.len();
         match write(self) {
             Ok(()) => Ok(()),
-            Err(Null) if self.too_large => Err(Null),
+            Err(Null) if self.refusal.is_some() => Err(Null),
             Err(Null) => {
+                // The size of the response will not show this work.
+                meter::charge(self.answer.data.len() - mark);
                 self.answer.data.truncate(mark);
                 self.answer.patches.retain(|(at, _)| *at < mark);
                 self.null()
@@ -556,11 +514,12 @@ impl JsonWriter<'_> {
 
     /// Writes a field with its name.
     fn named<T>(&mut self, field: &Selected<T>, write: impl FnOnce(&mut Self) -> Written) -> Written {
+        self.check_size()?;
         self.answer.data.extend_from_slice(&field.prefix);
         let failures = self.answer.failures.len();
         let written = write(self);
         if self.answer.failures.len() > failures {
-            self.place(failures, || PathItem::Name(field.key.to_string()));
+            self.place(failures, &PathItem::Name(field.key.to_string()))?;
         }
         written
     }
@@ -573,13 +532,14 @@ impl JsonWriter<'_> {
     ) -> Written {
         self.answer.data.push(b'[');
         for (at, item) in items.enumerate() {
+            self.check_size()?;
             if at > 0 {
                 self.answer.data.push(b',');
             }
             let failures = self.answer.failures.len();
             let written = write(self, item);
             if self.answer.failures.len() > failures {
-                self.place(failures, || PathItem::Index(at));
+                self.place(failures, &PathItem::Index(at))?;
             }
             written?;
         }
@@ -587,15 +547,13 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    /// Prepends a segment to the paths of all errors since `from`.
-    pub(super) fn place(&mut self, from: usize, item: impl Fn() -> PathItem) {
-        for failure in &mut self.answer.failures[from..] {
-            failure.path.insert(0, item());
-        }
-    }
-
     pub(super) fn boolean(&mut self, value: bool) -> Written {
         self.raw(if value { b"true" } else { b"false" })
+    }
+
+    pub(super) fn text(&mut self, text: &str) -> Written {
+        scalar::write_string(text, &mut self.answer.data);
+        Ok(())
     }
 
     pub(super) fn null(&mut self) -> Written {

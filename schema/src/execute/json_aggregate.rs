@@ -37,13 +37,12 @@ impl JsonWriter<'_> {
         let rows = level.aggregated[level.of[parent]].iter();
         let page = self.bound.aggregate(plan.slot).groups.as_ref().expect("groups have a page");
         if page.has_default_size && level.totals[level.of[parent]] > page.offset + page.first {
-            self.answer.warn(format!(
+            self.warn(format!(
                 "\"{name}\" ends after {} groups, and there are more: page with first and offset. groupCount has their number.",
                 page.first
-            ));
+            ))?;
         }
         self.list(rows, |out, row| {
-            out.check_size()?;
             out.object(fields, |out, _, field| match &field.kind {
                 GroupField::Typename(name) => out.raw(name),
                 GroupField::Key(fields) => out.key(plan, fields, level, row),
@@ -161,7 +160,7 @@ impl JsonWriter<'_> {
     fn overflowing<K>(&mut self, what: &str, scalar: Option<Scalar>, field: &Selected<K>) -> Written {
         let mut failure = overflow(what, scalar.map_or("number", Scalar::name));
         failure.locations = vec![field.location];
-        self.answer.failures.push(failure);
+        self.report(failure)?;
         self.null()
     }
 

@@ -27,7 +27,7 @@ impl JsonWriter<'_> {
                 }
                 Err(fragment) => {
                     let failure = overflow(&format!("The field {}", selected.key), fragment);
-                    self.answer.failures.push(ApiError { locations: vec![selected.location], ..failure });
+                    self.report(ApiError { locations: vec![selected.location], ..failure })?;
                     if *required { Err(Null) } else { self.null() }
                 }
             },

@@ -72,16 +72,10 @@ impl JsonWriter<'_> {
     }
 
     fn part(&mut self, fields: &[Selected<PartField>], part: &Part<'_>) -> Written {
-        self.check_size()?;
         self.object(fields, |out, _, field| match &field.kind {
             PartField::Typename(name) => out.raw(name),
             PartField::Text => out.text(part.text),
             PartField::Match => out.boolean(part.is_match),
         })
-    }
-
-    fn text(&mut self, text: &str) -> Written {
-        scalar::write_string(text, &mut self.answer.data);
-        Ok(())
     }
 }

@@ -7,9 +7,12 @@ use apollo_compiler::Node;
 use apollo_compiler::ast::DirectiveList;
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
 use apollo_compiler::schema::ExtendedType;
+use vivarium_storage::meter;
 
 /// Maximum fields in a flattened operation: nested fragments can multiply them.
 const FIELDS_MAX: usize = 10_000;
+/// What the meter is charged for one selection.
+const SELECTION_STEPS: usize = 64;
 
 /// All selections of one response key.
 pub(super) struct CollectedField<'d> {
@@ -58,6 +61,7 @@ impl<'d> Builder<'d> {
         collected: &mut Vec<CollectedField<'d>>,
     ) -> Result<(), ApiError> {
         for selection in &set.selections {
+            meter::charge(SELECTION_STEPS + spread.len() + collected.len());
             if !self.included(selection.directives()) {
                 continue;
             }
@@ -69,6 +73,7 @@ impl<'d> Builder<'d> {
                         return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", FIELDS_MAX));
                     }
                     let key = field.response_name().as_str();
+                    meter::charge(key.len());
                     match collected.iter_mut().find(|known| known.key == key) {
                         Some(known) => known.fields.push(field),
                         None => collected.push(CollectedField { key, fields: vec![field] }),
@@ -76,6 +81,7 @@ impl<'d> Builder<'d> {
                 }
                 Selection::FragmentSpread(fragment) => {
                     let name = fragment.fragment_name.as_str();
+                    meter::charge(name.len());
                     if spread.contains(&name) {
                         continue;
                     }

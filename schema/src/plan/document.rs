@@ -3,7 +3,7 @@
 use super::build::{Builder, Conditions};
 use super::hints::{Hints, Rank, sentence, short, word};
 use super::lines::Lines;
-use super::rules::{self, Violation};
+use super::rules::{self, ERRORS_MAX, Refusal, Violation};
 use super::variables::Variables;
 use super::{Limits, Plan};
 use crate::suggest::did_you_mean;
@@ -11,20 +11,18 @@ use crate::{ApiError, Catalog, Code, Input};
 use apollo_compiler::diagnostic::{Diagnostic, ToCliReport};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet};
 use apollo_compiler::parser::Parser;
-use apollo_compiler::validation::{DiagnosticData, DiagnosticList, Valid, WithErrors};
+use apollo_compiler::validation::{DiagnosticData, DiagnosticList, Valid};
 use apollo_compiler::{ExecutableDocument, Node, Schema, introspection};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use vivarium_storage::memory::Reservation;
 use vivarium_storage::meter;
+use vivarium_storage::runtime::mutant;
 
 /// Maximum nesting of objects, lists and selections in a document. Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 /// Maximum plans per document: one for each combination of its `@skip` and `@include` variables seen so far.
 const VARIANTS_MAX: usize = 64;
-/// A plan whose arguments take more is not cached: the cache counts only the text, which fragments multiply.
-const CACHED_BYTES_MAX: usize = 256 << 10;
-/// The most errors that are reported for one document.
-const ERRORS_MAX: usize = 20;
 /// Introspection types are recursive. Their depth limit is not configurable.
 const INTROSPECTION_TOO_DEEP: &str = "Introspection selects fields, interfaces, possibleTypes or inputFields three levels \
     within each other: select at most two, and ask for the types that they name by themselves.";
@@ -49,7 +47,15 @@ pub(crate) struct PreparedDocument {
     /// The indexes of the variables that `@skip` and `@include` read.
     conditions: Vec<usize>,
     /// Plans, keyed by the values of those variables.
-    variants: Mutex<BTreeMap<Vec<bool>, Arc<Plan>>>,
+    variants: Mutex<BTreeMap<Vec<bool>, Variant>>,
+    /// Its own memory in a cache. Its plans count in the same budget, and are not kept without one.
+    pub(crate) reservation: Option<Reservation>,
+}
+
+/// A cached plan.
+struct Variant {
+    plan: Arc<Plan>,
+    _reservation: Reservation,
 }
 
 impl PreparedDocument {
@@ -82,14 +88,17 @@ impl PreparedDocument {
                 syntax_error(&error.errors, &lines)
             }
         })?;
-        let invalid = |failed: &WithErrors<ExecutableDocument>| {
-            let hints = Hints { schema, text: query, ast: &ast, typed: &failed.partial };
-            validation_errors(&failed.errors, &hints, &lines)
+        let refused = |refusal: Refusal| match refusal {
+            Refusal::TooComplex(failure) => vec![failure],
+            Refusal::Invalid(failed) => {
+                let hints = Hints { schema, text: query, ast: &ast, typed: &failed.partial };
+                validation_errors(&failed.errors, &hints, &lines)
+            }
         };
         if let Some(stricter) = rules::without_null_defaults(&ast) {
-            stricter.to_executable_validate(schema).map_err(|failed| invalid(&failed))?;
+            rules::validate(schema, limits, query, &stricter).map_err(refused)?;
         }
-        let document = ast.to_executable_validate(schema).map_err(|failed| invalid(&failed))?;
+        let document = rules::validate(schema, limits, query, &ast).map_err(refused)?;
         let mistakes = rules::check(schema, &document);
         if !mistakes.is_empty() {
             let reported = mistakes.into_iter().take(ERRORS_MAX);
@@ -100,7 +109,7 @@ impl PreparedDocument {
         introspection::check_max_depth(&document, &operation)
             .map_err(|_| vec![ApiError::new(Code::QueryTooComplex, INTROSPECTION_TOO_DEEP)])?;
         let conditions = condition_variables(&document, &operation);
-        Ok(PreparedDocument { document, operation, lines, conditions, variants: Mutex::default() })
+        Ok(PreparedDocument { document, operation, lines, conditions, variants: Mutex::default(), reservation: None })
     }
 
     /// The plan for these values of the condition variables.
@@ -118,23 +127,32 @@ impl PreparedDocument {
         let held: Vec<bool> = self.conditions.iter().map(holds).collect();
         // A panic while planning leaves the map as it was.
         let lock = || self.variants.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(plan) = lock().get(&held) {
-            return Ok(plan.clone());
+        if let Some(variant) = lock().get(&held) {
+            return Ok(variant.plan.clone());
         }
+
         let conditions = Conditions { operation: &self.operation, variables };
-        let before = meter::kept();
-        let plan = Builder::new(schema, catalog, limits, (&self.document, &self.lines), conditions);
-        let plan = plan.plan(&self.operation)?;
+        let (plan, bytes) = meter::weigh(|| {
+            Builder::new(schema, catalog, limits, (&self.document, &self.lines), conditions).plan(&self.operation)
+        });
+        let mut plan = plan?;
+        let Some(reservation) = self.reserve(size_of::<Plan>() + bytes) else { return Ok(Arc::new(plan)) };
+
+        plan.cache_selects(reservation.budget());
         let plan = Arc::new(plan);
-        if meter::kept() - before > CACHED_BYTES_MAX {
-            return Ok(plan);
-        }
         let mut variants = lock();
         if variants.len() == VARIANTS_MAX {
             variants.clear();
         }
-        variants.insert(held, plan.clone());
+        variants.insert(held, Variant { plan: plan.clone(), _reservation: reservation });
         Ok(plan)
+    }
+
+    /// Reserves so much more for a document that is cached, if there is room.
+    fn reserve(&self, bytes: usize) -> Option<Reservation> {
+        let mut reservation = self.reservation.as_ref()?.budget().reserve();
+        reservation.resize(if mutant("cached-plans-weigh-nothing") { 0 } else { bytes }).ok()?;
+        Some(reservation)
     }
 }
 

@@ -10,7 +10,8 @@ use crate::query::aggregate::FieldAggregate;
 use crate::query::{Outputs, RelationPath};
 use crate::{ApiError, scalar};
 use apollo_compiler::executable::SelectionSet;
-use vivarium_storage::FieldId;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{FieldId, meter};
 
 impl<'d> Builder<'d> {
     /// A selection over records of a collection.
@@ -117,6 +118,7 @@ impl<'d> Builder<'d> {
                 let enum_type = self.catalog.enum_type(type_id).expect("a catalog resolves its own types");
                 let name = |value: &crate::catalog::EnumValue| (value.number, json_string(&value.name));
                 let mut names: Vec<(i64, Box<[u8]>)> = enum_type.values.iter().map(name).collect();
+                meter::keep(names.iter().map(|name| size_of_val(name) + name.1.len()).sum());
                 names.sort_unstable();
                 Leaf::Enum(names)
             }
@@ -217,6 +219,7 @@ impl<'d> Builder<'d> {
         collection: &Collection,
         via: Option<RelationPath>,
     ) -> ListSlot {
+        meter::keep(size_of::<ListSlot>() + field.key.len());
         let argument = |name| self.argument(field.field(), name);
         ListSlot {
             collection: collection.id,
@@ -400,14 +403,11 @@ pub(super) struct SelectionScope<'p, 'd> {
 
 /// A response field; `at` is its index among its siblings.
 pub(super) fn selected<T>(lines: &Lines, field: &CollectedField<'_>, at: usize, kind: T) -> Selected<T> {
-    let mut prefix = Vec::with_capacity(field.key.len() + 4);
-    if at > 0 {
-        prefix.push(b',');
+    // A fragment's fields are copied for each place that it is spread in.
+    if !mutant("plans-are-not-counted") {
+        meter::keep(size_of::<Selected<T>>() + 2 * field.key.len());
     }
-    scalar::write_string(field.key, &mut prefix);
-    prefix.push(b':');
-    let location = location(lines, field);
-    Selected { key: field.key.into(), prefix: prefix.into_boxed_slice(), location, kind }
+    Selected::new(field.key, at, location(lines, field), kind)
 }
 
 /// A name as a JSON string.

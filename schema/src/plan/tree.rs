@@ -110,6 +110,19 @@ pub(crate) struct Selected<T> {
     pub(crate) kind: T,
 }
 
+impl<T> Selected<T> {
+    /// The field with index `at` among its siblings.
+    pub(crate) fn new(key: &str, at: usize, location: (u32, u32), kind: T) -> Selected<T> {
+        let mut prefix = Vec::with_capacity(key.len() + 4);
+        if at > 0 {
+            prefix.push(b',');
+        }
+        crate::scalar::write_string(key, &mut prefix);
+        prefix.push(b':');
+        Selected { key: key.into(), prefix: prefix.into_boxed_slice(), location, kind }
+    }
+}
+
 /// Arguments that are bound before execution.
 #[derive(Debug)]
 pub(crate) enum Slot {

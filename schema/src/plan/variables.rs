@@ -9,7 +9,6 @@ use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate, untrus
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
-use apollo_compiler::response::{JsonMap, JsonValue};
 use apollo_compiler::schema::{ExtendedType, InputObjectType, InputValueDefinition};
 use apollo_compiler::{Name, Node};
 use serde_json::{Map, Value};
@@ -126,20 +125,6 @@ impl Variables {
         }
         let names_user = coercion.names_user;
         if failures.is_empty() { Ok(Variables { values, warnings, names_user, ..caller }) } else { Err(failures) }
-    }
-
-    /// The variables that introspection can use, by name: its arguments and conditions are strings and Booleans.
-    pub(crate) fn plain(&self, definitions: &[Node<VariableDefinition>]) -> JsonMap {
-        let plain = |(at, definition): (usize, &Node<VariableDefinition>)| {
-            let value: JsonValue = match self.get(at)?.source() {
-                Input::Null => JsonValue::Null,
-                Input::Bool(value) => (*value).into(),
-                Input::String(text) => text.as_str().into(),
-                _ => return None,
-            };
-            Some((definition.name.as_str().into(), value))
-        };
-        definitions.iter().enumerate().filter_map(plain).collect()
     }
 }
 

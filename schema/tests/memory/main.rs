@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 mod backstop;
+mod documents;
 mod laws;
 mod peak;
 #[path = "../worlds/rng.rs"]
@@ -11,3 +12,4 @@ mod rng;
 #[path = "../database/fixtures/server.rs"]
 #[allow(dead_code, reason = "shared with the `database` tests")]
 mod server;
+mod unread_fields;

@@ -19,6 +19,11 @@ pub fn run_alone(test: impl Future<Output = ()>) {
     crate::server::run(test);
 }
 
+/// What the process holds now.
+pub fn held_bytes() -> usize {
+    BYTES.load(Relaxed)
+}
+
 /// The result of `work`, and how far the memory of the process has risen meanwhile.
 pub async fn peak_during<T>(work: impl Future<Output = T>) -> (T, usize) {
     let before = BYTES.load(Relaxed);

@@ -182,7 +182,7 @@ impl Execution<'_> {
             return classify(chained(failures).into(), is_admin);
         }
         let limits = self.database.limits();
-        match self.caller.schema.admin_api.prepare(limits, &request.query, None) {
+        match self.caller.schema.admin_api.prepare(self.database, limits, &request.query, None) {
             Ok(_) if !is_admin && self.caller.policy().is_some() => {
                 let forbidden = ApiError::new(Code::Forbidden, "No access rule opens this operation to the caller.");
                 classify(forbidden.into(), is_admin)

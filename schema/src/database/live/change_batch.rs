@@ -11,7 +11,7 @@ use crate::catalog::{AccessOperation, Collection};
 use crate::commit::OpenTransaction;
 use crate::database::authorize::Authorization;
 use crate::database::past::{describe, name_collection, too_old};
-use crate::database::request::operation::{deadline, new_json_writer, too_large};
+use crate::database::request::operation::{deadline, new_json_writer};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::response::{self, Extensions};
 use crate::erasure::has_erased_since;
@@ -163,7 +163,7 @@ async fn render(
     let (limits, began, deadline) = (&database.inner.limits, runtime::now(), deadline(database.limits(), request));
     transaction.limit_reads(limits.read_limit(deadline));
     let root = &ready.plan.roots[0];
-    let mut out = new_json_writer(&ready.bound, transaction.version(), &[], limits);
+    let mut out = new_json_writer(&ready.bound, transaction.version(), limits);
     out.answer.data.extend_from_slice(format!("{{\"{}\":[", root.key).as_bytes());
     let (mut changes, mut through) = (0, page.through);
     let mut cost = ready.bound.reported_cost();
@@ -180,7 +180,6 @@ async fn render(
             }
             Err(abort) => Err(abort),
         };
-        let written = if out.too_large { Err(too_large(limits).into()) } else { written };
         match written {
             Ok(()) => cost = cost.max(ready.bound.reported_cost()),
             Err(abort) if commit.version == page.commits[0].version => return Err(naming(commit.version, abort)),

@@ -77,7 +77,7 @@ async fn move_back(
         sometimes("a query is planned with an earlier catalog");
         caller.schema = schema_at(database, &caller.schema, version, transaction).await?;
     }
-    caller.move_to(version, &database.inner.limits);
+    caller.move_to(version);
     Ok(caller)
 }
 

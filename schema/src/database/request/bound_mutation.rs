@@ -1,7 +1,7 @@
 //! A mutation whose arguments are bound. It runs its root fields in a transaction, and commits nothing.
 
 use super::execution::Execution;
-use super::operation::{new_json_writer, too_large};
+use super::operation::new_json_writer;
 use super::prepared_operation::{PreparedOperation, binder, metered};
 use crate::database::Database;
 use crate::database::past::name_collection;
@@ -64,11 +64,11 @@ impl<'a> BoundMutation<'a> {
         Box::pin(async move {
             self.ready.bound.reset_count();
             let limits = execution.database.limits();
-            let mut out = new_json_writer(&self.ready.bound, transaction.version(), &[], limits);
+            let mut out = new_json_writer(&self.ready.bound, transaction.version(), limits);
             (out.shown, out.quoted) = (Transaction::OWN, quoted);
             let ran = self.run_roots(execution, transaction, &mut out).await;
-            if out.too_large {
-                return Err(too_large(limits).into());
+            if let Some(refusal) = out.refusal {
+                return Err(TransactionError::Failed(refusal));
             }
             ran.map_err(|abort| name_collection(&self.ready.caller.api.catalog, abort))?;
             Ok((out.answer, out.quoted))

@@ -9,7 +9,7 @@ use super::{Explain, Request, Response, Timing};
 use crate::database::Database;
 use crate::database::authorize::CHANGES_MAX;
 use crate::database::past::name_collection;
-use crate::execute::{JsonWriter, Resolver, ResponseData, Returned, UNCHECKED_BYTES, read_roots};
+use crate::execute::{JsonWriter, Resolver, ResponseData, ResponseSize, Returned, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
 use crate::query::Reader;
@@ -166,7 +166,7 @@ pub(in crate::database) async fn read(
     deadline: Instant,
 ) -> Result<ResponseData, TransactionError> {
     let limits = &database.inner.limits;
-    let introspection = ready.introspection()?;
+    let introspection = ready.introspection();
     let PreparedOperation { plan, bound, caller, .. } = ready;
     let mut newest = caller.view(database, transaction);
     let mut old = caller.as_of.map(|version| newest.fork(version).map(Box::new)).transpose()?;
@@ -175,7 +175,8 @@ pub(in crate::database) async fn read(
         Some(old) => newest.past(old),
         None => newest.reborrow(),
     };
-    let mut out = new_json_writer(bound, view.version(), &introspection, limits);
+    let mut out = new_json_writer(bound, view.version(), limits);
+    out.introspection = introspection.as_deref();
     out.is_past = caller.as_of.is_some();
     let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
     let levels = read_roots(&mut resolver, &plan.roots, returned)
@@ -183,16 +184,17 @@ pub(in crate::database) async fn read(
         .map_err(|abort| name_collection(&caller.api.catalog, abort))?;
     let is_live = ready.prepared.operation.is_subscription();
     if is_live {
-        out.bytes_max = limits.live_answer_bytes_max;
+        out.size.limit_as_live();
     }
-    let written = out.whole_query(&plan.roots, &levels, &mut resolver).await?;
-    if is_live && (out.too_large || out.answer.data.len() > out.bytes_max) {
-        return Err(larger_than(out.bytes_max, "limits.live_answer_bytes_max").into());
+    let mut written = out.whole_query(&plan.roots, &levels, &mut resolver).await?;
+    if is_live {
+        // A live query keeps its result, so not even its last value may cross the limit.
+        written = out.check_size().and(written);
+    }
+    if let Some(refusal) = out.refusal {
+        return Err(TransactionError::Failed(refusal));
     }
     if written.is_err() {
-        if out.too_large {
-            return Err(too_large(limits).into());
-        }
         out.answer.data.truncate(DATA.len());
         out.answer.data.extend_from_slice(b"null");
     }
@@ -204,8 +206,7 @@ pub(in crate::database) async fn read(
 pub(in crate::database) fn new_json_writer<'a>(
     bound: &'a Bound,
     version: Version,
-    introspection: &'a [(String, Vec<u8>)],
-    limits: &Limits,
+    limits: &'a Limits,
 ) -> JsonWriter<'a> {
     let mut data = Vec::with_capacity(1024);
     data.extend_from_slice(DATA);
@@ -216,21 +217,11 @@ pub(in crate::database) fn new_json_writer<'a>(
         version,
         shown: version,
         is_past: false,
-        introspection,
-        bytes_max: limits.answer_bytes_max,
-        too_large: false,
-        unchecked_end: UNCHECKED_BYTES,
+        introspection: None,
+        size: ResponseSize::new(limits, &bound.pitfalls.warnings),
+        refusal: None,
         quoted: Quoted::Any,
     }
-}
-
-pub(in crate::database) fn too_large(limits: &Limits) -> ApiError {
-    larger_than(limits.answer_bytes_max, "limits.answer_bytes_max")
-}
-
-fn larger_than(limit: usize, setting: &str) -> ApiError {
-    let message = format!("The response is larger than {limit} bytes ({setting}): ask for smaller pages.");
-    ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
 /// Runs a future, and converts a panic to an internal error.

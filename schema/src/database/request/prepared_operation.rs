@@ -8,22 +8,19 @@ use crate::access::Principal;
 use crate::api::federation;
 use crate::database::Database;
 use crate::database::authorize::Authorization;
+use crate::execute::{Introspected, Introspection};
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
 use crate::plan::cost_counter::{CostCounter, CostLimit};
 use crate::plan::document::PreparedDocument;
 use crate::plan::explain::Explainer;
 use crate::plan::pitfalls::PitfallFinder;
-use crate::plan::tree::{Selected, ServiceField};
 use crate::plan::variables::Variables;
 use crate::plan::{Limits, Plan};
 use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
 use crate::view::Statistics;
 use crate::{ApiError, Code};
-use apollo_compiler::executable::{Operation, Selection, SelectionSet};
-use apollo_compiler::introspection;
-use apollo_compiler::validation::Valid;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::meter::Meter;
@@ -57,7 +54,7 @@ impl PreparedOperation {
         let limits = raised.as_ref().unwrap_or(limits);
         let cache = if mutant("plan-cache-shared-by-roles") { &caller.schema.admin_api } else { &caller.api };
         let (prepared, known) = cache
-            .prepare(limits, &request.query, request.operation_name.as_deref())
+            .prepare(database, limits, &request.query, request.operation_name.as_deref())
             .map_err(|failures| with_hint(database, &caller, request, failures))?;
         let (schema, operation) = (&caller.api.generated().schema, &prepared.operation);
         if request.read_only && operation.is_mutation() {
@@ -130,39 +127,21 @@ impl PreparedOperation {
         Explainer { plan: &self.plan, bound: &self.bound, catalog: &self.caller.schema.catalog }
     }
 
-    /// The results of `__schema`, `__type` and `_service`, by response key.
-    pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, ApiError> {
-        let services = self.plan.services.iter().map(|(key, fields)| (key.clone(), self.service(fields)));
-        if self.plan.introspection.is_empty() {
-            return Ok(services.collect());
+    /// What `__schema`, `__type` and `_service` are written from, if the operation has one of them.
+    pub(super) fn introspection(&self) -> Option<Box<Introspection<'_>>> {
+        let has_service = !self.plan.services.is_empty();
+        if !has_service && self.plan.introspection.is_empty() {
+            return None;
         }
-        let failed = |message: String| ApiError::new(Code::BadUserInput, message);
-        let (schema, operation) = (&self.caller.api.generated().schema, &self.prepared.operation);
-        // They were coerced by our own rules, which keep all digits.
-        let values = Valid::assume_valid(self.variables.plain(&operation.variables));
-        let (document, implementers) = (&self.prepared.document, &self.caller.api.generated().implementers);
-        // Given the other root fields, the library would coerce their arguments too, without their variables.
-        let selections = self.plan.introspection.iter().cloned().map(Selection::Field).collect();
-        let selection_set = SelectionSet { ty: operation.selection_set.ty.clone(), selections };
-        let operation = Operation { selection_set, ..Operation::clone(operation) };
-        let answer = introspection::partial_execute(schema, implementers, document, &operation, &values)
-            .map_err(|error| failed(error.message().to_string()))?;
-        if let Some(failure) = answer.errors.into_iter().map(|error| failed(error.message)).reduce(ApiError::and) {
-            return Err(failure);
-        }
-        let text = |value| serde_json::to_vec(value).expect("introspection answers JSON");
-        let answers = answer.data.iter().flatten().map(|(key, value)| (key.as_str().to_owned(), text(value)));
-        Ok(services.chain(answers).collect())
-    }
-
-    fn service(&self, fields: &[Selected<ServiceField>]) -> Vec<u8> {
-        let api = &self.caller.api;
-        let value = |field: &Selected<ServiceField>| match field.kind {
-            ServiceField::Typename => federation::SERVICE_TYPE.to_owned(),
-            ServiceField::Sdl => federation::subgraph_sdl(&api.catalog, &api.generated().sdl),
-        };
-        let object: serde_json::Value = fields.iter().map(|field| (field.key.to_string(), value(field))).collect();
-        object.to_string().into_bytes()
+        let generated = self.caller.api.generated();
+        let subgraph_sdl = has_service.then(|| federation::subgraph_sdl(&self.caller.api.catalog, &generated.sdl));
+        Some(Box::new(Introspection {
+            api: Introspected { schema: &generated.schema, implementers: &generated.implementers },
+            prepared: &self.prepared,
+            plan: &self.plan,
+            variables: &self.variables,
+            subgraph_sdl: subgraph_sdl.unwrap_or_default(),
+        }))
     }
 }
 
@@ -180,8 +159,8 @@ fn cost_limit(limits: &Limits, request: &Request, plan: &Plan) -> CostLimit {
     lowest
 }
 
-/// Binds arguments in a section of the meter.
-pub(super) fn metered<T>(
+/// Prepares a document, or binds arguments, in a section of the meter.
+pub(in crate::database) fn metered<T>(
     meter: &mut Meter,
     bind: impl FnOnce() -> Result<T, Vec<ApiError>>,
 ) -> Result<T, Vec<ApiError>> {
@@ -223,7 +202,7 @@ fn with_hint(
         caller
             .schema
             .admin_api
-            .prepare(&database.inner.limits, &request.query, request.operation_name.as_deref())
+            .prepare(database, &database.inner.limits, &request.query, request.operation_name.as_deref())
             .is_ok()
     };
     let hint = match (caller.policy(), caller.api.catalog.collections.is_empty()) {

@@ -177,8 +177,15 @@ fn write_extensions(
 }
 
 fn write_errors(request: &Request, failures: &[ApiError], out: &mut Vec<u8>) {
-    let errors: Vec<Value> = failures.iter().map(|failure| error(request, failure)).collect();
-    out.extend_from_slice(Value::Array(errors).to_string().as_bytes());
+    // One by one, because an error takes ten times its JSON as a value.
+    out.push(b'[');
+    for (at, failure) in failures.iter().enumerate() {
+        if at > 0 {
+            out.push(b',');
+        }
+        serde_json::to_writer(&mut *out, &error(request, failure)).expect("a vector takes everything");
+    }
+    out.push(b']');
 }
 
 fn error(request: &Request, failure: &ApiError) -> Value {

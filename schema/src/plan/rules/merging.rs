@@ -2,11 +2,12 @@
 //!
 //! The library compares lists only up to the shorter one's length. It compares the fields' names and types correctly.
 
-use super::{Violation, offset};
+use super::{CHECK_STEPS, ERRORS_MAX, Violation, offset};
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
 use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::{ExecutableDocument, Name, Node, Schema};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::meter;
 
 /// Finds fields that cannot be merged.
 pub(super) struct FieldMergeValidator<'d> {
@@ -18,7 +19,7 @@ pub(super) struct FieldMergeValidator<'d> {
 }
 
 /// A field, and its parent type.
-type Found<'d> = (&'d Name, &'d Node<Field>);
+pub(super) type Found<'d> = (&'d Name, &'d Node<Field>);
 
 impl<'d> FieldMergeValidator<'d> {
     pub(super) fn check(schema: &'d Schema, document: &'d ExecutableDocument) -> Vec<Violation> {
@@ -42,7 +43,7 @@ impl<'d> FieldMergeValidator<'d> {
             self.expand(set, &mut spread, &mut by_key);
         }
         for fields in by_key.into_values() {
-            for fields in self.overlapping(fields) {
+            for fields in overlapping(self.schema, fields) {
                 let (_, first) = fields[0];
                 for (_, other) in &fields[1..] {
                     if !same_arguments(first, other) {
@@ -63,6 +64,7 @@ impl<'d> FieldMergeValidator<'d> {
         spread: &mut BTreeSet<&'d str>,
         by_key: &mut BTreeMap<&'d str, Vec<Found<'d>>>,
     ) {
+        meter::charge(set.selections.len() * CHECK_STEPS);
         for selection in &set.selections {
             match selection {
                 Selection::Field(field) => {
@@ -80,25 +82,9 @@ impl<'d> FieldMergeValidator<'d> {
         }
     }
 
-    /// Groups the fields that may apply to one object: those of each object type, plus all those of interfaces and
-    /// unions.
-    fn overlapping(&self, fields: Vec<Found<'d>>) -> Vec<Vec<Found<'d>>> {
-        let is_object = |ty: &Name| matches!(self.schema.types.get(ty), Some(ExtendedType::Object(_)));
-        let (concrete, general): (Vec<_>, Vec<_>) = fields.into_iter().partition(|(ty, _)| is_object(ty));
-        if concrete.is_empty() {
-            return vec![general];
-        }
-        let mut groups: BTreeMap<&str, Vec<Found<'d>>> = BTreeMap::new();
-        for (ty, field) in concrete {
-            groups.entry(ty.as_str()).or_default().push((ty, field));
-        }
-        groups.values_mut().for_each(|group| group.extend(&general));
-        groups.into_values().collect()
-    }
-
     fn differ(&mut self, first: &Node<Field>, other: &Node<Field>) {
         let offset = offset(first.name.location());
-        if self.mistakes.iter().any(|known| known.offset == offset) {
+        if self.mistakes.len() == ERRORS_MAX || self.mistakes.iter().any(|known| known.offset == offset) {
             return;
         }
         let key = other.response_name();
@@ -107,7 +93,23 @@ impl<'d> FieldMergeValidator<'d> {
     }
 }
 
-fn same_arguments(one: &Field, other: &Field) -> bool {
+/// Groups the fields that may apply to one object: those of each object type, plus all those of interfaces and
+/// unions.
+pub(super) fn overlapping<'d>(schema: &Schema, fields: Vec<Found<'d>>) -> Vec<Vec<Found<'d>>> {
+    let is_object = |ty: &Name| matches!(schema.types.get(ty), Some(ExtendedType::Object(_)));
+    let (concrete, general): (Vec<_>, Vec<_>) = fields.into_iter().partition(|(ty, _)| is_object(ty));
+    if concrete.is_empty() {
+        return vec![general];
+    }
+    let mut groups: BTreeMap<&str, Vec<Found<'d>>> = BTreeMap::new();
+    for (ty, field) in concrete {
+        groups.entry(ty.as_str()).or_default().push((ty, field));
+    }
+    groups.values_mut().for_each(|group| group.extend(&general));
+    groups.into_values().collect()
+}
+
+pub(super) fn same_arguments(one: &Field, other: &Field) -> bool {
     let same = |argument: &Node<apollo_compiler::ast::Argument>| {
         let found = other.arguments.iter().find(|found| found.name == argument.name);
         found.is_some_and(|found| same(&argument.value, &found.value))

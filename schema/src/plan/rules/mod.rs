@@ -1,7 +1,10 @@
 //! Validation rules of the specification that apollo-compiler misses, in the order in which they are checked: grammar,
 //! then values and field merging. `schema/tests/database/requests/specification.rs` has a document for each rule.
+//! The library's own validation runs through `library`, which bounds its time and memory.
 
+mod expansion;
 mod grammar;
+mod library;
 mod merging;
 mod values;
 
@@ -11,6 +14,12 @@ use apollo_compiler::{ExecutableDocument, Schema};
 
 pub(super) use grammar::check as check_grammar;
 pub use grammar::without_commas;
+pub(super) use library::{Refusal, validate};
+
+/// The most errors that are reported for one document.
+pub(super) const ERRORS_MAX: usize = 20;
+/// What the meter is charged for checking one selection or one value.
+const CHECK_STEPS: usize = 64;
 
 /// A violation of the specification.
 #[derive(Debug, PartialEq, Eq)]

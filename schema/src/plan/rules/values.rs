@@ -1,12 +1,13 @@
 //! Value rules that the library does not enforce: object fields are unique (5.6.3), and every variable is defined
 //! (5.8.3), even inside an object literal for a scalar.
 
-use super::{Violation, offset};
+use super::{CHECK_STEPS, ERRORS_MAX, Violation, offset};
 use crate::suggest::did_you_mean;
 use apollo_compiler::ast::{Argument, Directive};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, Value};
 use apollo_compiler::{ExecutableDocument, Name, Node};
 use std::collections::BTreeSet;
+use vivarium_storage::meter;
 
 /// Checks all values of one operation, including those in the fragments that it spreads.
 struct Values<'d> {
@@ -32,12 +33,16 @@ pub(super) fn check(document: &ExecutableDocument) -> Vec<Violation> {
                 mistakes.push(mistake);
             }
         }
+        if mistakes.len() >= ERRORS_MAX {
+            break;
+        }
     }
     mistakes
 }
 
 impl<'d> Values<'d> {
     fn selections(&mut self, set: &'d SelectionSet) {
+        meter::charge(set.selections.len() * CHECK_STEPS);
         for selection in &set.selections {
             self.directives(selection.directives());
             match selection {
@@ -67,6 +72,10 @@ impl<'d> Values<'d> {
     }
 
     fn value(&mut self, value: &Node<Value>) {
+        if self.mistakes.len() >= ERRORS_MAX {
+            return;
+        }
+        meter::charge(CHECK_STEPS + self.operation.variables.len());
         match &**value {
             Value::Variable(name) if !self.operation.variables.iter().any(|known| known.name == *name) => {
                 let known = self.operation.variables.iter().map(|known| known.name.as_str());
@@ -80,7 +89,7 @@ impl<'d> Values<'d> {
             Value::Object(fields) => {
                 let mut seen: BTreeSet<&Name> = BTreeSet::new();
                 for (name, value) in fields {
-                    if !seen.insert(name) {
+                    if !seen.insert(name) && self.mistakes.len() < ERRORS_MAX {
                         let message = format!("\"{name}\" is given twice in one object: leave one of them out.");
                         self.mistakes.push(Violation { offset: offset(name.location()), message });
                     }

@@ -3,6 +3,7 @@
 mod changes;
 mod cost;
 mod errors;
+mod introspection;
 mod kv;
 mod specification;
 mod strict;

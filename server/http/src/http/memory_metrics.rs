@@ -70,6 +70,7 @@ fn service_bytes(service: &HttpService) -> Series {
     let databases = service.state().databases().opened();
     vec![
         ("policies", databases.into_iter().map(|(_, database)| database.policy_bytes()).sum()),
+        ("plans", service.state().databases().main().plan_bytes()),
         ("responses", service.response_memory().bytes()),
         ("sql_sessions", service.metrics().sessions.memory_bytes()),
         ("sql_compiler", service.sql_console().spare_compiler_bytes()),

@@ -1,0 +1,210 @@
+//! A short document that expands to much is answered or refused within its limit, and leaves little behind.
+
+use crate::peak::{held_bytes, peak_during, run_alone};
+use crate::server::{Server, json, request};
+use serde_json::{Value, json};
+use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+const MIB: usize = 1 << 20;
+const LIMIT_BYTES: usize = 4 * MIB;
+const BOUND_BYTES: usize = 3 * LIMIT_BYTES;
+/// An eighth of the node's budget.
+const PLAN_BYTES_MAX: usize = 4 * MIB;
+const SCHEMA: &str = r#"type Folder @collection {
+  id: ID! name: String size: Int parent: Folder @relation(inverse: "children")
+  children: [Folder!]! @relation(inverse: "parent") product: Int @computed(expr: "size * parent.size") }"#;
+
+async fn open() -> Server {
+    let limits = Limits {
+        memory_bytes_max: LIMIT_BYTES,
+        answer_bytes_max: LIMIT_BYTES / 2,
+        node_memory_bytes_max: 8 * PLAN_BYTES_MAX,
+        ..Limits::default()
+    };
+    let server = Server::with(SCHEMA, limits).await;
+    let create = "mutation($name: String, $children: [FolderCreateWithoutParent!]) {
+        createFolder(data: { name: $name, size: 2000000000, children: { create: $children } }) { __typename } }";
+    server.data(create, json!({ "name": "x".repeat(100_000), "children": vec![json!({ "size": 2 }); 500] })).await;
+    server
+}
+
+fn repeated(count: usize, one: impl Fn(usize) -> String) -> String {
+    Vec::from_iter((0..count).map(one)).join(" ")
+}
+
+fn aliases(count: usize, field: &str) -> String {
+    repeated(count, |at| format!("a{at}: {field}"))
+}
+
+/// A document whose plan has `leaf` 4 to the power of `levels` times.
+fn tree(name: &str, levels: usize, leaf: &str) -> String {
+    let level =
+        |at: usize| format!("fragment F{at} on Folder {{ {} }}", aliases(4, &format!("parent {{ ...F{} }}", at + 1)));
+    let fragments = repeated(levels, level);
+    format!(
+        "query {name} {{ folders(first: 1) {{ nodes {{ ...F0 }} }} }} {fragments} fragment F{levels} on Folder {{ {leaf} }}"
+    )
+}
+
+/// Each path through `a` and `b` merges another set of fragments, so there are 2 to the power of `levels` sets.
+fn merged_sets(levels: usize) -> String {
+    let fragment = |level: usize, state: usize| {
+        let next = |state: usize| format!("...S{}_{state}", level + 1);
+        let body = match state {
+            _ if level == levels => "name".to_owned(),
+            0 => format!("a: parent {{ {} {} }} b: parent {{ {} }}", next(0), next(1), next(0)),
+            _ => format!("a: parent {{ {0} }} b: parent {{ {0} }}", next(state + 1)),
+        };
+        format!("fragment S{level}_{state} on Folder {{ {body} }}")
+    };
+    let fragments = repeated(levels + 1, |level| repeated(level + 1, |state| fragment(level, state)));
+    format!("{{ folders {{ nodes {{ ...S0_0 }} }} }} {fragments}")
+}
+
+fn operations(count: usize, fragment: &str) -> String {
+    format!("{} fragment F on Query {{ {fragment} }}", repeated(count, |at| format!("query q{at} {{ ...F }}")))
+}
+
+/// The response to the first operation of a document, if it stays within the bound.
+async fn bounded(server: &Server, query: &str) -> Value {
+    let mut request = request(query, json!({}));
+    request.operation_name = query.starts_with("query q0").then(|| "q0".to_owned());
+    let (response, peak_bytes) = peak_during(server.send(request)).await;
+    assert!(peak_bytes <= BOUND_BYTES, "{peak_bytes} bytes for {query:.200}");
+    json(&response)
+}
+
+async fn assert_too_complex(server: &Server, query: &str, limit: &str) {
+    let error = &bounded(server, query).await["errors"][0];
+    assert_eq!(error["extensions"]["code"], "QUERY_TOO_COMPLEX", "{query:.200}\n{:.300}", error.to_string());
+    assert!(error["message"].as_str().unwrap().contains(limit), "{query:.200}\n{error}");
+}
+
+#[test]
+fn a_plan_counts_against_the_limit_of_its_operation() {
+    run_alone(async {
+        let server = open().await;
+        assert_eq!(bounded(&server, &tree("Short", 6, "name")).await["errors"], Value::Null);
+        let long = tree("Long", 6, &format!("{}: name", "a".repeat(5_000)));
+        assert_too_complex(&server, &long, "limits.memory_bytes_max").await;
+    });
+}
+
+#[test]
+fn cached_plans_stay_within_their_limit_and_are_weighed_truly() {
+    run_alone(async {
+        let server = open().await;
+        let before = held_bytes();
+        let planned_before = server.database.plan_bytes();
+        let mut most_bytes = 0;
+        for number in 0..60 {
+            let query = tree(&format!("Q{number}"), 3, "name children(first: 1) { totalCount }");
+            for is_known in [false, true] {
+                assert_eq!(server.send(request(&query, json!({}))).await.timing.unwrap().known, is_known);
+            }
+            let held = held_bytes().saturating_sub(before) + planned_before;
+            let counted = server.database.plan_bytes();
+            assert!(counted <= PLAN_BYTES_MAX && held.abs_diff(counted) < MIB / 2, "{counted} counted, {held} held");
+            most_bytes = most_bytes.max(counted);
+        }
+        assert!(most_bytes > PLAN_BYTES_MAX * 3 / 4, "the cache has held only {most_bytes} bytes");
+    });
+}
+
+#[test]
+fn every_kind_of_field_counts_towards_the_size_of_the_response() {
+    run_alone(async {
+        let server = open().await;
+        let order = "{ name: ASC } ".repeat(4);
+        let named = format!("folders(first: 1, where: {{ size: {{ gt: 2 }} }}, orderBy: [{order}])");
+        for query in [
+            format!("{{ __schema {{ types {{ fields {{ {}: name }} }} }} }}", "a".repeat(100_000)),
+            format!(
+                "{{ {} }} fragment S on __Schema {{ {} }} fragment T on __Type {{ {} }}",
+                aliases(10, "__schema { ...S }"),
+                aliases(10, "types { ...T }"),
+                aliases(10, "fields { name description }")
+            ),
+            format!("{{ {} }} fragment S on _Service {{ {} }}", aliases(15, "_service { ...S }"), aliases(15, "sdl")),
+            format!("{{ {named} {{ edges {{ {} }} }} }}", aliases(30, "cursor")),
+            format!("{{ {named} {{ pageInfo {{ {} }} }} }}", aliases(30, "endCursor")),
+        ] {
+            assert_too_complex(&server, &query, "limits.answer_bytes_max").await;
+        }
+    });
+}
+
+#[test]
+fn errors_count_with_their_paths() {
+    run_alone(async {
+        let server = open().await;
+        let few = bounded(&server, "{ folders(first: 1000) { nodes { product } } }").await;
+        assert_eq!(few["errors"].as_array().unwrap().len(), 500);
+        assert_eq!(few["errors"][499]["path"].as_array().unwrap().len(), 4);
+
+        let many = format!(
+            "{{ {} }} fragment F on Folder {{ {} }}",
+            aliases(4, "folders(first: 1000) { nodes { ...F } }"),
+            aliases(20, "product")
+        );
+        assert_too_complex(&server, &many, "limits.memory_bytes_max").await;
+        let long = format!("{{ {}: folders(first: 1000) {{ nodes {{ product }} }} }}", "a".repeat(100_000));
+        assert_too_complex(&server, &long, "limits.answer_bytes_max").await;
+    });
+}
+
+#[test]
+fn validation_is_bounded_by_what_a_document_expands_to() {
+    run_alone(async {
+        let server = open().await;
+        let among = |values: &str| format!("folders(where: {{ size: {{ in: [{values}] }} }}) {{ totalCount }}");
+        for invalid in [among(&repeated(500, |at| format!("$v{at}"))), among(&"9".repeat(100_000))] {
+            let answer = bounded(&server, &operations(300, &invalid)).await;
+            assert_eq!(answer["errors"][0]["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED");
+            assert!(answer["errors"].as_array().unwrap().len() <= 20);
+        }
+
+        assert_too_complex(&server, &merged_sets(15), "The document expands to").await;
+        let conflicts = format!(
+            "{{ __type(name: \"{}\") {{ name }} {} }}",
+            "x".repeat(100_000),
+            "__type(name: \"\") { name } ".repeat(300)
+        );
+        assert_too_complex(&server, &conflicts, "limits.memory_bytes_max").await;
+    });
+}
+
+#[test]
+fn operations_that_are_validated_one_by_one_obey_the_same_rules() {
+    run_alone(async {
+        let server = open().await;
+        let valid = operations(200, "folders { totalCount }");
+        assert_eq!(bounded(&server, &valid).await["data"]["folders"]["totalCount"], 501);
+        for (mistake, message) in [
+            ("fragment Unused on Query { ...F }", "must be used"),
+            ("query q7 { ...F }", "defined multiple times"),
+            ("{ ...F }", "Anonymous operation"),
+            ("query last($v: Int) { ...F }", "Unused variable"),
+            ("query last { ...F folders(first: 1) { totalCount } }", "conflicting"),
+            ("query last { ...Missing }", "Cannot find fragment"),
+            ("query last { ...Cycle } fragment Cycle on Query { ...Cycle }", "cannot reference itself"),
+        ] {
+            let error = &bounded(&server, &format!("{valid} {mistake}")).await["errors"][0];
+            assert!(error["message"].as_str().is_some_and(|text| text.contains(message)), "{mistake}: {error}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "make planted"]
+fn planted_bugs_are_killed() {
+    for (bug, test) in [
+        ("plans-are-not-counted", "a_plan_counts_against_the_limit_of_its_operation"),
+        ("cached-plans-weigh-nothing", "cached_plans_stay_within_their_limit_and_are_weighed_truly"),
+        ("errors-are-not-counted", "errors_count_with_their_paths"),
+        ("documents-are-not-measured", "validation_is_bounded_by_what_a_document_expands_to"),
+    ] {
+        assert_killed(bug, &format!("documents::{test}"));
+    }
+}
