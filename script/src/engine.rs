@@ -24,12 +24,12 @@ impl Engine {
         let runtime = Runtime::new_with_alloc(heap.clone()).map_err(failed)?;
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let context = Context::custom::<BuiltIns>(&runtime).map_err(failed)?;
-        let (host, stack) = (host.clone(), Stack(context.get_runtime_ptr()));
+        heap.connect(Stack(context.get_runtime_ptr()));
+        let host = host.clone();
         runtime.set_interrupt_handler(Some(Box::new(move || {
-            let is_stopped = !host.may_continue();
+            let is_stopped = !host.may_continue() || heap.is_stopped();
             if is_stopped {
-                stack.forbid_calls();
-                heap.allow_spare();
+                heap.interrupt();
             }
             is_stopped
         })));
@@ -51,18 +51,18 @@ pub(crate) fn settle(context: &Ctx<'_>) -> rquickjs::Result<()> {
     context.drain_jobs().map_err(|error| error.into_value(context).map_or_else(|error| error, |it| context.throw(it)))
 }
 
-/// The stack limit of a runtime, for its interrupt handler.
-struct Stack(*mut rquickjs::qjs::JSRuntime);
+/// The stack limit of a runtime, for its heap.
+pub(crate) struct Stack(*mut rquickjs::qjs::JSRuntime);
 
-// SAFETY: the runtime owns its handler, and calls it only under its lock.
-#[expect(unsafe_code, reason = "the handler moves with its runtime")]
+// SAFETY: the heap uses it only when the runtime allocates or is interrupted, which happens under the runtime's lock.
+#[expect(unsafe_code, reason = "the heap moves with its runtime")]
 unsafe impl Send for Stack {}
 
 impl Stack {
     /// Some built-ins turn an interrupt into a rejected promise, so a loop around them would go on for ever. Without
     /// calls, the next interrupt reaches that loop itself.
     #[expect(unsafe_code, reason = "the safe setter would take the lock that the caller holds")]
-    fn forbid_calls(&self) {
+    pub(crate) fn forbid_calls(&self) {
         // SAFETY: the runtime is running, on this thread.
         unsafe { rquickjs::qjs::JS_SetMaxStackSize(self.0, 1) }
     }

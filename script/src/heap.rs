@@ -3,10 +3,14 @@
 //! Invariants: all of QuickJS's state is in blocks of this allocator. Until the image is taken they lie in one arena,
 //! which never moves. Later blocks lie outside it, and the arena's are no longer freed. So restoring the arena's bytes and
 //! freeing the outside blocks gives exactly the engine of the image. See docs/decisions/0083-a-bundle-costs-once.md.
+//!
+//! Once the host has refused, the heap is stopped: its engine can call nothing, and ends on a [`Reserve`].
 
 #![expect(unsafe_code, reason = "an allocator, and the mappings of its arena")]
 
+use crate::engine::Stack;
 use crate::extents::Extents;
+use crate::reserve::{LARGE_BYTES, Reserve};
 use crate::{Host, lock};
 use rquickjs::allocator::Allocator;
 use std::alloc::{self, Layout};
@@ -17,8 +21,6 @@ use std::sync::{Arc, Mutex};
 
 /// A new engine fits into the first step, so its set-up, which ignores failed allocations, never meets one.
 pub const HEAP_STEP_BYTES: usize = 1 << 20;
-/// More than an error with its stack trace takes.
-const LARGE_BYTES: usize = 64 << 10;
 /// The arena is so many times the heap's limit, to leave room for gaps.
 const ARENA_FACTOR: usize = 4;
 const ARENA_BYTES_MAX: usize = 1 << 34;
@@ -35,8 +37,10 @@ struct State {
     /// The sizes of all live blocks.
     bytes: usize,
     granted: usize,
-    /// Set by an interrupt that ends the call. Its error cannot be caught only if there is room to allocate it.
-    needs_spare: bool,
+    /// Present once the heap is stopped.
+    reserve: Option<Reserve>,
+    /// `None` while the engine is set up.
+    stack: Option<Stack>,
     arena: Arena,
     /// The live blocks of the process's allocator, each at the index that its header has.
     outside: Vec<*mut Header>,
@@ -77,7 +81,8 @@ impl Heap {
     /// A heap that can have no image.
     pub(crate) fn new(host: Arc<dyn Host>) -> Heap {
         let granted = HEAP_STEP_BYTES;
-        let state = State { host, bytes: 0, granted, needs_spare: false, arena: Arena::None, outside: Vec::new() };
+        let outside = Vec::new();
+        let state = State { host, bytes: 0, granted, reserve: None, stack: None, arena: Arena::None, outside };
         Heap(Arc::new(Mutex::new(state)))
     }
 
@@ -91,8 +96,21 @@ impl Heap {
         Ok(heap)
     }
 
-    pub(crate) fn allow_spare(&self) {
-        lock(&self.0).needs_spare = true;
+    /// Takes the stack of the runtime that allocates from this heap.
+    pub(crate) fn connect(&self, stack: Stack) {
+        lock(&self.0).stack = Some(stack);
+    }
+
+    /// Stops the heap for an interrupt that ends the call.
+    pub(crate) fn interrupt(&self) {
+        let state = &mut *lock(&self.0);
+        let live_bytes = state.bytes;
+        state.stop().make_room_for_error(live_bytes);
+    }
+
+    /// Whether the host has refused anything since the heap was made or restored.
+    pub(crate) fn is_stopped(&self) -> bool {
+        lock(&self.0).reserve.is_some()
     }
 
     /// What counts against the heap's limit.
@@ -116,7 +134,7 @@ impl Heap {
     /// Saves the heap as it is now.
     ///
     /// # Safety
-    /// The engine is not running.
+    /// The engine is not running, and the heap is not stopped.
     pub(crate) unsafe fn take_image(&self) -> io::Result<()> {
         let state = &mut *lock(&self.0);
         let Arena::Filling(arena) = &mut state.arena else { panic!("an image is taken once, of an arena") };
@@ -141,7 +159,7 @@ impl Heap {
         let restored_bytes = unsafe { image.restore() };
         state.bytes = image.live_bytes;
         state.granted = state.bytes.next_multiple_of(HEAP_STEP_BYTES);
-        state.needs_spare = false;
+        state.reserve = None;
         restored_bytes
     }
 }
@@ -183,9 +201,10 @@ unsafe impl Allocator for Heap {
 
 impl State {
     fn has_room(&mut self, more: usize) -> bool {
-        if std::mem::take(&mut self.needs_spare) {
-            self.granted = self.granted.max(self.bytes + LARGE_BYTES);
-        }
+        (self.reserve.is_none() && self.is_granted(more)) || self.take_from_reserve(more)
+    }
+
+    fn is_granted(&mut self, more: usize) -> bool {
         let wanted = self.bytes.saturating_add(more);
         // Large blocks ask too: a built-in that loops over long strings is not interrupted otherwise.
         if wanted <= self.granted && more < LARGE_BYTES {
@@ -199,17 +218,32 @@ impl State {
         is_granted
     }
 
+    fn take_from_reserve(&mut self, more: usize) -> bool {
+        let live_bytes = self.bytes;
+        self.stop().take(live_bytes, more)
+    }
+
+    /// Forbids calls, and opens the reserve unless it is open.
+    fn stop(&mut self) -> &mut Reserve {
+        if let Some(stack) = &self.stack {
+            stack.forbid_calls();
+        }
+        self.reserve.get_or_insert(Reserve::above(self.bytes))
+    }
+
     fn allocate_if_granted(&mut self, size: usize, fill: Fill) -> *mut u8 {
         self.has_room(size).then(|| self.allocate(size, fill)).flatten().unwrap_or(null_mut())
     }
 
     fn allocate(&mut self, size: usize, fill: Fill) -> Option<*mut u8> {
         let layout = layout(size)?;
-        let (start, index) = if let Arena::Filling(arena) = &mut self.arena {
+        let (start, index) = if let Arena::Filling(arena) = &mut self.arena
+            && self.reserve.is_none()
+        {
             let Some(start) = arena.take(layout.size()) else {
                 // The host must learn that the heap is at its limit.
                 self.host.may_grow(usize::MAX);
-                return None;
+                return if self.take_from_reserve(size) { self.allocate(size, fill) } else { None };
             };
             if fill == Fill::Zeros {
                 // SAFETY: the range lies in the arena, and was free.

@@ -12,7 +12,6 @@ use rquickjs::function::IntoArgs;
 use rquickjs::runtime::UserDataGuard;
 use rquickjs::{Ctx, Function, JsLifetime, Value};
 use std::cell::RefCell;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 /// What a call may allocate before the first search for cycles, which visits all objects of the module.
@@ -34,7 +33,6 @@ pub struct Instance {
 /// Passes everything on to the host that is attached, and refuses it if there is none.
 struct CurrentHost {
     attached: Mutex<Option<Arc<dyn Host>>>,
-    has_refused: AtomicBool,
 }
 
 /// Where a call has stopped.
@@ -69,7 +67,7 @@ impl Instance {
     /// What that code throws, or a refusal of the host.
     pub fn new(module: &Module, host: &Arc<dyn Host>, heap_bytes_max: usize) -> Result<Instance, Thrown> {
         let unmapped = |error: std::io::Error| Thrown::new(format!("the system has no memory for an engine: {error}"));
-        let current = Arc::new(CurrentHost { attached: Mutex::new(Some(host.clone())), has_refused: false.into() });
+        let current = Arc::new(CurrentHost { attached: Mutex::new(Some(host.clone())) });
         let host: Arc<dyn Host> = current.clone();
         let heap = Heap::in_arena(host.clone(), heap_bytes_max).map_err(unmapped)?;
         let engine = Engine::with_heap(&host, heap.clone())?;
@@ -81,14 +79,14 @@ impl Instance {
             Ok(())
         })?;
         // Code may have caught it, and so have left a heap that no other engine has.
-        if current.has_refused.load(Relaxed) {
+        if heap.is_stopped() {
             return Err(Thrown::new("the top-level code was stopped"));
         }
         engine.runtime().set_host_promise_rejection_tracker(Some(Box::new(track_rejection)));
         let live = heap.live_bytes();
         let uncollected = (live / 2).max(UNCOLLECTED_BYTES_MIN).min(heap_bytes_max.saturating_sub(live) / 4);
         engine.runtime().set_gc_threshold(live + uncollected);
-        // SAFETY: the engine runs only inside `Engine::run`.
+        // SAFETY: the engine runs only inside `Engine::run`, and a stopped heap has returned above.
         #[expect(unsafe_code, reason = "the heap cannot see its engine")]
         let taken = unsafe { heap.take_image() };
         taken.map_err(unmapped)?;
@@ -170,9 +168,7 @@ impl Instance {
 
 impl CurrentHost {
     fn allows(&self, ask: impl FnOnce(&dyn Host) -> bool) -> bool {
-        let is_allowed = lock(&self.attached).as_deref().is_some_and(ask);
-        self.has_refused.fetch_or(!is_allowed, Relaxed);
-        is_allowed
+        lock(&self.attached).as_deref().is_some_and(ask)
     }
 }
 

@@ -9,6 +9,7 @@ mod globals;
 mod heap;
 mod instance;
 mod module;
+mod reserve;
 #[cfg(test)]
 mod tests;
 mod thrown;

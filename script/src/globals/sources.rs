@@ -55,7 +55,9 @@ pub(super) fn evaluate<'js>(context: &Ctx<'js>, file: &str) -> Result<Object<'js
     let module = owned(unsafe { qjs::JS_ReadObject(raw, bytecode.as_ptr(), bytecode.len() as _, flags) })?;
     // SAFETY: the value is a module of this context, and the engine consumes a reference of its own.
     let finished = owned(unsafe { qjs::JS_EvalFunction(raw, qjs::JS_DupValue(raw, module.as_raw())) })?;
-    finished.get::<rquickjs::Promise<'js>>()?.result::<()>().expect("no file awaits at its top level")?;
+    // No file awaits at its top level, but an engine that can call nothing cannot settle the promise.
+    let unsettled = || Err(Exception::throw_message(context, "the file was stopped"));
+    finished.get::<rquickjs::Promise<'js>>()?.result::<()>().unwrap_or_else(unsettled)?;
     // SAFETY: a module's value points to its definition, which the context keeps.
     owned(unsafe { qjs::JS_GetModuleNamespace(raw, qjs::JS_VALUE_GET_PTR(module.as_raw()).cast()) })?.get()
 }

@@ -1,5 +1,6 @@
 //! Calls against a host that counts, and answers from a table.
 
+mod heap_limit;
 mod reuse;
 
 use super::*;
