@@ -145,6 +145,8 @@ struct Shared {
     engines: functions::Engines,
     outbox: jobs::Outbox,
     failures: background::Failures,
+    /// When the node opened its first database.
+    started_micros: i64,
     /// See [`Database::trust_clock`].
     trusts_clock: AtomicBool,
 }
@@ -339,6 +341,7 @@ impl Database {
             memory,
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
+            started_micros: i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX),
             trusts_clock: AtomicBool::new(false),
         };
         node.set_claim_source(ClaimSource { memory: shared.requests.clone(), bytes_max: limits.memory_bytes_max });

@@ -27,6 +27,15 @@ pub(super) const FAILED_RETENTION_MICROS: i64 = 14 * DAY_MICROS;
 /// Rows that one commit deletes.
 const PRUNE_BATCH: usize = 500;
 
+/// How a transaction on the row of a call has ended.
+enum Ending {
+    Done,
+    /// The call is gone, or must not run now.
+    Skipped,
+    /// The row has the [mark of an attempt](super::unfinished), and the call runs next.
+    Marked,
+}
+
 /// What becomes of a job whose attempt has failed.
 enum Fate {
     Retried,
@@ -39,46 +48,61 @@ impl Database {
     /// Runs the call or the schedule at `place`, if it is still there.
     pub(super) async fn attempt_call(&self, place: &Place) -> Result<(), TransactionError> {
         let (id, is_split) = (&row::id_text(place.id), mutant("job-deleted-in-second-commit"));
-        let called = self.transact(self.job_options(), |attempt| {
-            Box::pin(async move {
-                let transaction = &mut *attempt.transaction;
-                if Control::pause(self, transaction)?.is_some() {
-                    return Ok(false);
-                }
-                let fetch = if is_split { Place::open } else { Place::take };
-                let Some(mut job) = fetch(place, transaction, self.id(), &attempt.catalog.logic)? else {
-                    return Ok(false);
-                };
-                if let Some(due) = job.original_due(now(attempt)) {
-                    job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
-                    return Ok(false);
-                }
-                check_room_for_retry(&attempt.transaction, &job)?;
-                let since_micros = job.since_micros;
-                match job.work {
-                    Work::Call { run, argument } => {
-                        call(attempt, (id, Lineage::of_job(place.id), job.trace), &run, argument).await?
+        let mut is_marked = false;
+        let ended = loop {
+            // The row of a schedule whose key is missing does not show its mark.
+            let may_mark = !is_marked;
+            let called = self.transact(self.job_options(), |attempt| {
+                Box::pin(async move {
+                    let transaction = &mut *attempt.transaction;
+                    if Control::pause(self, transaction)?.is_some() {
+                        return Ok(Ending::Skipped);
                     }
-                    Work::Schedule(ref schedule) if attempt.catalog.logic.schedules.contains(schedule) => {
-                        sometimes("a schedule runs");
-                        // Its row only moves, and so makes no room for the writes of the run.
-                        attempt.transaction.exempt(place.key(self.id()));
-                        let now = now(attempt).max(since_micros);
-                        job.done.add(schedule, since_micros);
-                        job.next_run(schedule, now).put_run(&mut attempt.transaction, self.id(), place.id);
-                        let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
-                        let argument = json!({ "time": date_time(since_micros) }).to_string();
-                        call(attempt, (id, lineage, None), &schedule.run, argument).await?;
+                    let fetch = if is_split { Place::open } else { Place::take };
+                    let Some(mut job) = fetch(place, transaction, self.id(), &attempt.catalog.logic)? else {
+                        return Ok(Ending::Skipped);
+                    };
+                    if let Some(due) = job.original_due(now(attempt)) {
+                        job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
+                        return Ok(Ending::Skipped);
                     }
-                    Work::Schedule(_) | Work::Delivery { .. } => return Ok(false),
-                }
-                Ok(true)
-            })
-        });
-        match called.await {
+                    self.check_last_attempt(&job)?;
+                    check_room_for_retry(&attempt.transaction, &job)?;
+                    if may_mark && self.needs_mark(&attempt.transaction, &job) {
+                        self.mark_attempt(&mut attempt.transaction, place, job);
+                        return Ok(Ending::Marked);
+                    }
+                    let since_micros = job.since_micros;
+                    match job.work {
+                        Work::Call { run, argument } => {
+                            call(attempt, (id, Lineage::of_job(place.id), job.trace), &run, argument).await?
+                        }
+                        Work::Schedule(ref schedule) if attempt.catalog.logic.schedules.contains(schedule) => {
+                            sometimes("a schedule runs");
+                            // Its row only moves, and so makes no room for the writes of the run.
+                            attempt.transaction.exempt(place.key(self.id()));
+                            let now = now(attempt).max(since_micros);
+                            job.done.add(schedule, since_micros);
+                            job.next_run(schedule, now).put_run(&mut attempt.transaction, self.id(), place.id);
+                            let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
+                            let argument = json!({ "time": date_time(since_micros) }).to_string();
+                            call(attempt, (id, lineage, None), &schedule.run, argument).await?;
+                        }
+                        Work::Schedule(_) | Work::Delivery { .. } => return Ok(Ending::Skipped),
+                    }
+                    Ok(Ending::Done)
+                })
+            });
+            let ended = called.await;
+            if !matches!(ended, Ok(Ending::Marked)) {
+                break ended;
+            }
+            is_marked = true;
+        };
+        match ended {
             Ok(_) if is_split => self.remove_job(place).await,
-            Ok(is_done) => {
-                self.counters().jobs_done.fetch_add(is_done.into(), Relaxed);
+            Ok(ending) => {
+                self.counters().jobs_done.fetch_add(matches!(ending, Ending::Done).into(), Relaxed);
                 Ok(())
             }
             // It is no failure of the job, whose row stays as it is.

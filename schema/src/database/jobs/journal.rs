@@ -81,6 +81,10 @@ impl Database {
         if writes.taken.is_none() && writes.put.is_empty() {
             return Ok(());
         }
+        // The mark of an attempt changes nothing that admins see of a row.
+        if matches!((&writes.taken, &writes.put[..]), (Some(taken), [put]) if taken.job == put.job) {
+            return Ok(());
+        }
         self.note(transaction, writes);
         Ok(())
     }

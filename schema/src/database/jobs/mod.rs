@@ -23,6 +23,7 @@ pub(crate) mod row;
 mod schedule;
 mod selection;
 mod stranded;
+mod unfinished;
 
 use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind};

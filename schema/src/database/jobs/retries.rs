@@ -85,6 +85,7 @@ impl Job {
 
     /// Notes that no answer to its last attempt is expected any more.
     pub(super) fn end_attempt(&mut self) {
+        self.attempted_by = None;
         if let Work::Delivery { retries, .. } = &mut self.work {
             retries.is_in_flight = false;
         }

@@ -53,6 +53,9 @@ pub struct Job {
     /// Of the request that it goes back to. An earlier release ignores it, and passes no trace on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) trace: Option<Box<TraceContext>>,
+    /// When the node started whose attempt at this call has no outcome yet: see [`super::unfinished`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) attempted_by: Option<i64>,
     /// That of its [`Place`].
     #[serde(skip)]
     pub(super) digest: Option<KeyDigest>,
@@ -148,6 +151,7 @@ impl Job {
             at_micros: None,
             key: None,
             trace: None,
+            attempted_by: None,
             digest: None,
         }
     }

@@ -3,6 +3,7 @@
 mod actions;
 mod bundles;
 mod commands;
+mod crashes;
 mod deliveries;
 mod destinations;
 mod fixture;
