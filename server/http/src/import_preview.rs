@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::value::{RawValue, to_raw_value};
 use std::io::{Cursor, Read};
 use vivarium_import::read::{Column, InputError, ReadOptions, Reading, Row, RowError, Stop};
 use vivarium_schema::Catalog;
 use vivarium_schema::bulk::OnConflict;
 use vivarium_schema::catalog::Collection;
+use vivarium_schema::plan::Limits;
 
 /// The default number of rows in a preview.
 const ROWS_SHOWN: usize = 100;
@@ -35,12 +36,13 @@ pub struct ImportParams {
 }
 
 impl ImportParams {
-    /// Parses the read options.
+    /// Parses the read options, for a node with these limits.
     ///
     /// # Errors
     /// When they are invalid.
-    pub fn options(&self) -> Result<ReadOptions, String> {
-        read_options(self.options.as_deref())
+    pub fn options(&self, limits: &Limits) -> Result<ReadOptions, String> {
+        let options = read_options(self.options.as_deref())?;
+        Ok(ReadOptions { memory_bytes_max: Some(limits.node_memory_bytes_max), ..options })
     }
 
     /// Resolves the target collection.
@@ -84,9 +86,9 @@ pub(crate) struct ColumnPreview {
 pub(crate) struct RowPreview {
     /// The line that it begins on, from 1.
     pub line: u64,
-    /// Its fields, as `/admin/import` takes them.
+    /// Its fields, as `/admin/import` takes them. They are text, because the trees of many rows take too much memory.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub record: Option<Map<String, Value>>,
+    pub record: Option<Box<RawValue>>,
     /// The dotted path of the invalid field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
@@ -121,8 +123,8 @@ impl Question {
 ///
 /// # Errors
 /// When the collection is unknown or the options are invalid.
-pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Result<Preview, String> {
-    let (collection, options) = (params.collection(catalog)?, params.options()?);
+pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams, limits: &Limits) -> Result<Preview, String> {
+    let (collection, options) = (params.collection(catalog)?, params.options(limits)?);
     let mut preview = Preview::default();
     let open = || Ok(Box::new(Cursor::new(file.clone())) as Box<dyn Read + Send>);
     let begun = Reading::of(&open, &params.file, (catalog, collection), &options).and_then(|reading| {
@@ -152,7 +154,10 @@ pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Res
             break;
         }
         let seen = match next {
-            Ok(Row { line, record, .. }) => RowPreview { line, record: Some(record), field: None, reason: None },
+            Ok(Row { line, record, .. }) => {
+                let record = to_raw_value(&record).expect("a record has a JSON form");
+                RowPreview { line, record: Some(record), field: None, reason: None }
+            }
             Err(RowError::Invalid(problem, _)) => RowPreview {
                 line: problem.line,
                 record: None,

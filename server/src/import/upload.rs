@@ -20,7 +20,7 @@ use vivarium_storage::runtime;
 /// When the collection is unknown, the options are invalid, or the import fails.
 pub async fn upload(Upload { file, params, database, session, catalog }: Upload) -> Result<UploadSummary, ApiError> {
     let options = ImportOptions {
-        read: params.options().map_err(bad_input)?,
+        read: params.options(database.limits()).map_err(bad_input)?,
         on_conflict: params.on_conflict,
         show: ProgressOutput::Silent,
         is_ordered: false,

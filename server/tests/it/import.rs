@@ -840,3 +840,32 @@ fn an_import_at_the_quota_is_forbidden() {
         assert_eq!((reply.status, reply.code(), quota), (403, "FORBIDDEN".to_owned(), json!("bytes")));
     }
 }
+
+#[test]
+fn a_line_with_too_many_values_is_rejected_alone_on_every_route() {
+    let test_dir = TestDir::new();
+    let schema = test_dir.write("schema.graphql", "type Region @collection { id: ID! name: String shape: JSON }");
+    let config = test_dir.write("vivarium.toml", "limits.node_memory_bytes_max = 67108864");
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
+    let large = format!(r#"{{"name":"Coast","shape":[{}[0]]}}"#, "[0],".repeat(400_000));
+    let file = format!("{large}\n{{\"name\":\"Lake\"}}\n");
+    let reason = "JSON takes at most 200000 values in one field.";
+    let post = |route: &str| {
+        let path = format!("/admin/import/{route}?collection=Region&file=a.jsonl");
+        server.request("POST", &path, &[("content-type", "application/octet-stream")], file.as_bytes()).json()
+    };
+
+    let rejected = json!({ "line": 1, "field": "shape", "reason": reason });
+    assert_eq!(post("read")["rows"], json!([rejected, { "line": 2, "record": { "name": "Lake" } }]));
+    let summary = post("file");
+    assert_eq!((&summary["created"], &summary["rejects"]), (&json!(1), &json!([rejected])), "{summary}");
+
+    let path = test_dir.write("Region.jsonl", &file);
+    let words = fail(4, &["import", "--url", &server.url, "--keep-going", &path]);
+    let rejects = std::fs::read_to_string(format!("{path}.rejects.jsonl")).unwrap();
+    assert!(rejects.lines().count() == 1 && rejects.contains(reason), "{words}");
+
+    let batch = format!(r#"{{"collection":"Region","rows":[{{"record":{large}}}]}}"#);
+    let reply = server.request("POST", "/admin/import", &[("content-type", "application/json")], batch.as_bytes());
+    assert!(reply.status == 413 && reply.text().contains("limits.node_memory_bytes_max"), "{}", reply.text());
+}

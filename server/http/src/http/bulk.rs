@@ -21,6 +21,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use vivarium_import::read::TreeSize;
 use vivarium_schema::bulk::{Bulk, BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
 use vivarium_schema::reinstate::{RestoreStep, Restores};
 use vivarium_schema::{ApiError, Code, Database, Session, TransactionError, UploadStep, untrusted_json};
@@ -45,6 +46,15 @@ struct Export {
     version: Option<u64>,
     #[serde(default)]
     links_once: bool,
+}
+
+/// What the body of a write holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Payload {
+    /// Records, which become trees of values.
+    Records,
+    /// A step of a protocol.
+    Step,
 }
 
 /// Streams all records of a collection as JSON lines.
@@ -77,24 +87,25 @@ pub async fn export(
 
 /// Writes a batch of records and reports each rejected one.
 pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(context, caller, request, |database, batch: BulkBatch| async move { Bulk::of(&database).write(&batch).await })
-        .await
+    write(context, caller, request, Payload::Records, |database, batch: BulkBatch| async move {
+        Bulk::of(&database).write(&batch).await
+    })
+    .await
 }
 
 /// Begins or ends the import of a file.
 pub async fn run(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(context, caller, request, |database, step: RunRequest| async move { Bulk::of(&database).run(&step).await })
-        .await
+    write(context, caller, request, Payload::Step, |database, step: RunRequest| async move {
+        Bulk::of(&database).run(&step).await
+    })
+    .await
 }
 
 /// Applies changes from another database atomically.
 pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(
-        context,
-        caller,
-        request,
-        |database, batch: ChangeBatch| async move { Bulk::of(&database).change(&batch).await },
-    )
+    write(context, caller, request, Payload::Records, |database, batch: ChangeBatch| async move {
+        Bulk::of(&database).change(&batch).await
+    })
     .await
 }
 
@@ -104,7 +115,7 @@ pub async fn restore(context: &RequestContext<'_>, caller: Caller, request: Requ
     let (exemptions, client) = (context.service.exemptions(), request.remote_addr().as_socket_addr().copied());
     let _exemption = client.map(|client| exemptions.begin(client));
     let session = caller.session.clone();
-    write(context, caller, request, move |database, step: RestoreStep| async move {
+    write(context, caller, request, Payload::Step, move |database, step: RestoreStep| async move {
         Restores::of(&database).step(&session, step).await.map_err(TransactionError::into_failure)
     })
     .await
@@ -123,7 +134,7 @@ pub async fn restore_database(
     let session = caller.session.clone();
     let databases = context.service.state().databases().clone();
     let spare_bytes = context.service.metrics().disk.spare_bytes();
-    write(context, caller, request, move |_, step: UploadStep| async move {
+    write(context, caller, request, Payload::Step, move |_, step: UploadStep| async move {
         databases.upload(&session, &step, spare_bytes).await.map_err(TransactionError::into_failure)
     })
     .await
@@ -134,6 +145,7 @@ async fn write<Batch, Written, Work>(
     context: &RequestContext<'_>,
     mut caller: Caller,
     mut request: Request,
+    payload: Payload,
     work: impl FnOnce(Database, Batch) -> Work + Send + 'static,
 ) -> Result<Response, HttpError>
 where
@@ -152,6 +164,10 @@ where
     let written = offload(
         parse_time(&body),
         Box::pin(async move {
+            if payload == Payload::Records {
+                let fits = TreeSize::of(&body).check_memory(Some(database.limits().node_memory_bytes_max));
+                fits.map_err(|reason| HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, reason))?;
+            }
             let batch: Batch = untrusted_json::from_slice(&body)
                 .map_err(|error| HttpError::bad_request(format!("The body is not a batch of records: {error}.")))?;
             drop(body);
@@ -165,10 +181,13 @@ where
 pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Request) -> Result<Response, HttpError> {
     let (file, params) = file(context.service, request).await?;
     let _slot = context.service.admission().admit().await?;
-    let catalog = context.service.database(caller)?.catalog().await.map_err(refusal)?;
-    let preview = offload(parse_time(&file), Box::pin(async move { import_preview::read(file, &catalog, &params) }))
-        .await
-        .map_err(HttpError::bad_request)?;
+    let database = context.service.database(caller)?;
+    let catalog = database.catalog().await.map_err(refusal)?;
+    let limits = database.limits().clone();
+    let preview =
+        offload(parse_time(&file), Box::pin(async move { import_preview::read(file, &catalog, &params, &limits) }))
+            .await
+            .map_err(HttpError::bad_request)?;
     Ok(response::json(StatusCode::OK, &preview, context.request_id))
 }
 

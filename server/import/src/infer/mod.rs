@@ -77,7 +77,8 @@ fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result
     let catalog = sdl::declare(types, None).expect("the types were declared, and need no others");
     for file in &survey.files {
         let error = match survey::open(file, &catalog, options)? {
-            Ok(mut rows) => rows.find_map(Result::err),
+            // No wider type would take so many values, and the other rows can be imported.
+            Ok(rows) => rows.filter_map(Result::err).find(|error| !error.has_too_many_values()),
             Err(error) if error.place.is_some() => Some(Stop::Input(error).into()),
             Err(error) => return Err(survey::refusal(file, &error)),
         };

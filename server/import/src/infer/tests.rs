@@ -267,3 +267,10 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_line_with_too_many_values_does_not_prevent_a_schema() {
+    let text = format!("{{\"shape\":[[1]]}}\n{{\"shape\":[[{}0]]}}\n", "0,".repeat(200_000));
+    let sdl = inferred(&[("regions.jsonl", &text)], &ReadOptions::default()).unwrap();
+    assert!(sdl.contains("shape: JSON"), "{sdl}");
+}

@@ -10,6 +10,8 @@ use vivarium_catalog::copy_escape;
 
 /// Room for this many cells saves most records from growing.
 const CELLS_USUAL: usize = 32;
+/// Far more than a header has. The last of so many cells takes the text of all further ones.
+const CELLS_MAX: usize = 1 << 20;
 
 /// The cells of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -149,7 +151,7 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
                     State::Quoted
                 }
                 (_, byte) if byte == delimiter => {
-                    ends.push((text.len(), std::mem::take(&mut is_quoted)));
+                    end_cell(&mut ends, (text.len(), std::mem::take(&mut is_quoted)));
                     State::Begin
                 }
                 (State::Closed, b' ') => State::Closed,
@@ -164,7 +166,7 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
             };
         }
         if matches!(state, State::Begin | State::Plain | State::Closed) {
-            ends.push((text.len(), is_quoted));
+            end_cell(&mut ends, (text.len(), is_quoted));
             return record(lines, line, text, ends).map(|record| Some(Record { begins_file, ..record }));
         }
         state = if state == State::PlainEscape { State::Plain } else { State::Quoted };
@@ -174,6 +176,12 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
             return Err(CellError::Open(line, unclosed()));
         }
     }
+}
+
+/// Notes where a cell ends, and whether it was quoted.
+fn end_cell(ends: &mut Vec<(usize, bool)>, end: (usize, bool)) {
+    ends.truncate(CELLS_MAX - 1);
+    ends.push(end);
 }
 
 /// Validates a record as UTF-8. The transcoder turns undecodable input into invalid UTF-8, so that is caught here too.
@@ -239,7 +247,7 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
             end => {
                 let cell = &raw[begin..at - 1];
                 is_unlike_copy |= cell.starts_with(b"\"");
-                ends.push((text.len(), cell != NULL.as_bytes()));
+                end_cell(&mut ends, (text.len(), cell != NULL.as_bytes()));
                 begin = at;
                 if end.is_some() {
                     continue;

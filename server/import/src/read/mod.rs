@@ -29,6 +29,9 @@ mod options;
 mod origin;
 mod outline;
 mod reference;
+mod size;
+#[cfg(test)]
+mod sizes_test;
 pub mod spreadsheet;
 mod stream;
 mod table;
@@ -43,6 +46,7 @@ pub use header::Column;
 pub use links::LinkTable;
 pub use open::{declared_stem, format, is_dump, peek, second_stem, stem, text};
 pub use options::{DateOrder, FileFormat, InputError, Place, ReadOptions};
+pub use size::TreeSize;
 pub use table::NULL;
 
 use columns::Targets;

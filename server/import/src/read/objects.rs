@@ -12,6 +12,7 @@ use super::open::{Text, is_json_lines};
 use super::options::{InputError, ReadOptions};
 use super::origin::{self, Origin};
 use super::outline::{self, ANY, Outline, Wrapper};
+use super::size::TreeSize;
 use super::stream::{RawObject, Stream};
 use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, fauna, firestore, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
@@ -196,6 +197,9 @@ impl Objects {
                 Ok(raw) => raw,
                 Err(stop) => return Some(Err(stop.into())),
             };
+            if let Err(problem) = self.check_size(&raw) {
+                return Some(Err(RowError::Invalid(problem, String::from_utf8_lossy(&raw.text).trim().to_owned())));
+            }
             if let Some(members) = self.parse(lines, &raw).transpose() {
                 return Some(members.map(|members| (raw, members)));
             }
@@ -243,6 +247,10 @@ impl Objects {
     /// Adds the values of an object to the evidence, and returns whether it is a row. Most objects need not be built
     /// for that.
     fn add(&mut self, lines: &mut Lines, raw: &RawObject) -> Result<bool, InputError> {
+        // The second pass rejects the row.
+        if self.check_size(raw).is_err() {
+            return Ok(true);
+        }
         let line = raw.line;
         let shallow = serde_json::from_slice::<Shallow<'_>>(&raw.text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
@@ -328,6 +336,32 @@ impl Objects {
                 return Ok(Some(RawObject { line: lines.line(), text: line, keys: Vec::new() }));
             }
         }
+    }
+
+    /// Rejects an object with too many values, without building it.
+    fn check_size(&self, raw: &RawObject) -> Result<(), RowProblem> {
+        let size = TreeSize::of_long(&raw.text);
+        if !size.exceeds_a_field() {
+            return Ok(());
+        }
+
+        // In the export of another database, a member's name or size may not be that of its field.
+        let is_plain = matches!(self.origin, None | Some(Origin::Plain));
+        if is_plain && let Ok(Large { members, may_be_fauna }) = serde_json::from_slice::<Large<'_>>(&raw.text) {
+            for (name, text, member_size) in members {
+                let is_tagged = text.starts_with('{') && text.split('"').nth(1).is_some_and(outline::is_tag);
+                let may_be_unwrapped = is_tagged || (may_be_fauna && name == "data");
+                if !may_be_unwrapped && let Ok(Some(target)) = self.targets.find(&name) {
+                    member_size.check_field(target).map_err(|reason| RowProblem {
+                        line: raw.line,
+                        field: name,
+                        reason,
+                    })?;
+                }
+            }
+        }
+
+        size.check_memory(self.options.memory_bytes_max).map_err(|reason| RowProblem::of_line(raw.line, reason))
     }
 
     /// The members that an object means; `None` if it is left out.
@@ -504,6 +538,38 @@ impl<'de> Deserialize<'de> for Shallow<'de> {
                     members.push((name, value));
                 }
                 Ok(Shallow(members))
+            }
+        }
+        deserializer.deserialize_map(Reader)
+    }
+}
+
+/// The members of an object that have more values than a `JSON` field takes, with their texts.
+#[derive(Default)]
+struct Large<'t> {
+    members: Vec<(String, &'t str, TreeSize)>,
+    /// It has the members of a document of Fauna, whose fields may be inside `data`.
+    may_be_fauna: bool,
+}
+
+impl<'de> Deserialize<'de> for Large<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Large<'de>, D::Error> {
+        struct Reader;
+        impl<'de> Visitor<'de> for Reader {
+            type Value = Large<'de>;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an object")
+            }
+            fn visit_map<A: MapAccess<'de>>(self, mut given: A) -> Result<Large<'de>, A::Error> {
+                let mut large = Large::default();
+                while let Some((name, value)) = given.next_entry::<String, &'de RawValue>()? {
+                    large.may_be_fauna |= name == "ref" || name == "coll";
+                    let size = TreeSize::of_long(value.get().as_bytes());
+                    if size.exceeds_a_field() {
+                        large.members.push((name, value.get(), size));
+                    }
+                }
+                Ok(large)
             }
         }
         deserializer.deserialize_map(Reader)

@@ -60,6 +60,10 @@ pub struct ReadOptions {
     /// Allow lines with fewer cells than the header, and treat the missing cells as empty
     #[arg(long, help_heading = "File format")]
     pub short_rows: bool,
+    /// The memory budget of the node that reads the file. It is no option of the user.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub memory_bytes_max: Option<usize>,
 }
 
 impl ReadOptions {

@@ -390,7 +390,7 @@ impl Shape {
 }
 
 /// Whether the only member of an object names the type of a value, as databases write it.
-fn is_tag(name: &str) -> bool {
+pub fn is_tag(name: &str) -> bool {
     const DYNAMO_DB: [&str; 10] = ["S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS"];
     DYNAMO_DB.contains(&name) || name.starts_with(['$', '@']) || name.ends_with("Value")
 }

@@ -12,6 +12,7 @@ use super::notation::Notation;
 use super::number::currency;
 use super::open::Text;
 use super::options::{InputError, ReadOptions};
+use super::size::TreeSize;
 use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, amplify, spreadsheet};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -175,7 +176,10 @@ impl Table {
                     continue;
                 }
                 Ok(Some(record)) if self.is_deleted(&record) => Ok(Some(Line::Deleted)),
-                Ok(Some(record)) if !self.may_be_header(&record) => Ok(Some(Line::Row(record))),
+                Ok(Some(record)) if !self.may_be_header(&record) => match self.check_size(&record) {
+                    Ok(()) => Ok(Some(Line::Row(record))),
+                    Err(problem) => Ok(Some(Line::Invalid(problem, shown(&record, self.syntax)))),
+                },
                 Ok(Some(record)) if self.is_header(&record) => Ok(Some(Line::Header)),
                 Ok(Some(record)) => {
                     let reason =
@@ -189,6 +193,19 @@ impl Table {
                 Err(CellError::Open(line, reason)) => Err(InputError::broken(line, reason).into()),
             };
         }
+    }
+
+    /// Rejects a record whose cells have too many values, without building them.
+    fn check_size(&self, record: &Record) -> Result<(), RowProblem> {
+        let line = record.line;
+        let mut total = TreeSize::default();
+        for (column, (text, _)) in self.columns.iter().zip(record.cells()) {
+            let ColumnMapping::Field(target) = &column.to else { continue };
+            let size = TreeSize::of_cell(&target.kind, text, &self.options);
+            size.check_field(target).map_err(|reason| RowProblem { line, field: target.path.join("."), reason })?;
+            total += size;
+        }
+        total.check_memory(self.options.memory_bytes_max).map_err(|reason| RowProblem::of_line(line, reason))
     }
 
     /// Whether a record consists of titles, or begins a file with one. A single cell may just equal its column's title.
@@ -233,11 +250,9 @@ impl Table {
 
     /// The fields of a record, as an export writes them.
     fn values(&mut self, record: &Record) -> Result<Map<String, Value>, RowError> {
-        let delimiter = char::from(self.syntax.delimiter);
-        let shown =
-            || record.cells().map(|(text, _)| quoted(text, delimiter)).collect::<Vec<_>>().join(&delimiter.to_string());
+        let syntax = self.syntax;
         let wrong = |field: String, reason: String| {
-            Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown()))
+            Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown(record, syntax)))
         };
         if !self.is_complete(record) {
             let cells = counted(record.len(), "cell");
@@ -309,6 +324,12 @@ fn omit_bookkeeping(titles: &[String], targets: &mut Targets) -> Option<usize> {
     let has_mark = unclaimed.iter().any(|title| title == amplify::DELETED);
     targets.omit(unclaimed);
     titles.iter().position(|title| has_mark && *title == amplify::DELETED)
+}
+
+/// A record as text, for the list of rejected lines.
+fn shown(record: &Record, syntax: Syntax) -> String {
+    let delimiter = char::from(syntax.delimiter);
+    record.cells().map(|(text, _)| quoted(text, delimiter)).collect::<Vec<_>>().join(&delimiter.to_string())
 }
 
 /// A cell as CSV has it: in quotes, if it would otherwise not be read as one cell.
