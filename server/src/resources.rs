@@ -31,11 +31,12 @@ struct Budgets {
 }
 
 impl Resources {
-    /// Raises the open-file limit as far as is useful and allowed, and detects the limits.
+    /// Raises the open-file limit as far as is useful and allowed, and detects the limits that no setting gives.
     pub fn detect(settings: &Settings) -> Resources {
         let wanted = settings.http.connections_max.saturating_add(settings.sql.sockets_max()) as u64 + STORE_FILES_MAX;
         let wanted = (wanted + FILES_RESERVED) * 8 / 7 + 1;
-        Resources { files: raise_files(wanted), memory_bytes: memory_bytes().unwrap_or(MEMORY_BYTES_DEFAULT) }
+        let memory_bytes = settings.limits.available_memory_bytes.or_else(memory_bytes).unwrap_or(MEMORY_BYTES_DEFAULT);
+        Resources { files: raise_files(wanted), memory_bytes }
     }
 
     /// Caps the settings at the available resources and logs the result.
@@ -132,7 +133,7 @@ fn memory_bytes() -> Option<u64> {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let machine = read(Path::new("/proc/meminfo")).as_deref().and_then(total).or_else(total_by_sysctl);
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
-    let groups = cgroup_files(&groups).into_iter().filter_map(|path| read(Path::new(&path))?.trim().parse().ok());
+    let groups = cgroup_files(&groups).into_iter().filter_map(|path| cgroup_limit(&read(Path::new(&path))?));
     let own = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
     machine.into_iter().chain(groups).chain(own).min()
 }
@@ -157,24 +158,31 @@ fn total_by_sysctl() -> Option<u64> {
     [("/usr/sbin/sysctl", "hw.memsize"), ("/sbin/sysctl", "hw.physmem")].into_iter().find_map(ask)
 }
 
-/// The files that may hold a cgroup memory limit, from the process's own group up to the root; version 2 first.
+/// The limit in one of the [`cgroup_files`]. Only `memory.stat` tells of a group above those that a container sees.
+fn cgroup_limit(file: &str) -> Option<u64> {
+    let inherited = file.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
+    inherited.unwrap_or(file).trim().parse().ok()
+}
+
+/// The files that may hold a cgroup memory limit, from the process's own group up to the root.
 fn cgroup_files(groups: &str) -> Vec<String> {
     let mut files = Vec::new();
     for line in groups.lines() {
         let mut parts = line.splitn(3, ':').skip(1);
         let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { continue };
-        let (root, name) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
+        let (root, names) = match controllers {
+            // Above `memory.high`, the kernel stalls the process.
+            "" => ("/sys/fs/cgroup", ["memory.max", "memory.high"]),
             controllers if controllers.split(',').any(|one| one == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+                ("/sys/fs/cgroup/memory", ["memory.limit_in_bytes", "memory.stat"])
             }
             _ => continue,
         };
         // In a container the group's own path may not be mounted; the root is then the container's group.
-        let ancestors = Path::new(path).ancestors();
-        files.extend(
-            ancestors.map(|group| format!("{root}{}/{name}", group.display().to_string().trim_end_matches('/'))),
-        );
+        for group in Path::new(path).ancestors() {
+            let group = group.display().to_string();
+            files.extend(names.map(|name| format!("{root}{}/{name}", group.trim_end_matches('/'))));
+        }
     }
     files
 }
@@ -226,13 +234,37 @@ mod tests {
         let files = cgroup_files("12:cpu,cpuacct:/x\n4:memory:/docker/a\n0::/system.slice/db.service\n");
         let expected = [
             "/sys/fs/cgroup/memory/docker/a/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/docker/a/memory.stat",
             "/sys/fs/cgroup/memory/docker/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/docker/memory.stat",
             "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/memory.stat",
             "/sys/fs/cgroup/system.slice/db.service/memory.max",
+            "/sys/fs/cgroup/system.slice/db.service/memory.high",
             "/sys/fs/cgroup/system.slice/memory.max",
+            "/sys/fs/cgroup/system.slice/memory.high",
             "/sys/fs/cgroup/memory.max",
+            "/sys/fs/cgroup/memory.high",
         ];
         assert_eq!(files, expected);
         assert!(memory_bytes().is_none_or(|bytes| bytes > 1 << 20));
+    }
+
+    #[test]
+    fn a_cgroup_has_its_own_limit_or_that_of_a_group_above() {
+        assert_eq!(cgroup_limit("268435456\n"), Some(256 << 20));
+        assert_eq!(cgroup_limit("max\n"), None);
+        let statistics = "cache 0\nhierarchical_memory_limit 536870912\nhierarchical_memsw_limit 1073741824\n";
+        assert_eq!(cgroup_limit(statistics), Some(512 << 20));
+        assert_eq!(cgroup_limit("cache 0\nrss 4096\n"), None);
+    }
+
+    #[test]
+    fn the_setting_replaces_the_detected_memory() {
+        let mut settings = Settings::resolve(ServeFlags::default(), "data").unwrap();
+        for bytes in [300 << 20, 1 << 50] {
+            settings.limits.available_memory_bytes = Some(bytes);
+            assert_eq!(Resources::detect(&settings).memory_bytes, bytes);
+        }
     }
 }

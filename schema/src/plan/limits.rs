@@ -74,6 +74,8 @@ pub struct Limits {
     pub node_memory_bytes_max: usize,
     /// The most of it that cached vectors take; 0 turns their cache off.
     pub vector_cache_bytes_max: usize,
+    /// The memory from which the server derives its default budgets. By default the server detects it.
+    pub available_memory_bytes: Option<u64>,
     /// Interrupts of the functions of one attempt. One comes after 10,000 calls or loop turns.
     pub function_interrupts_max: u32,
     /// Their CPU time in the engine, in milliseconds.
@@ -176,6 +178,7 @@ impl Default for Limits {
             public_share_percent: 25,
             node_memory_bytes_max: usize::MAX,
             vector_cache_bytes_max: 1 << 30,
+            available_memory_bytes: None,
         }
     }
 }

@@ -373,6 +373,7 @@ impl Settings {
             ("limits.engines_max", self.limits.engines_max),
             ("sql.connections_max", self.sql.connections_max),
             ("limits.node_memory_bytes_max", self.limits.node_memory_bytes_max),
+            ("limits.available_memory_bytes", usize::from(self.limits.available_memory_bytes != Some(0))),
             ("sql.memory_percent", self.sql.memory_percent.into()),
             ("sql.database_memory_percent", self.sql.database_memory_percent.into()),
             ("sql.session_memory_percent", self.sql.session_memory_percent.into()),

@@ -213,9 +213,13 @@ fn the_budgets_kill_their_planted_bug() {
 
 #[test]
 fn numbers_that_make_no_sense_are_refused() {
-    for text in
-        ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
-    {
+    for text in [
+        "[limits]\npage_default = 2000",
+        "[http]\nrequests_max = 0",
+        "[http]\nlong_queries_max = 0",
+        "[limits]\navailable_memory_bytes = 0",
+        "dev = true",
+    ] {
         assert!(matches!(with_file(text, ServeFlags::default()).unwrap_err(), SettingsError::Invalid(_)), "{text}");
     }
 }
