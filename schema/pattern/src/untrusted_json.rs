@@ -8,6 +8,10 @@ use serde::de::Error as _;
 use serde_json::{Error, Result};
 
 const RESERVED_NAMES: [&str; 2] = ["$serde_json::private::Number", "$serde_json::private::RawValue"];
+/// What a parsed object takes, a list with the least room that it gets, and each further value in either.
+const OBJECT_BYTES: usize = 256;
+const LIST_BYTES: usize = 320;
+const VALUE_BYTES: usize = 96;
 
 /// As [`serde_json::from_str`].
 ///
@@ -25,6 +29,17 @@ pub fn from_str<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T> {
 pub fn from_slice<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Result<T> {
     check_names(text)?;
     serde_json::from_slice(text)
+}
+
+/// An estimate of the memory of a text once it is parsed, which can be 160 times its length. It also fits GraphQL.
+pub fn parsed_bytes(text: &[u8]) -> usize {
+    let of_byte = |byte: &u8| match byte {
+        b'{' => OBJECT_BYTES,
+        b'[' => LIST_BYTES,
+        b',' | b':' => VALUE_BYTES,
+        _ => 2,
+    };
+    text.iter().map(of_byte).sum()
 }
 
 fn check_names(text: &[u8]) -> Result<()> {

@@ -85,7 +85,7 @@ impl JsonWriter<'_> {
                 ),
                 _ => unreachable!("the selection is valid for its type"),
             }
-            Ok(())
+            out.check_size()
         })
     }
 }

@@ -16,6 +16,7 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 
 use super::did_you_mean::{input_field, object_form};
+use super::hints::short;
 use super::template::Templates;
 use vivarium_storage::meter;
 
@@ -24,6 +25,10 @@ pub(super) const USER: usize = usize::MAX;
 
 /// The steps of the meter for the coercion of one value.
 const VALUE_STEPS: usize = 64;
+/// With so many errors, the further variables are not checked.
+const ERRORS_MAX: usize = 1_000;
+/// A longer name is shortened in an error.
+const NAME_BYTES_MAX: usize = 256;
 
 /// What the text `$user.id` is where the value of a variable has it as an `ID`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +107,9 @@ impl Variables {
         let mut values = Vec::with_capacity(definitions.len());
         let (mut failures, mut warnings) = (Vec::new(), Vec::new());
         for definition in definitions {
+            if failures.len() >= ERRORS_MAX {
+                break;
+            }
             let name = definition.name.as_str();
             let value = given.get_mut(name);
             // Undeclared variables are ignored, so a typo would silently drop a condition.
@@ -159,15 +167,18 @@ fn used(value: &ast::Value, variable: &Name, at: PathItem) -> Option<Vec<PathIte
         ast::Value::List(items) => {
             items.iter().enumerate().find_map(|(at, item)| used(item, variable, PathItem::Index(at)))
         }
-        ast::Value::Object(fields) => {
-            fields.iter().find_map(|(name, value)| used(value, variable, PathItem::Name(name.to_string())))
-        }
+        ast::Value::Object(fields) => fields.iter().find_map(|(name, value)| used(value, variable, path_item(name))),
         _ => None,
     };
     below.map(|mut below| {
         below.insert(0, at);
         below
     })
+}
+
+/// Each error has a copy of its path, so a very long name is shortened.
+fn path_item(name: &str) -> PathItem {
+    PathItem::Name(if name.len() > NAME_BYTES_MAX { short(name) } else { name.to_owned() })
 }
 
 fn named(item: &PathItem) -> Option<String> {
@@ -207,7 +218,7 @@ impl Coercion<'_> {
         given: Option<&mut Value>,
     ) -> Result<Option<Input>, ApiError> {
         self.path.clear();
-        self.path.push(PathItem::Name(definition.name.to_string()));
+        self.path.push(path_item(&definition.name));
         match (given, &definition.default_value) {
             (Some(value), _) => self.value(&definition.ty, value).map(Some),
             (None, Some(default)) => {

@@ -3,6 +3,7 @@
 use crate::peak::{held_bytes, peak_during, run_alone};
 use crate::server::{Server, json, request};
 use serde_json::{Value, json};
+use vivarium_schema::Code;
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
@@ -151,6 +152,32 @@ fn errors_count_with_their_paths() {
         assert_too_complex(&server, &many, "limits.memory_bytes_max").await;
         let long = format!("{{ {}: folders(first: 1000) {{ nodes {{ product }} }} }}", "a".repeat(100_000));
         assert_too_complex(&server, &long, "limits.answer_bytes_max").await;
+    });
+}
+
+#[test]
+fn the_errors_of_an_input_do_not_multiply_a_long_name() {
+    run_alone(async {
+        let server = open().await;
+        let long = "a".repeat(200_000);
+        let wrong = Value::from(vec![true; 50]);
+        let names = Vec::from_iter((0..500).map(|at| format!("v{at}")));
+        let many = format!(
+            "query({}) {{ folders(where: {{ or: [{}] }}) {{ totalCount }} }}",
+            repeated(names.len(), |at| format!("$v{at}:[Int!]")),
+            repeated(names.len(), |at| format!("{{size:{{in:$v{at}}}}}"))
+        );
+        let create =
+            format!("mutation($d: [FolderCreate!]!) {{ {long}: createFolders(data: $d) {{ affectedCount }} }}");
+        for (query, variables) in [
+            (format!("query(${long}: [ID!]!) {{ nodes(ids: ${long}) {{ id }} }}"), json!({ &long: wrong })),
+            (many, names.into_iter().map(|name| (name, wrong.clone())).collect()),
+            (create, json!({ "d": vec![json!({ "parent": { "connect": { "id": "none" } } }); 50] })),
+        ] {
+            let (response, peak_bytes) = peak_during(server.send(request(&query, variables))).await;
+            assert!(!response.errors.is_empty() && response.errors.iter().all(|code| *code == Code::BadUserInput));
+            assert!(peak_bytes <= BOUND_BYTES, "{peak_bytes} bytes for {query:.50}");
+        }
     });
 }
 

@@ -25,15 +25,12 @@ pub use trace_context::TraceContext;
 pub use versioned_record::VersionedRecord;
 
 use super::PendingAction;
-use crate::{Code, ResumeToken};
+use crate::{Code, ResumeToken, untrusted_json};
 use std::time::Duration;
 use vivarium_storage::Version;
 
 /// The text up to which the memory of a parsed request is not worth an estimate.
 const SHORT_BYTES: usize = 2 << 10;
-/// What a parsed object takes, and each value in an object or a list.
-const OBJECT_BYTES: usize = 256;
-const VALUE_BYTES: usize = 96;
 
 /// One GraphQL request, independent of its transport.
 #[derive(Clone, Debug, Default)]
@@ -97,12 +94,8 @@ impl Request {
         if self.text_bytes() <= SHORT_BYTES {
             return 0;
         }
-        let of_byte = |byte: u8| match byte {
-            b'{' => OBJECT_BYTES,
-            b'[' | b',' | b':' => VALUE_BYTES,
-            _ => 2,
-        };
-        self.query.bytes().chain(self.variables.as_deref().unwrap_or_default().bytes()).map(of_byte).sum()
+        let variables = self.variables.as_deref().unwrap_or_default();
+        untrusted_json::parsed_bytes(self.query.as_bytes()) + untrusted_json::parsed_bytes(variables.as_bytes())
     }
 }
 

@@ -15,9 +15,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
-use vivarium_schema::Database;
 use vivarium_schema::access::USER;
 use vivarium_schema::database::MAIN;
+use vivarium_schema::{Database, untrusted_json};
 use vivarium_storage::meter::{BodyClaim, BodyOwner, Sender};
 use vivarium_storage::runtime::mutant;
 
@@ -25,7 +25,7 @@ use vivarium_storage::runtime::mutant;
 pub const UNCOUNTED_BYTES: usize = 16 << 10;
 /// A program's body that takes longer than this keeps no others waiting while it arrives.
 const SLOW: Duration = Duration::from_secs(1);
-/// A body counts this many times: it is copied, and its parsed form is larger.
+/// A body counts at least this many times: it is copied, and its parsed form is larger.
 pub const WEIGHT: usize = 8;
 /// A waiting action keeps a body as the text of its request and of its arguments, and a batch also keeps it as it came.
 pub const KEPT_WEIGHT: usize = 3;
@@ -165,8 +165,9 @@ async fn read_large(
     arrived.map_err(|_| BodyError::TooSlow)??;
     let body = within(whole.into(), bytes_max)?;
     let since = began + began.elapsed().saturating_sub(waited + SLOW);
-    // Only a slow body may have to wait again.
-    let weighed = timeout(allowance.timeout.saturating_sub(since.elapsed()), claim.grow(body.len() * WEIGHT));
+    // Only a slow body, or one of many small values, may have to wait again.
+    let bytes = untrusted_json::parsed_bytes(&body).max(body.len() * WEIGHT);
+    let weighed = timeout(allowance.timeout.saturating_sub(since.elapsed()), claim.grow(bytes));
     weighed.await.map_err(|_| BodyError::NoMemory)?;
     context.body.get_or_init(|| CountedBody { claim: Arc::new(claim), bytes: body.len(), since });
     Ok(body)
