@@ -169,13 +169,18 @@ fn the_errors_of_an_input_do_not_multiply_a_long_name() {
         );
         let create =
             format!("mutation($d: [FolderCreate!]!) {{ {long}: createFolders(data: $d) {{ affectedCount }} }}");
-        for (query, variables) in [
-            (format!("query(${long}: [ID!]!) {{ nodes(ids: ${long}) {{ id }} }}"), json!({ &long: wrong })),
-            (many, names.into_iter().map(|name| (name, wrong.clone())).collect()),
-            (create, json!({ "d": vec![json!({ "parent": { "connect": { "id": "none" } } }); 50] })),
+        let unknown = vec![json!({ "parent": { "connect": { "id": "none" } } }); 50];
+        for (query, variables, code) in [
+            (
+                format!("query(${long}: [ID!]!) {{ nodes(ids: ${long}) {{ id }} }}"),
+                json!({ &long: wrong }),
+                Code::BadUserInput,
+            ),
+            (many, names.into_iter().map(|name| (name, wrong.clone())).collect(), Code::BadUserInput),
+            (create, json!({ "d": unknown }), Code::NotFound),
         ] {
             let (response, peak_bytes) = peak_during(server.send(request(&query, variables))).await;
-            assert!(!response.errors.is_empty() && response.errors.iter().all(|code| *code == Code::BadUserInput));
+            assert_eq!(response.errors.first(), Some(&code), "{query:.50}");
             assert!(peak_bytes <= BOUND_BYTES, "{peak_bytes} bytes for {query:.50}");
         }
     });
