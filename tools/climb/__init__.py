@@ -1,0 +1,14 @@
+"""A search for requests that cost a node more than its limits allow. It needs a debug build, and Linux.
+
+1. It sends ordinary requests through each door of a node that has small limits.
+2. It keeps the inputs with the highest costs, by the count of the node's allocator.
+3. It mutates those: it repeats, lengthens, nests, aliases and spreads their parts. Then it goes back to step 2.
+
+An input that ends the node or exceeds a bound is a find. Mend its cause, and add it to `finds.json`, which the gate replays.
+
+template   inputs in a short notation, and their parts
+mutations  the changes of a template
+doors      the schema, the ordinary requests, and how each kind is sent
+target     the node, the costs of a request, and their bounds
+search     which input is mutated next
+"""

@@ -1,0 +1,220 @@
+"""The schema, the ordinary requests that the search starts from, and how each kind of request is sent."""
+
+import json
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from urllib.parse import quote
+
+MIB = 1 << 20
+LIMIT_BYTES = 8 * MIB
+# The limit on a body is as small as that on memory. On a machine of 512 MiB, the defaults are 1 and 76 MiB.
+BODY_BYTES_MAX = LIMIT_BYTES // 32
+# No request may raise the node's memory by more, and all requests together may leave no more behind.
+BOUND_BYTES = 8 * LIMIT_BYTES
+# Every node reads a record whose values take up to 128 MiB.
+IMPORT_BOUND_BYTES = 128 * MIB + BOUND_BYTES
+# The parser of SDL keeps every syntax error, and only the length of the text bounds those.
+SDL_BOUND_BYTES = 512 * BODY_BYTES_MAX
+
+SCHEMA = """
+type User @collection @account(login: "email")
+  @access(to: [CREATE, READ], role: "user", where: { id: { eq: "$user.id" } }) {
+  id: ID! email: Email! @unique name: String settings: JSON }
+type Folder @collection @access(to: [READ, SUBSCRIBE], role: "public") {
+  id: ID! name: String parent: Folder @relation(inverse: "children") children: [Folder!]! @relation(inverse: "parent") }
+type Post @collection @access(to: [READ, SUBSCRIBE], role: "public") {
+  id: ID! number: Int! @unique title: String body: String @search tags: [String!] data: JSON }
+type Product @collection @access(to: [READ], role: "public") {
+  id: ID! cents: Int lines: [Line!]! @relation(inverse: "product") }
+type Line @collection @access(to: [READ], role: "public") {
+  id: ID! quantity: Int product: Product @relation(inverse: "lines")
+  amount: Int @computed(expr: "quantity * product.cents") }
+type Note @collection @access(to: [CREATE, READ, UPDATE], role: "public") {
+  id: ID! text: String size: Int tags: [String!] data: JSON scan: File parent: Note }
+"""
+
+# As in any database, some values are long and some numbers are large.
+RECORDS = [
+    'mutation { createFolder(data: {name: "a", children: {create: [«20×{name: "b§"},»]}}) { __typename } }',
+    'mutation {createPosts(data: [«20×{number: 1§, title: "Post", body: "«30×tea a§ »", tags: ["a"]},»]) {__typename}}',
+    'mutation { createPost(data: {number: 0, title: "Ax‹200000›", data: {list: [«500×§,»]}}) { __typename } }',
+    "mutation { createProduct(data: {cents: 2000000000, lines: {create: [«300×{quantity: §},»]}}) { __typename } }",
+]
+
+
+@dataclass(frozen=True)
+class Request:
+    path: str
+    body: str | None
+    headers: dict[str, str] = field(default_factory=lambda: {"content-type": "application/json"})
+    # Only the first line of the response is read.
+    is_stream: bool = False
+
+
+@dataclass(frozen=True)
+class Door:
+    """One way into a node."""
+
+    request: Callable[[str], Request]
+    ordinary: list[str]
+    is_graphql: bool = False
+    needs_key: bool = False
+    # Whether `limits.timeout_ms` ends its requests.
+    has_deadline: bool = True
+    length_max: int = BODY_BYTES_MAX
+    bound_bytes: int = BOUND_BYTES
+
+
+def _operation(text: str) -> str:
+    """An empty line separates a document from its variables. The first operation runs."""
+    document, _, variables = text.partition("\n\n")
+    name = re.match(r"(?:query|mutation|subscription) (\w+)", document)
+    members = json.dumps({"query": document, "operationName": name and name[1]})
+    return f'{members[:-1]}, "variables": {variables or "null"}}}'
+
+
+def _graphql(text: str) -> Request:
+    return Request("/graphql", _operation(text))
+
+
+def _subscription(text: str) -> Request:
+    headers = {"content-type": "application/json", "accept": "application/x-ndjson"}
+    return Request("/graphql", _operation(text), headers, is_stream=True)
+
+
+def _upload(text: str) -> Request:
+    document, _, rest = text.partition("\n\n")
+    places, _, name = rest.partition("\n")
+    operations = _operation(f'{document}\n\n{{"scan": null}}')
+    parts = [('"operations"', operations), ('"map"', places), (f'"0"; filename={name}', "Water on Monday." * 1000)]
+    body = "".join(f"--end\r\ncontent-disposition: form-data; name={head}\r\n\r\n{part}\r\n" for head, part in parts)
+    headers = {"content-type": "multipart/form-data; boundary=end", "apollo-require-preflight": "true"}
+    return Request("/graphql", f"{body}--end--\r\n", headers)
+
+
+def _get(path: str) -> Callable[[str], Request]:
+    return lambda text: Request(f"{path}?{quote(text, safe='=&,')}", None)
+
+
+def _post(path: str) -> Callable[[str], Request]:
+    return lambda text: Request(path, text)
+
+
+def _file(path: str) -> Callable[[str], Request]:
+    return lambda text: Request(path, text, {"content-type": "application/octet-stream"})
+
+
+def _sql(text: str) -> Request:
+    return Request("/admin/sql", json.dumps({"sql": text, "readOnly": True}))
+
+
+def _sdl(text: str) -> Request:
+    operation = "mutation ($sdl: String!) { applySchema(sdl: $sdl, dryRun: true) { __typename } }"
+    return Request("/admin/graphql", json.dumps({"query": operation, "variables": {"sdl": text}}))
+
+
+DOORS = {
+    "query": Door(
+        _graphql,
+        [
+            "query Tree¤ {folders(first: 5) {nodes {name, parent {name, parent {name}}, children {nodes {name}}}}}",
+            "query Page¤ {posts(first: 2, orderBy: [{title: ASC}]) {edges {cursor, node {title}}, pageInfo {endCursor}}}",
+            "query Lines¤ {lines(first: 100) {nodes {quantity, amount}}}",
+            "query Sums¤ {lines {groups(by: [{quantity: true}]) {key {quantity}, aggregate {amount {sum, max}}}}}",
+            'query Found¤ {posts(search: {text: "tea"}) {edges {score, highlights {parts {text}}, node {data}}}}',
+            (
+                "query Some¤($a: Int!) {...Posts}\n"
+                "fragment Posts on Query {posts(where: {number: {in: [$a, 2]}}) {totalCount}}"
+                '\n\n{"a": 1}'
+            ),
+            (
+                "query Where¤($where: PostWhere) {posts(where: $where) {nodes {number, tags}}}"
+                '\n\n{"where": {"or": [{"title": {"regex": "(P|p)ost"}}, {"not": {"tags": {"hasAny": ["a"]}}}]}}'
+            ),
+        ],
+        is_graphql=True,
+    ),
+    "introspection": Door(
+        _graphql,
+        ["query Api¤ {__schema {types {name, fields {name, args {name, description}, type {name, ofType {name}}}}}}"],
+        is_graphql=True,
+    ),
+    "mutation": Door(
+        _graphql,
+        [
+            'mutation Add¤ {createNotes(data: [{text: "a", size: 1, data: {list: [1]}}]) {notes {id, text}}}',
+            (
+                "mutation Add¤($notes: [NoteCreate!]!) {createNotes(data: $notes) {notes {text}}}"
+                '\n\n{"notes": [{"text": "a", "size": 1, "tags": ["b"], "parent": {"create": {"text": "c"}}}]}'
+            ),
+        ],
+        is_graphql=True,
+    ),
+    "subscription": Door(
+        _subscription,
+        ['subscription Live¤ {folders(first: 5, where: {name: {in: ["a"]}}) {nodes {name, parent {name}}}}'],
+        is_graphql=True,
+    ),
+    "upload": Door(
+        _upload,
+        [
+            (
+                "mutation Scan¤($scan: Upload!) {createNotes(data: [{scan: $scan}]) {notes {scan {url, name}}}}"
+                '\n\n{"0": ["variables.scan"]}\n"plan.txt"'
+            )
+        ],
+        is_graphql=True,
+    ),
+    "rest-list": Door(
+        _get("/rest/folders"), ["fields=name,parent.name,children&orderBy=name&first=5"], length_max=60_000
+    ),
+    "rest-search": Door(
+        _post("/rest/posts/search"),
+        ['{"where": {"or": [{"number": {"in": [0, 11]}}]}, "orderBy": [{"title": "ASC"}], "first": 2}'],
+    ),
+    "rest-create": Door(_post("/rest/notes"), ['[{"text": "a", "tags": ["b"], "data": {"list": [1]}}]']),
+    "auth": Door(
+        _post("/auth/sign-up"),
+        ['{"email": "u¤@example.com", "password": "correct horse", "data": {"name": "A", "settings": {"list": [1]}}}'],
+    ),
+    "sql": Door(
+        _sql,
+        [
+            "SELECT p.number, upper(p.title) AS t, (p.number + 1) FROM posts p WHERE p.number IN (0, 11) ORDER BY 1, 2",
+            (
+                "WITH a AS (SELECT n FROM generate_series(1, 10) n), b AS (SELECT 1) "
+                "SELECT concat(repeat('x', 10), a.n), count(*) OVER () FROM a, (VALUES (1), (2)) v, (SELECT * FROM b) c"
+            ),
+        ],
+        needs_key=True,
+    ),
+    "import-json": Door(
+        _file("/admin/import/read?collection=Note&file=notes.jsonl"),
+        ['{"text": "a", "tags": ["b"], "data": {"list": [[1, 2]]}}\n'],
+        needs_key=True,
+        has_deadline=False,
+        length_max=8 * MIB,
+        bound_bytes=IMPORT_BOUND_BYTES,
+    ),
+    "import-csv": Door(
+        _file("/admin/import/file?collection=Note&file=notes.csv"),
+        ["text,size,data\na,1,[1]\n"],
+        needs_key=True,
+        has_deadline=False,
+        length_max=8 * MIB,
+        bound_bytes=IMPORT_BOUND_BYTES,
+    ),
+    "sdl": Door(
+        _sdl,
+        [
+            (
+                "type Tag @collection {id: ID!, name: String @index, kind: Kind, parent: Tag, "
+                'size: Int @computed(expr: "(length(name) + 1)")}\nenum Kind {A, B}\n'
+            )
+        ],
+        needs_key=True,
+        has_deadline=False,
+        bound_bytes=SDL_BOUND_BYTES,
+    ),
+}
