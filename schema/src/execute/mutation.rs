@@ -9,6 +9,7 @@ use crate::catalog::Collection;
 use crate::plan::bind::AFFECTED_MAX;
 use crate::plan::bind_write::BoundWrite;
 use crate::plan::bound::Bound;
+use crate::plan::hints::path_item;
 use crate::plan::tree::*;
 use crate::query::Reader;
 use crate::query::read::sort::SortKeys;
@@ -18,7 +19,6 @@ use crate::write::{Deferred, Origin, Sequences, Writer};
 use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, scalar};
 use serde_json::Value;
 use std::borrow::Cow;
-use vivarium_storage::meter::UNCOUNTED_BYTES;
 use vivarium_storage::runtime::{Instant, Runtime, mutant};
 use vivarium_storage::{CollectionId, DocumentId, Version};
 
@@ -431,15 +431,10 @@ pub(crate) fn abort_at_root(abort: TransactionError, root: &Selected<Root>) -> T
     }
 }
 
-/// Adds a root field's path and location to an error. Each error has a copy of the key, so a very long key gets fewer.
+/// Adds a root field's path and location to an error.
 fn locate_at_root(failure: &mut ApiError, root: &Selected<Root>) {
-    let mut copied_bytes = 0;
     failure.each(&mut |failure| {
-        copied_bytes += root.key.len();
-        if copied_bytes > UNCOUNTED_BYTES {
-            failure.next = None;
-        }
-        failure.path.insert(0, PathItem::Name(root.key.to_string()));
+        failure.path.insert(0, path_item(&root.key));
         if failure.locations.is_empty() {
             failure.locations.push(root.location);
         }

@@ -3,6 +3,7 @@
 //! The library's messages quote names in backticks.
 
 use super::did_you_mean::{argument, enum_value, input_field, object_form, output_field};
+use crate::PathItem;
 use crate::suggest::did_you_mean;
 use apollo_compiler::ast::{Definition, Document};
 use apollo_compiler::executable::{Selection, SelectionSet, Value};
@@ -192,6 +193,13 @@ pub(super) fn short(message: &str) -> String {
         None => word.to_owned(),
     };
     message.split(' ').map(word).collect::<Vec<_>>().join(" ")
+}
+
+/// A client's name in the path of an input's error. A very long one is truncated, since each error has a copy.
+pub(crate) fn path_item(name: &str) -> PathItem {
+    const NAME_BYTES_MAX: usize = 256;
+    let end = name.floor_char_boundary(NAME_BYTES_MAX);
+    PathItem::Name(if end < name.len() { format!("{}...", &name[..end]) } else { name.to_owned() })
 }
 
 /// The offset of the offending word. The library's span, at `offset`, usually covers the enclosing construct.

@@ -16,7 +16,7 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 
 use super::did_you_mean::{input_field, object_form};
-use super::hints::short;
+use super::hints::path_item;
 use super::template::Templates;
 use vivarium_storage::meter;
 
@@ -27,8 +27,6 @@ pub(super) const USER: usize = usize::MAX;
 const VALUE_STEPS: usize = 64;
 /// With so many errors, the further variables are not checked.
 const ERRORS_MAX: usize = 1_000;
-/// A longer name is shortened in an error.
-const NAME_BYTES_MAX: usize = 256;
 
 /// What the text `$user.id` is where the value of a variable has it as an `ID`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,11 +172,6 @@ fn used(value: &ast::Value, variable: &Name, at: PathItem) -> Option<Vec<PathIte
         below.insert(0, at);
         below
     })
-}
-
-/// Each error has a copy of its path, so a very long name is shortened.
-fn path_item(name: &str) -> PathItem {
-    PathItem::Name(if name.len() > NAME_BYTES_MAX { short(name) } else { name.to_owned() })
 }
 
 fn named(item: &PathItem) -> Option<String> {
