@@ -8,7 +8,8 @@ const PART_BYTES_MAX: usize = 127;
 /// Whether a file's first bytes are those of a type.
 type Signature = fn(&[u8]) -> bool;
 
-/// The types that run no script in the origin that serves them.
+/// The types that run no script in the origin that serves them. A signature here confirms a declared type, and may be too
+/// weak to tell the type of unknown bytes.
 const INLINE: [(&str, Signature); 8] = [
     ("image/png", |bytes| bytes.starts_with(b"\x89PNG\r\n\x1a\n")),
     ("image/jpeg", |bytes| bytes.starts_with(b"\xff\xd8\xff")),
@@ -22,9 +23,17 @@ const INLINE: [(&str, Signature); 8] = [
     ("application/pdf", |bytes| (0..1024).any(|at| has_at(bytes, at, b"%PDF-"))),
 ];
 
-/// The ISO media files of phones that are no MP4 videos, by their first brand.
-const BRANDS: [(&[u8; 4], &str); 4] =
-    [(b"heic", "image/heic"), (b"heix", "image/heic"), (b"M4A ", "audio/mp4"), (b"qt  ", "video/quicktime")];
+/// The types of ISO media files, by their first brand.
+const BRANDS: [(&str, &[&[u8; 4]]); 5] = [
+    ("image/heic", &[b"heic", b"heix"]),
+    ("image/heif", &[b"mif1"]),
+    ("audio/mp4", &[b"M4A "]),
+    ("video/quicktime", &[b"qt  "]),
+    ("video/mp4", &[b"isom", b"iso2", b"iso4", b"iso5", b"iso6", b"mp41", b"mp42", b"avc1", b"dash", b"M4V "]),
+];
+
+/// What uploaders declare when they do not know a file's type, or its registered name.
+const VAGUE: [&str; 4] = [UNKNOWN, "image/jpg", "image/pjpeg", "image/x-png"];
 
 /// Whether a browser may show a file of this type in place. Any other is served as an attachment.
 pub fn is_inline(media_type: &str) -> bool {
@@ -32,14 +41,15 @@ pub fn is_inline(media_type: &str) -> bool {
 }
 
 /// The type to store. A browser takes the declared one from the file's extension, so the bytes win over a type that is
-/// shown in place.
+/// shown in place. They also win over a range, such as `image/*`.
 pub(super) fn corrected<'t>(declared: &'t str, bytes: &[u8]) -> &'t str {
-    if INLINE.iter().all(|(name, has_signature)| *name != declared || has_signature(bytes)) {
-        return declared;
-    }
-    let by_brand = BRANDS.iter().find(|(brand, _)| brands(bytes).next() == Some(*brand)).map(|(_, name)| *name);
-    let by_signature = || INLINE.iter().find(|(_, has_signature)| has_signature(bytes)).map(|(name, _)| *name);
-    by_brand.or_else(by_signature).unwrap_or(UNKNOWN)
+    let is_contradicted = INLINE.iter().any(|(name, has_signature)| *name == declared && !has_signature(bytes));
+    if is_contradicted || declared.ends_with("/*") { recognized(bytes).unwrap_or(UNKNOWN) } else { declared }
+}
+
+/// The type of the bytes, if the declared one is vague or missing, and the bytes tell it.
+pub(super) fn refined(declared: Option<&str>, bytes: &[u8]) -> Option<&'static str> {
+    if declared.is_none_or(|declared| VAGUE.contains(&declared)) { recognized(bytes) } else { None }
 }
 
 /// A type in lower case and without parameters; `None` if it is malformed.
@@ -53,7 +63,24 @@ pub(super) fn normalize(given: &str) -> Option<String> {
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$&-^_.+".contains(&byte))
     };
     let (kind, subtype) = essence.split_once('/')?;
-    (is_part(kind) && is_part(subtype)).then(|| essence.to_ascii_lowercase())
+    let is_range = subtype == "*" && (kind == "*" || is_part(kind));
+    (is_range || is_part(kind) && is_part(subtype)).then(|| essence.to_ascii_lowercase())
+}
+
+/// The type of the bytes, if they begin as files of no other type do.
+fn recognized(bytes: &[u8]) -> Option<&'static str> {
+    let picture = INLINE.iter().find(|(name, has_signature)| name.starts_with("image/") && has_signature(bytes));
+    if let Some((name, _)) = picture {
+        return Some(name);
+    }
+    if let Some(first) = brands(bytes).next() {
+        return BRANDS.iter().find(|(_, brands)| brands.contains(&first)).map(|(name, _)| *name);
+    }
+    match bytes {
+        // A tag, with its major version.
+        [b'I', b'D', b'3', 2..=4, ..] => Some("audio/mpeg"),
+        _ => bytes.starts_with(b"%PDF-").then_some("application/pdf"),
+    }
 }
 
 fn has_at(bytes: &[u8], at: usize, wanted: &[u8]) -> bool {

@@ -3,12 +3,14 @@
 //! Invariant: a record has the members of a file exactly when the store has its chunks (docs/decisions/0101).
 
 mod address;
+mod arguments;
 pub(crate) mod chunks;
 mod media_type;
 mod name;
 mod upload;
 
 pub use address::FileAddress;
+pub(crate) use arguments::correct_uploads;
 pub use media_type::is_inline;
 pub(crate) use upload::Upload;
 pub use upload::{Content, Uploads};

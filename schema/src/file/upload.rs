@@ -57,7 +57,8 @@ impl Content {
     pub fn as_upload(&self, given_name: &str, given_type: &str) -> Value {
         let name = name::normalize(given_name).unwrap_or_default();
         let declared = media_type::normalize(given_type).unwrap_or_else(|| given_type.to_owned());
-        let corrected = media_type::corrected(&declared, self.bytes());
+        let refined = media_type::refined(Some(&declared), self.bytes());
+        let corrected = refined.unwrap_or_else(|| media_type::corrected(&declared, self.bytes()));
         let media_type = if corrected == declared { given_type } else { corrected };
         json!({ "name": name, "type": media_type, "size": self.bytes().len(), "sha256": self.sha256() })
     }
@@ -140,6 +141,32 @@ impl Upload {
             }
         }
         Ok(upload)
+    }
+
+    /// Replaces a vague type by that of its bytes in base64. This is for what callers send: an import keeps the type
+    /// that was exported, and a function the type that it has chosen.
+    pub(crate) fn refine_type(&mut self) {
+        let Some(content) = &self.content else { return };
+        if let Some(refined) = media_type::refined(self.media_type.as_deref(), content.bytes()) {
+            self.media_type = Some(refined.to_owned());
+            self.is_corrected = true;
+        }
+    }
+
+    /// Gives a caller's file in base64 the name and the type that would be stored, so that a function judges those. An
+    /// invalid one stays, and is refused when the function passes it on.
+    pub(super) fn correct(input: &mut Input) {
+        let Ok(mut upload) = Upload::parse(input) else { return };
+        upload.refine_type();
+        if !upload.is_corrected || upload.content.is_none() {
+            return;
+        }
+
+        let Input::Object(mut members) = input.source().clone() else { return };
+        members.retain(|(member, _)| member != "name" && member != "type");
+        members.extend(upload.name.map(|name| ("name".to_owned(), Input::String(name))));
+        members.extend(upload.media_type.map(|media_type| ("type".to_owned(), Input::String(media_type))));
+        *input = Input::Object(members);
     }
 
     /// Whether it identifies a stored file, and contradicts it in nothing.

@@ -9,6 +9,7 @@ use super::selection::{SelectionScope, location, selected};
 use super::template::Template;
 use super::tree::{Leaf, RecordField, RecordPlan, Root, Selected, Slot};
 use crate::catalog::{FieldKind, RootFunction, Scalar};
+use crate::file::correct_uploads;
 use crate::function::arguments_json;
 use crate::{ApiError, Code, Input};
 use apollo_compiler::executable::Operation;
@@ -129,7 +130,10 @@ pub(super) fn action_among(roots: &[Selected<Root>]) -> Option<(&Selected<Root>,
 impl Binder<'_> {
     pub(super) fn call(&self, slot: &CallSlot) -> Result<BoundCall, ApiError> {
         let function = self.catalog.logic.function(&slot.name).expect("a plan is used with its own catalog");
-        let given = slot.arguments.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
+        let mut given = slot.arguments.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
+        if self.catalog.upload_type.is_some() {
+            correct_uploads(self.catalog, &function.arguments, given.to_mut());
+        }
         let arguments = arguments_json(self.catalog, &function.arguments, &given)?;
         let limit = ARGUMENTS_BYTES_MAX.max(self.limits.function_heap_bytes_max / HEAP_PARTS);
         if arguments.len() > limit {

@@ -99,6 +99,7 @@ pub(super) struct Coercer<'a> {
     pub(super) now_micros: i64,
     pub(super) runtime: &'a Runtime,
     pub(super) origin: Origin,
+    pub(super) is_for_function: bool,
     /// The values of a restricted caller.
     pub(super) caller: Option<&'a Arguments>,
     /// The input paths whose values came from variables.
@@ -239,7 +240,10 @@ impl<'a> Coercer<'a> {
                 let fail = |sentence: String| {
                     path.fail(Code::BadUserInput, format!("{}.{}: {sentence}", collection.name, field.name))
                 };
-                let upload = Upload::parse(input).map_err(fail)?;
+                let mut upload = Upload::parse(input).map_err(fail)?;
+                if self.origin == Origin::Application && !self.is_for_function {
+                    upload.refine_type();
+                }
                 draft.values.push((field.id, upload.members().into_value()));
                 draft.files.push(GivenFile { field: field.id, upload, path: path.items() });
             }

@@ -93,6 +93,7 @@ impl<'a> WorkingSet<'a> {
     pub(super) fn coercer(&self) -> Coercer<'a> {
         let WorkingSet { catalog, database, now_micros, origin, .. } = *self;
         Coercer {
+            is_for_function: self.deferred.is_for_function,
             catalog,
             database,
             now_micros,

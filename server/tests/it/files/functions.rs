@@ -53,16 +53,6 @@ fn a_function_and_an_action_store_an_upload_whose_bytes_they_never_see() {
         data(&server.post("/graphql", None, &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
     let expected = ["argument name,sha256,size,type", "trigger note.txt 3"].map(|text| [text; 2]).concat();
     assert_eq!(column(&entries["entries"]["nodes"], "text"), expected);
-
-    // A function sees the type that is stored, or else the file is refused.
-    let attach = r#"mutation ($file: Upload!) { attach(name: "picture", file: $file) { file { type } } }"#;
-    let mislabelled = Sample { media_type: "image/jpeg".to_owned(), ..Sample::picture() };
-    for file in [&mislabelled, &Sample::new("a.exe\t", "text/plain", b"abc")] {
-        let reply = server.post("/graphql", None, &json!({ "query": attach, "variables": { "file": file.json() } }));
-        assert!(error(&reply, "BAD_USER_INPUT").contains("cannot correct a file"));
-    }
-    let stored = data(&send_form(server, None, &form(attach, json!({}), &mislabelled)));
-    assert_eq!(stored["attach"]["file"]["type"], "image/png");
     assert_verified(server);
 }
 
@@ -121,4 +111,52 @@ fn an_action_sends_an_upload_to_a_service_as_a_body_and_in_a_form() {
     let (time, tag) = head.headers["vivarium-signature"].strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
     let signed = [time.as_bytes(), b".".as_slice(), bytes.as_slice()].concat();
     assert_eq!(tag, hex(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SIGNING_KEY.as_bytes()), &signed).as_ref()));
+}
+
+#[test]
+fn a_function_sees_the_name_and_the_type_that_are_stored() {
+    let instance = Instance::open();
+    let Instance { server, dir } = &instance;
+    let schema = r#"
+        type Doc @collection { id: ID! file: File }
+        input Album { files: [Upload!]! }
+        type Mutation { keep(album: Album!, label: String): String! @function(role: "public") }"#;
+    let module = r#"
+        export async function keep({ album: { files: [seen] }, label }, tx) {
+          const create = 'mutation ($file: Upload!) { createDoc(data: { file: $file }) { doc { file { name type } } } }';
+          const { file } = (await tx.admin(create, { file: { ...seen, type: label ?? seen.type } })).createDoc.doc;
+          return `${seen.name} ${seen.type}, ${file.name} ${file.type}`;
+        }"#;
+    dir.write("schema.graphql", schema);
+    dir.write("app.js", module);
+    instance.cli("schema apply schema.graphql --functions app.js").succeed();
+    let operation = "mutation ($file: Upload!, $label: String) { keep(album: { files: [$file] }, label: $label) }";
+    let keep = |file: &Sample, label: Option<&str>| {
+        let variables = json!({ "file": file.json(), "label": label });
+        server.post("/graphql", None, &json!({ "query": operation, "variables": variables }))
+    };
+    let picture = |declared: &str| Sample::new("album/a", declared, &Sample::picture().bytes);
+
+    for declared in ["image/jpeg", "image/*", "application/octet-stream"] {
+        let multipart = send_form(server, None, &form(operation, json!({}), &picture(declared)));
+        for reply in [multipart, keep(&picture(declared), None)] {
+            assert_eq!(data(&reply)["keep"], "a image/png, a image/png", "{declared}");
+        }
+    }
+
+    // The type that a function gives is stored, or else the file is refused.
+    let vague = keep(&picture("image/png"), Some("application/octet-stream"));
+    assert_eq!(data(&vague)["keep"], "a image/png, a application/octet-stream");
+    assert!(keep(&picture("image/png"), Some("image/jpeg")).text().contains("cannot correct a file"));
+}
+
+#[test]
+fn an_import_keeps_a_vague_type() {
+    let instance = Instance::open();
+    instance.declare("main", "type Doc @collection { id: ID! name: String! @unique file: File }");
+    let file = Sample::new("a", "application/octet-stream", &Sample::picture().bytes);
+    instance.dir.write("Doc.jsonl", &json!({ "name": "a", "file": file.json() }).to_string());
+    instance.cli("import Doc.jsonl").succeed();
+    let docs = instance.server.data("{ docs { nodes { file { type } } } }", json!({}));
+    assert_eq!(docs["docs"]["nodes"][0]["file"]["type"], "application/octet-stream");
 }

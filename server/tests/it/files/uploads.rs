@@ -206,6 +206,21 @@ fn a_file_is_stored_with_the_type_of_its_bytes_and_a_name_that_can_be_saved() {
         ("image/png", b"<script>", "application/octet-stream"),
         ("Application/PDF; x=1", b"", "application/octet-stream"),
         ("text/plain", b"%PDF-1.7", "text/plain"),
+        // Recognized bytes win over a vague type.
+        ("image/jpg", b"\xff\xd8\xff\xe0", "image/jpeg"),
+        ("image/*", b"\xff\xd8\xff\xe1", "image/jpeg"),
+        ("application/octet-stream", b"GIF89a", "image/gif"),
+        ("image/*", b"<script>", "application/octet-stream"),
+        ("image/jpg", b"unknown", "image/jpg"),
+        ("image/apng", &Sample::picture().bytes[..], "image/apng"),
+        // A signature that only confirms a type names none.
+        ("image/jpeg", b"\0\0\0\x14ftypmif1\0\0\0\0heic", "image/heif"),
+        ("image/jpeg", b"\0\0\0\x14ftypmif1\0\0\0\0avif", "image/avif"),
+        ("image/jpeg", b"\0\0\0\x10ftypcrx \0\0\0\0", "application/octet-stream"),
+        ("image/jpeg", b"\0\0\0\x10ftypisom\0\0\0\0", "video/mp4"),
+        ("application/pdf", b"\xff\xfeT\0h\0e\0", "application/octet-stream"),
+        ("image/png", b"a text about %PDF-1.7", "application/octet-stream"),
+        ("audio/mpeg", b"\xff\xfb\x90\0", "audio/mpeg"),
     ] {
         assert_eq!(stored(&Sample::new("a", declared, bytes))["type"], wanted);
     }
