@@ -17,6 +17,7 @@ pub(crate) mod garbage;
 mod identity;
 pub(crate) mod links;
 mod mail;
+mod password_hash;
 pub(crate) mod pending_sign_ups;
 pub mod scram;
 mod session;
@@ -42,6 +43,7 @@ pub use identity::{
 pub use links::{LinkedIdentity, Passkey, ProvedIdentity};
 pub(crate) use mail::check_address;
 pub use mail::{Mail, MailKind, Notice, NoticeKind};
+pub use password_hash::{check_password_hash, is_bcrypt};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};

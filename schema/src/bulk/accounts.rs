@@ -1,15 +1,18 @@
 //! The members `$blocked` and `$identities` of a user's line: what keeps a mail from opening the account of a copy.
+//! A line from another system may also have `$passwordHash`.
 //!
-//! Invariant: an import unblocks nobody, and links identities only to users that it creates. So an old file cannot bring
-//! back a way into an account.
+//! Invariant: an import unblocks nobody, and gives identities and passwords only to users that it creates. So an old file
+//! cannot bring back a way into an account.
 
 use super::write::BatchImport;
 use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
 use crate::auth::cells::CellKind;
 use crate::auth::user::User;
-use crate::auth::{Digest, LinkedIdentity};
-use crate::catalog::{BLOCKED_MEMBER, Catalog, Collection, IDENTITIES_MEMBER, Scalar, SignInMethod};
+use crate::auth::{Digest, LinkedIdentity, Secret, check_password_hash};
+use crate::catalog::{
+    BLOCKED_MEMBER, Catalog, Collection, IDENTITIES_MEMBER, PASSWORD_HASH_MEMBER, Scalar, SignInMethod,
+};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input, TransactionError, scalar};
 use serde::{Deserialize, Serialize};
@@ -26,6 +29,7 @@ const ACCOUNTS_PER_READ: usize = 512;
 pub(super) struct Carried {
     is_blocked: bool,
     identities: Vec<LinkedIdentity>,
+    password_hash: Option<Secret>,
 }
 
 /// An identity in a line, as `/auth/methods` lists it.
@@ -102,7 +106,9 @@ impl Carried {
             );
             return Err(refusal(IDENTITIES_MEMBER, &message));
         }
-        Ok(Carried { is_blocked, identities })
+        let password_hash = read_password_hash(catalog, &record[PASSWORD_HASH_MEMBER]);
+        let password_hash = password_hash.map_err(|message| refusal(PASSWORD_HASH_MEMBER, &message))?;
+        Ok(Carried { is_blocked, identities, password_hash })
     }
 }
 
@@ -139,6 +145,12 @@ impl BatchImport<'_> {
             account.add_identity(self.transaction, identity.clone())?;
             account.save(self.transaction);
         }
+        if let Some(hash) = &carried.password_hash
+            && let Some(mut account) = self.account(id).await?
+        {
+            account.set_password(hash);
+            account.save(self.transaction);
+        }
         self.block(id, carried).await
     }
 
@@ -171,6 +183,23 @@ impl BatchImport<'_> {
         let user = User::read(self.transaction, self.database, id).await?;
         user.map(|user| Account::of(self.transaction, user)).transpose()
     }
+}
+
+/// Other systems export an empty text for a user without a password. The error is a sentence, with nothing of the hash.
+fn read_password_hash(catalog: &Catalog, given: &Value) -> Result<Option<Secret>, String> {
+    if given.is_null() || given == "" {
+        return Ok(None);
+    }
+    if !catalog.account.is_some_and(|account| account.login.is_some() && account.methods.has(SignInMethod::Password)) {
+        return Err(format!(
+            "This user has a password: the schema needs @account(login:) with the method PASSWORD. Or leave the hashes \
+             out with --columns '{PASSWORD_HASH_MEMBER}='."
+        ));
+    }
+
+    let hash = Secret::new(given.as_str().unwrap_or_default().to_owned());
+    check_password_hash(&hash).map_err(|failure| failure.message)?;
+    Ok(Some(hash))
 }
 
 fn has_providers(catalog: &Catalog) -> bool {

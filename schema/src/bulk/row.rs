@@ -3,7 +3,7 @@
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
 use super::sql_texts;
-use crate::catalog::{ACCOUNT_MEMBERS, Catalog, Collection, Field, FieldKind, natural_key};
+use crate::catalog::{ACCOUNT_MEMBERS, Catalog, Collection, Field, FieldKind, PASSWORD_HASH_MEMBER, natural_key};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input, spelling};
 use serde_json::{Map, Value};
@@ -37,11 +37,11 @@ pub(super) fn create(
     record: &Value,
     path: &InputPath<'_>,
 ) -> Result<Input, ApiError> {
-    let has_account = ACCOUNT_MEMBERS.iter().any(|name| record.get(name).is_some());
+    let is_of_account = |name: &str| ACCOUNT_MEMBERS.contains(&name) || name == PASSWORD_HASH_MEMBER;
     match record {
-        Value::Object(given) if has_account && catalog.has_users_in(collection) => {
+        Value::Object(given) if catalog.has_users_in(collection) && given.keys().any(|name| is_of_account(name)) => {
             let mut fields = given.clone();
-            fields.retain(|name, _| !ACCOUNT_MEMBERS.contains(&name.as_str()));
+            fields.retain(|name, _| !is_of_account(name));
             members(catalog, collection, &fields, path)
         }
         Value::Object(given) => members(catalog, collection, given, path),

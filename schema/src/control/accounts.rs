@@ -66,6 +66,32 @@ impl<'f> Accounts<'f> {
         })
     }
 
+    /// Replaces an imported hash by one of the same password. It does nothing if the hash has changed meanwhile.
+    ///
+    /// # Errors
+    /// As [`Accounts::password_of_login`].
+    pub fn replace_hash(
+        self,
+        matched: &'f StoredPassword,
+        new_hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.database
+                .transact(self.database.control_options(), |attempt| {
+                    Box::pin(async move {
+                        let account = attempt.account_by_id(matched.user).await?;
+                        if let Some(mut account) = account.filter(|account| account.has_password(matched)) {
+                            // The password is the same, so its user's mailed tokens stay valid.
+                            account.state.password = Some(new_hash.expose().to_owned());
+                            account.save(&mut attempt.transaction);
+                        }
+                        Ok(())
+                    })
+                })
+                .await
+        })
+    }
+
     /// Replaces a session's token. The old one works for another 30 seconds, and a refresh of it then gives the current
     /// one. Any later use of it ends the session.
     ///

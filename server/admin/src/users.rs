@@ -127,7 +127,7 @@ impl UserMutation {
             .map_err(refused)
     }
 
-    /// Sets a user's password to an argon2 hash in the PHC format, ends the user's sessions, and returns true.
+    /// Sets a user's password to a bcrypt hash, or an argon2 hash in the PHC format, ends the user's sessions, and returns true.
     async fn set_password_hash(&self, context: &Context<'_>, user: String, hash: String) -> Result<bool> {
         let hash = Secret::new(hash);
         check_password_hash(&hash).map_err(|failure| coded(failure.message, failure.code))?;

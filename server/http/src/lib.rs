@@ -22,7 +22,7 @@ pub mod simulator;
 mod state;
 pub mod text_file;
 
-pub use auth::{AuthServices, Caller, OutsideServices, Privilege, check_password_hash, hash_password};
+pub use auth::{AuthServices, Caller, OutsideServices, Privilege, hash_password};
 pub use http::handlers::{
     AdminError, AdminHandler, AdminOperation, AdminResponse, Handlers, Upload, UploadHandler, UploadReject,
     UploadSummary,
@@ -33,6 +33,7 @@ pub use query_stats::{OperationStats, QueryStats};
 pub use running::{Description, Protocol, RunningOperations, SessionDescription, SqlSessions};
 pub use sentence::sentence;
 pub use state::AppState;
+pub use vivarium_schema::auth::check_password_hash;
 
 /// The earlier name of [`OutsideServices`].
 #[deprecated = "use `OutsideServices`"]

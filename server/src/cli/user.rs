@@ -78,7 +78,7 @@ pub struct SignOut {
 pub struct SetPassword {
     #[command(flatten)]
     user: Selection,
-    /// The input is an argon2 hash in the PHC format, from another system
+    /// The input is a bcrypt hash, or an argon2 hash in the PHC format, from another system
     #[arg(long)]
     hash: bool,
 }

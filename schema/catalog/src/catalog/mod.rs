@@ -57,7 +57,9 @@ pub use natural_key::natural_key;
 pub(crate) use schedule::time_zone;
 pub use schedule::{Run, Schedule, Times};
 pub use search::{ElementKind, Searchable, SearchablePath};
-pub use sign_in::{ACCOUNT_MEMBERS, BLOCKED_MEMBER, IDENTITIES_MEMBER, SignInMethod, SignInMethods};
+pub use sign_in::{
+    ACCOUNT_MEMBERS, BLOCKED_MEMBER, IDENTITIES_MEMBER, PASSWORD_HASH_MEMBER, SignInMethod, SignInMethods,
+};
 pub use table::{ColumnMapping, ConstraintComment, SequenceKind, SequenceMapping, TableMapping};
 pub use text_delta::TextDelta;
 

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 pub const BLOCKED_MEMBER: &str = "$blocked";
 /// The member of an exported line that lists its user's identities at providers.
 pub const IDENTITIES_MEMBER: &str = "$identities";
+/// The member of an imported line with the hash of its user's password. No export has it.
+pub const PASSWORD_HASH_MEMBER: &str = "$passwordHash";
 /// What an exported line may have of its user's account.
 pub const ACCOUNT_MEMBERS: [&str; 2] = [BLOCKED_MEMBER, IDENTITIES_MEMBER];
 

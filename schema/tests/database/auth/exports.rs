@@ -101,3 +101,30 @@ fn a_user_whose_account_cannot_be_kept_is_not_created() {
         assert!(export(&host, BulkReadOptions::default()).await.iter().all(|line| line.get("$identities").is_none()));
     });
 }
+
+#[test]
+fn an_import_gives_a_password_only_to_a_new_user_and_only_at_a_bounded_cost() {
+    const HASH: &str = "$2a$04$IWzI0yJ6oxh1um7XkCDgyOzwUchJxjlU/VWf1C4ITRxKpKv.4YqC6";
+    run(async {
+        let host = Host::open(ALL_METHODS).await;
+        host.enter(ANN).await;
+        let line = |email: &str, hash: Value| json!({ "email": email, "$passwordHash": hash });
+        let lines = [
+            line(ANN, HASH.into()),
+            line(BOB, HASH.into()),
+            line("2@example.com", HASH.replace("$04$", "$15$").into()),
+            line("3@example.com", "a plain password".into()),
+            line("4@example.com", true.into()),
+        ];
+        let written = import(&host, &lines, "UPDATE").await;
+        assert_eq!([written.created, written.there], [1, 1]);
+        assert_eq!(Vec::from_iter(written.refused.iter().map(|refusal| refusal.row)), [2, 3, 4]);
+        for refusal in &written.refused {
+            assert!(refusal.field == "$passwordHash" && !refusal.message.contains("plain"), "{}", refusal.message);
+        }
+        assert_eq!([host.password(ANN).await, host.password(BOB).await], [None, Some(HASH.to_owned())]);
+
+        let without_passwords = Host::open(&ALL_METHODS.replace("PASSWORD, ", "")).await;
+        assert!(import(&without_passwords, &lines[..1], "REFUSE").await.refused[0].message.contains("method PASSWORD"));
+    });
+}

@@ -15,7 +15,7 @@ mod slow_lane;
 
 pub use attempts::{Attempt, AttemptLog};
 pub use caller::{Caller, Privilege};
-pub use passwords::{PasswordPool, check_password_hash, hash_password};
+pub use passwords::{PasswordPool, hash_password};
 pub use rate_limiter::{Rate, RateLimiter};
 pub use sections::AuthServices;
 pub use services::{OutsideServices, ServiceSettings};

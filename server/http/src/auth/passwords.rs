@@ -1,4 +1,4 @@
-//! Password hashing with argon2id, on a bounded number of threads.
+//! Password hashing with argon2id, on a bounded number of threads. An imported hash may also be bcrypt's.
 //!
 //! Invariant: a hash holds its slot until it is finished, even if its client has disconnected.
 
@@ -8,7 +8,7 @@ use ring::rand::{SystemRandom, generate};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use vivarium_schema::auth::Secret;
+use vivarium_schema::auth::{Secret, is_bcrypt};
 use vivarium_schema::shared_pool::SharedPool;
 use vivarium_schema::{ApiError, Code};
 use vivarium_storage::fair_queue::Class;
@@ -18,10 +18,6 @@ const CHARACTERS: RangeInclusive<usize> = 8..=1_024;
 /// About 30 ms a hash. Stored hashes carry their own parameters.
 const MEMORY_KIB: u32 = 19 * 1024;
 const ITERATIONS: u32 = 2;
-/// The bounds of an imported hash, whose cost anybody can make the server pay by signing in.
-const IMPORTED_MEMORY_KIB_MAX: u32 = 128 * 1024;
-const IMPORTED_ITERATIONS_MAX: u32 = 10;
-const IMPORTED_BYTES_MAX: usize = 512;
 
 /// The slots for hashing, and the queue in front of them.
 pub struct PasswordPool {
@@ -66,14 +62,22 @@ impl PasswordPool {
     /// # Errors
     /// `UNAVAILABLE` when the queue is full.
     pub async fn verify(&self, class: Class, password: Secret, stored: Option<Secret>) -> Result<bool, ApiError> {
-        self.run(class, move || match stored.as_ref().and_then(|stored| PasswordHash::new(stored.expose()).ok()) {
-            Some(stored) => argon2id().verify_password(password.expose().as_bytes(), &stored).is_ok(),
+        self.run(class, move || match stored.and_then(|stored| compare(&password, &stored)) {
+            Some(is_match) => is_match,
             None => {
                 std::hint::black_box(hash(&password));
                 false
             }
         })
         .await
+    }
+
+    /// Hashes a password that has matched an imported hash. It may have any length that its system has allowed.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` when the queue is full.
+    pub async fn rehash(&self, class: Class, password: Secret) -> Result<Secret, ApiError> {
+        self.run(class, move || hash(&password)).await
     }
 
     async fn run<T: Send + 'static>(
@@ -105,38 +109,21 @@ pub fn hash_password(password: &Secret) -> Result<Secret, ApiError> {
     check_length(password).map(|()| hash(password))
 }
 
-/// Checks that a hash from elsewhere is one that sign-in can compare, at a bounded cost.
-///
-/// # Errors
-/// `BAD_USER_INPUT`, with nothing of the hash.
-pub fn check_password_hash(hash: &Secret) -> Result<(), ApiError> {
-    let parsed = PasswordHash::new(hash.expose()).ok().filter(|parsed| {
-        argon2::Algorithm::try_from(parsed.algorithm).is_ok()
-            && parsed.version.is_none_or(|version| argon2::Version::try_from(version).is_ok())
-            && parsed
-                .salt
-                .is_some_and(|salt| salt.decode_b64(&mut [0; 64]).is_ok_and(|salt| salt.len() >= argon2::MIN_SALT_LEN))
-            && parsed.hash.is_some()
-            && hash.expose().len() <= IMPORTED_BYTES_MAX
-    });
-    let message = match parsed.and_then(|parsed| Params::try_from(&parsed).ok()) {
-        None => {
-            "This is no argon2 hash in the PHC format, such as $argon2id$v=19$m=19456,t=2,p=1$SALT$HASH.".to_owned()
-        }
-        Some(cost) if cost.m_cost() > IMPORTED_MEMORY_KIB_MAX || cost.t_cost() > IMPORTED_ITERATIONS_MAX => {
-            format!("This hash is too costly: m is at most {IMPORTED_MEMORY_KIB_MAX}, and t {IMPORTED_ITERATIONS_MAX}.")
-        }
-        Some(_) => return Ok(()),
-    };
-    Err(ApiError::new(Code::BadUserInput, message))
-}
-
 fn check_length(password: &Secret) -> Result<(), ApiError> {
     if CHARACTERS.contains(&password.expose().chars().count()) {
         return Ok(());
     }
     let message = format!("A password must have {} to {} characters.", CHARACTERS.start(), CHARACTERS.end());
     Err(ApiError::new(Code::BadUserInput, message))
+}
+
+/// Whether a password matches; `None` for a malformed hash.
+fn compare(password: &Secret, stored: &Secret) -> Option<bool> {
+    if is_bcrypt(stored) {
+        return bcrypt::verify(password.expose(), stored.expose()).ok();
+    }
+    let stored = PasswordHash::new(stored.expose()).ok()?;
+    Some(argon2id().verify_password(password.expose().as_bytes(), &stored).is_ok())
 }
 
 fn argon2id() -> Argon2<'static> {
@@ -155,6 +142,7 @@ fn hash(password: &Secret) -> Secret {
 mod tests {
     use super::*;
     use futures_util::FutureExt;
+    use vivarium_schema::auth::check_password_hash;
 
     #[test]
     fn hashes_are_salted_argon2id() {
@@ -173,6 +161,22 @@ mod tests {
             assert!(!accepts(own.replace(from, to)), "{to}");
         }
         assert!(!accepts(own.rsplit_once('$').unwrap().0.to_owned()) && !accepts("password".to_owned()));
+    }
+
+    #[test]
+    fn only_complete_bcrypt_hashes_of_bounded_cost_are_imported() {
+        // From Python's bcrypt.
+        let given = "$2a$04$IWzI0yJ6oxh1um7XkCDgyOzwUchJxjlU/VWf1C4ITRxKpKv.4YqC6";
+        for prefix in ["$2a$", "$2b$", "$2y$"] {
+            let stored = Secret::new(given.replace("$2a$", prefix));
+            let matches = |password: &str| compare(&Secret::new(password.to_owned()), &stored).unwrap();
+            assert!(check_password_hash(&stored).is_ok() && matches("sixsix") && !matches("sixsiy"), "{prefix}");
+        }
+        let accepts = |text: String| check_password_hash(&Secret::new(text)).is_ok();
+        assert!(accepts(given.replace("$04$", "$14$")) && !accepts(given[..59].to_owned()));
+        for (from, to) in [("$04$", "$15$"), ("$04$", "$03$"), ("$2a$", "$2x$"), (&given[10..14], "!!!!")] {
+            assert!(!accepts(given.replace(from, to)), "{to}");
+        }
     }
 
     #[tokio::test]

@@ -17,7 +17,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
     Entered, LinkedIdentity, Mail, MailKind, Notice, NoticeKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword,
-    Token, normalize_login, wrong_password,
+    Token, is_bcrypt, normalize_login, wrong_password,
 };
 use vivarium_schema::catalog::SignInMethod;
 use vivarium_schema::{ApiError, Code, Database, GlobalId, TransactionError, control};
@@ -157,7 +157,13 @@ impl Accounts<'_> {
 
     async fn sign_in_by_password(&self, email: &str, password: Secret) -> Result<Response, HttpError> {
         self.charge_account(&normalize_login(email))?;
-        let stored = self.check_password(password, self.stored().password_of_login(email).await?).await?;
+        let mut stored = self.check_password(password.clone(), self.stored().password_of_login(email).await?).await?;
+        if is_bcrypt(&stored.hash) {
+            let hash = self.context.service.passwords().rehash(self.caller.class(), password.clone()).await?;
+            self.stored().replace_hash(&stored, &hash).await?;
+            // Another sign-in may have replaced it first.
+            stored = self.check_password(password, self.stored().password_of_login(email).await?).await?;
+        }
         let session = self.stored().sign_in(&stored).await.map_err(HttpError::from).inspect_err(|refusal| {
             self.context.audit("sign-in.failed", &format!("user:{}: {}", stored.user, refusal.message));
         })?;

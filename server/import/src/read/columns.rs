@@ -7,7 +7,7 @@ use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference, unique_fields};
 use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
-use vivarium_catalog::catalog::{ACCOUNT_MEMBERS, Collection, Field, FieldKind};
+use vivarium_catalog::catalog::{ACCOUNT_MEMBERS, Collection, Field, FieldKind, PASSWORD_HASH_MEMBER};
 use vivarium_catalog::spelling;
 use vivarium_catalog::suggest::nearest;
 
@@ -93,6 +93,10 @@ impl Targets {
         let of_account = ACCOUNT_MEMBERS.into_iter().filter(|_| catalog.has_users_in(collection));
         for member in of_account.chain([spelling::MEMBER]) {
             targets.keyed.insert(member.to_owned(), Target { path: vec![member.to_owned()], kind: CellType::Json });
+        }
+        if catalog.has_users_in(collection) {
+            let hash = Target { path: vec![PASSWORD_HASH_MEMBER.to_owned()], kind: CellType::Trimmed };
+            targets.keyed.insert(PASSWORD_HASH_MEMBER.to_owned(), hash);
         }
         let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
         let alias = |field: &Field| match field.column_names() {

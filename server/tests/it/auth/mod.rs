@@ -6,6 +6,7 @@ mod browsers;
 mod cluster;
 mod databases;
 mod forwarded;
+mod imported_passwords;
 mod jwt;
 mod limits;
 mod mail;

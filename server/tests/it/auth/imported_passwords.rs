@@ -1,0 +1,52 @@
+//! Users who move in with the hashes of their passwords.
+
+use crate::app::{SCHEMA, login};
+use crate::instance::Instance;
+
+/// From Python's bcrypt and argon2-cffi, with their passwords.
+const USERS: [(&str, &str, &str); 3] = [
+    ("ada@example.com", "$2a$04$IWzI0yJ6oxh1um7XkCDgyOzwUchJxjlU/VWf1C4ITRxKpKv.4YqC6", "sixsix"),
+    ("bob@example.com", "$2b$05$ZIwzq2XtS6tTqjNQ8B7SheMAZJfloMwR/vfVnVYqZ.05uWJvykGqS", "pässword of bob"),
+    (
+        "cy@example.com",
+        "$argon2id$v=19$m=64,t=1,p=2$aRXeU1vKMTjf1nmfmD7L0w$pBX5Vq9niBVg6kofIrAm2wvc1T49kvcuCCVbRv/neSc",
+        "password of cy",
+    ),
+];
+
+#[test]
+fn a_table_of_another_system_brings_its_passwords() {
+    let instance = Instance::open();
+    instance.declare("main", SCHEMA);
+    let rows = String::from_iter(USERS.map(|(email, hash, _)| format!("{email},\"{hash}\"\n")));
+    instance.dir.write("User.csv", &format!("email,encrypted_password\n{rows}di@example.com,\"\"\n"));
+    instance.cli("import User.csv --columns encrypted_password=$passwordHash").succeed();
+    let status = |email, password| instance.server.post("/auth/sign-in", None, &login(email, password)).status;
+
+    for (email, _, password) in USERS {
+        assert_eq!(status(email, "another password"), 401);
+        // The first sign-ins race to replace the hash.
+        std::thread::scope(|scope| {
+            for racer in [(); 2].map(|()| scope.spawn(move || status(email, password))) {
+                assert_eq!(racer.join().unwrap(), 200, "{email}");
+            }
+        });
+    }
+    assert_eq!(status("di@example.com", ""), 401);
+    assert!(!instance.cli("export User").succeed().contains('$'));
+}
+
+#[test]
+fn the_first_sign_in_replaces_a_bcrypt_hash() {
+    let instance = Instance::open();
+    instance.declare("main", SCHEMA);
+    // bcrypt reads only 72 bytes of a password, and argon2 all of it.
+    let line =
+        r#"{"email":"ada@example.com","$passwordHash":"$2b$04$xfE4BehquSRkHx2SwrvmUObDVMn0TB3UfziAtZzu7YfOAqzmlGTDq"}"#;
+    instance.dir.write("User.jsonl", line);
+    instance.cli("import User.jsonl").succeed();
+    let status = |end: &str| {
+        instance.server.post("/auth/sign-in", None, &login("ada@example.com", &("x".repeat(72) + end))).status
+    };
+    assert_eq!([status("a"), status("b"), status("a")], [200, 401, 200]);
+}
