@@ -160,6 +160,14 @@ groups:
           summary: "The database {{ $labels.database }} runs no jobs and sends no requests"
           runbook_url: docs/operating/runbooks.md#vivariumjobspaused
 
+      - alert: VivariumMailsGivenUp
+        expr: sum by (job, database) (increase(vivarium_account_mails_total{outcome="given_up"}[1h])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database {{ $labels.database }} has given up account mails within the last hour"
+          runbook_url: docs/operating/runbooks.md#vivariummailsgivenup
+
       - alert: VivariumBackupOld
         expr: |
           time() - max by (job) (max_over_time(vivarium_backup_last_success_timestamp_seconds[2d])) > 26 * 3600

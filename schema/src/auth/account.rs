@@ -129,6 +129,9 @@ pub(crate) struct SentMail {
     pub kind: MailKind,
     pub to: String,
     sent_at: u64,
+    /// Whether its delivery was given up. Its token works until the next mail replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_lost: bool,
 }
 
 /// The cell of a session's current or replaced token.
@@ -396,7 +399,7 @@ impl Account {
         runtime: &Runtime,
     ) -> Option<Mail> {
         let now = runtime.now_micros();
-        self.state.mails.retain(|mail| now < mail.expires_at());
+        self.state.mails.retain(|mail| now < mail.expires_at() && !(mail.is_lost && mail.kind == kind));
         let earlier = || self.state.mails.iter().filter(|mail| mail.kind == kind);
         if earlier().count() >= MAILS_MAX
             || earlier().any(|mail| mail.to == to && now < mail.sent_at + MAIL_INTERVAL_MIN)
@@ -405,13 +408,21 @@ impl Account {
         }
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
         meta::put(transaction, CellKind::MailToken.key(self.user.database, &digest.0), &self.user.id.to_string());
-        self.state.mails.push(SentMail { token: digest, kind, to: to.clone(), sent_at: now });
+        self.state.mails.push(SentMail { token: digest, kind, to: to.clone(), sent_at: now, is_lost: false });
         Some(Mail { to, kind, token, code: None })
     }
 
     /// The mail with this token, unless it was used or has expired.
     pub(crate) fn mail(&self, digest: Digest, now: u64) -> Option<&SentMail> {
         self.state.mails.iter().find(|mail| mail.token == digest && now < mail.expires_at())
+    }
+
+    /// Lets the next mail of its kind replace the one with this token, and saves the account.
+    pub(crate) fn note_lost_mail(mut self, transaction: &mut Transaction, digest: Digest) {
+        if let Some(mail) = self.state.mails.iter_mut().find(|mail| mail.token == digest) {
+            mail.is_lost = true;
+            self.save(transaction);
+        }
     }
 
     pub(crate) fn invalidate_mails(&mut self, kind: MailKind) {

@@ -41,6 +41,9 @@ struct SentMail {
     /// The digest of `token` and the digits.
     code: Digest,
     sent_at: u64,
+    /// Whether its delivery was given up. Its token works until the next mail replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_lost: bool,
 }
 
 impl SignInMails {
@@ -81,19 +84,28 @@ impl SignInMails {
     pub(crate) fn issue(mut self, transaction: &mut Transaction, login: &str, runtime: &Runtime) -> Option<Mail> {
         let now = runtime.now_micros();
         let mails = &mut self.state.mails;
+        mails.retain(|mail| !mail.is_lost);
         if mails.len() >= MAILS_MAX || mails.iter().any(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN) {
             return None;
         }
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
         let number = u64::from_le_bytes(runtime.random_bytes()) % 10_u64.pow(CODE_DIGITS as u32);
         let code = Secret::new(format!("{number:0CODE_DIGITS$}"));
-        mails.push(SentMail { token: digest, code: code_digest(digest, &code), sent_at: now });
+        mails.push(SentMail { token: digest, code: code_digest(digest, &code), sent_at: now, is_lost: false });
         if mutant("new-mail-forgets-wrong-codes") {
             self.state.wrong_codes.clear();
         }
         self.save(transaction);
         let token = Secret::new(format!("{}.{}", token.expose(), URL_SAFE_NO_PAD.encode(login)));
         Some(Mail { to: login.to_owned(), kind: MailKind::SignIn, token, code: Some(code) })
+    }
+
+    /// Lets the next mail replace the one with this token.
+    pub(crate) fn note_lost(mut self, transaction: &mut Transaction, token: Digest) {
+        if let Some(mail) = self.state.mails.iter_mut().find(|mail| mail.token == token) {
+            mail.is_lost = true;
+            self.save(transaction);
+        }
     }
 
     /// The digest of the token that was mailed with a code; `None` if the code is wrong, which is counted.

@@ -107,7 +107,7 @@ impl Attempt<'_> {
         self.directory().0.login_for(address)
     }
 
-    fn sign_in_mails(&mut self, login: &str) -> Result<SignInMails, TransactionError> {
+    pub(super) fn sign_in_mails(&mut self, login: &str) -> Result<SignInMails, TransactionError> {
         self.require_method(SignInMethod::Code)?;
         let now = self.now;
         let (directory, transaction) = self.directory();

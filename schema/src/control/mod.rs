@@ -6,6 +6,7 @@ mod audit_log;
 mod codes;
 mod flows;
 mod keys;
+mod lost_mail;
 mod mail;
 mod methods;
 mod notices;

@@ -24,6 +24,7 @@ pub mod internals;
 mod jobs;
 mod keys;
 mod leftovers;
+mod mail;
 mod member_audit;
 mod module;
 mod mutation;

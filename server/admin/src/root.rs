@@ -56,6 +56,7 @@ pub struct Mutation(
     crate::leftovers::PurgeMutation,
     crate::jobs::JobMutation,
     crate::copies::CopyMutation,
+    crate::mail::MailMutation,
 );
 
 /// The executable control plane.

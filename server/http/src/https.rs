@@ -55,7 +55,8 @@ fn authorities(ca_file: Option<&Path>) -> Result<Vec<CertificateDer<'static>>, S
     ca_file.map_or_else(|| Ok(rustls_native_certs::load_native_certs().certs), read_certificates)
 }
 
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+/// The error is a message fragment.
+pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let pem = text_file::read(path)
         .map(String::into_bytes)
         .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
@@ -67,11 +68,14 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String
 
 /// Whether nobody between this machine and a URL can read or change a request: https, or http on loopback.
 pub(crate) fn is_confidential(url: &Uri) -> bool {
-    let is_loopback =
-        |host: &str| host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback());
     match (url.scheme_str(), url.host()) {
         (Some("https"), Some(_)) => true,
-        (Some("http"), Some(host)) => host == "localhost" || is_loopback(host),
+        (Some("http"), Some(host)) => is_loopback(host),
         _ => false,
     }
+}
+
+/// Whether the host of a URL is this machine.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }

@@ -86,6 +86,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Show whether jobs run, and how many wait", "jobs"),
         ("List the jobs and deliveries that were given up", "jobs list --failed"),
     ]),
+    ("mail", [
+        ("Send a test mail through the destination mail", "mail test --from hello@example.com --to ada@example.com"),
+        ("Try another destination", "mail test --destination news --from news@example.com --to ada@example.com"),
+    ]),
     ("import", [
         ("Import a CSV file, and update the records that exist", "import products.csv --collection Product --on-conflict update"),
         ("Copy the schema and rows of a PostgreSQL database", "import --from postgres://ada@localhost/shop"),

@@ -25,6 +25,7 @@ mod infer;
 mod init;
 mod jobs;
 mod key;
+mod mail;
 mod manual;
 mod operation;
 mod progress;
@@ -119,6 +120,9 @@ enum Command {
     Expiry(expiry::Expiry),
     /// Inspect, pause and retry the jobs and deliveries of functions
     Jobs(jobs::Jobs),
+    /// Test the mail settings of a node
+    #[command(subcommand)]
+    Mail(mail::Mail),
     /// Import CSV and JSON files, or a PostgreSQL database
     Import(import::Import),
     /// Export records as JSON lines or CSV, in a format that `import` reads
@@ -189,6 +193,7 @@ pub fn run() -> ExitCode {
         Command::Watch(watch) => watch.run(),
         Command::Expiry(expiry) => expiry.run(),
         Command::Jobs(jobs) => jobs.run(),
+        Command::Mail(mail) => mail.run(),
         Command::Import(import) => import.run(),
         Command::Export(export) => export.run(),
         Command::Backup(backup) => backup.run(),

@@ -85,6 +85,16 @@ pub(super) struct SendOptions<'a> {
 }
 
 impl Outgoing {
+    /// A POST of this JSON to a destination's own URL.
+    pub fn post_json(json: &Value) -> Outgoing {
+        Outgoing {
+            method: "POST".to_owned(),
+            headers: vec![("content-type".to_owned(), "application/json".to_owned())],
+            body: Some(json.to_string()),
+            ..Outgoing::default()
+        }
+    }
+
     /// The key that the function has chosen, if any.
     pub fn idempotency_key(&self) -> Option<&str> {
         self.headers.iter().find(|(name, _)| name == IDEMPOTENCY_KEY).map(|(_, value)| value.as_str())

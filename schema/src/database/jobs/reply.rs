@@ -14,8 +14,10 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
 
 /// The answer of a destination.
 pub struct Reply {
-    /// Its HTTP status.
+    /// Its HTTP status, or the reply code of a mail server.
     pub status: u16,
+    /// Whether it is from a mail server, for which 4xx means "try later" and 5xx is final.
+    pub is_smtp: bool,
     /// With names in lower case.
     pub headers: Vec<(String, String)>,
     /// Empty for a 2xx unless it was wanted. The sender may stop reading one byte past the destination's limit.
@@ -27,7 +29,27 @@ pub struct Reply {
 impl Reply {
     /// An answer without headers.
     pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Reply {
-        Reply { status, headers: Vec::new(), body: body.into(), memory: None }
+        Reply { status, is_smtp: false, headers: Vec::new(), body: body.into(), memory: None }
+    }
+
+    /// The answer of a mail server.
+    pub fn smtp(code: u16, text: impl Into<Vec<u8>>) -> Reply {
+        Reply { is_smtp: true, ..Reply::new(code, text) }
+    }
+
+    /// Whether the destination has accepted the request.
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// Whether it means "try later".
+    pub fn is_temporary(&self) -> bool {
+        if self.is_smtp { (400..500).contains(&self.status) } else { matches!(self.status, 408 | 429 | 500..) }
+    }
+
+    /// Whether the destination has surely not acted. HTTP's 5xx may come from a proxy, behind which the request goes on.
+    pub(super) fn is_refusal(&self) -> bool {
+        if self.is_smtp { self.status >= 400 } else { (400..500).contains(&self.status) }
     }
 
     /// Adds a header, whose name is in lower case.
@@ -68,18 +90,19 @@ impl Reply {
         })
     }
 
-    /// A refusal, with the start of its body on one line: that is where a service says why.
-    pub(super) fn describe(&self) -> String {
+    /// Its status, with the start of its body on one line: that is where a service says why it refuses.
+    pub fn describe(&self) -> String {
+        let protocol = if self.is_smtp { "SMTP" } else { "HTTP" };
         let start = String::from_utf8_lossy(&self.body[..self.body.len().min(QUOTED_BYTES_MAX)]);
         let words = start.split(|letter: char| letter.is_whitespace() || letter.is_control());
         match Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ") {
-            none if none.is_empty() => format!("The answer was HTTP {}.", self.status),
-            reason => format!("The answer was HTTP {}: {reason}", self.status),
+            none if none.is_empty() => format!("The answer was {protocol} {}.", self.status),
+            reason => format!("The answer was {protocol} {}: {reason}", self.status),
         }
     }
 
     /// The pause that it asks for. A date counts from the answer's own `Date`, since the two clocks may differ.
-    pub(super) fn retry_after(&self, now_micros: u64) -> Option<Duration> {
+    pub fn retry_after(&self, now_micros: u64) -> Option<Duration> {
         let asked = self.header("retry-after").filter(|asked| !asked.is_empty())?;
         let pause = if asked.bytes().all(|byte| byte.is_ascii_digit()) {
             asked.parse().map_or(RETRY_AFTER_MAX, Duration::from_secs)

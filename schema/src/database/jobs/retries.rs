@@ -62,13 +62,12 @@ impl Retries {
             sometimes("a destination is still working on an earlier attempt");
             self.conflicts = Some(conflicts + 1);
         }
-        // A 5xx may come from a proxy, behind which the request goes on.
-        if (400..500).contains(&reply.status) {
+        if reply.is_refusal() {
             self.unknown = Some(earlier_unknown);
         }
         let pause = reply.retry_after(now_micros).filter(|_| !mutant("retry-after-is-ignored"));
         self.pause_micros = pause.map(|pause| pause.as_micros() as i64);
-        is_running || matches!(reply.status, 408 | 429 | 500..)
+        is_running || reply.is_temporary()
     }
 }
 

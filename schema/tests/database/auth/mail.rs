@@ -147,3 +147,26 @@ fn imported_users_get_a_first_password_by_mail_unless_they_have_an_issuer() {
         assert_eq!(host.password("A@b.c").await.unwrap(), "own");
     });
 }
+
+#[test]
+fn a_lost_mail_works_until_the_next_one_replaces_it_and_counts_against_no_limit() {
+    run(async {
+        let host = Host::open(super::ways::ALL_METHODS).await;
+        host.enter(ANN).await;
+        for kind in [MailKind::SignIn, MailKind::Reset] {
+            let redeem = async |mail: &Mail| match kind {
+                MailKind::SignIn => host.by_link(mail).await.is_ok(),
+                _ => host.accounts().reset_password(token(&mail.token), &hash("new")).await.is_ok(),
+            };
+            // More than an address may have at once.
+            let mut lost = Vec::new();
+            for _ in 0..6 {
+                let mail = host.mail(ANN, kind).await.unwrap();
+                assert!(host.mail(ANN, kind).await.is_none());
+                host.accounts().note_lost_mail(&mail).await.unwrap();
+                lost.push(mail);
+            }
+            assert!(!redeem(&lost[4]).await && redeem(&lost[5]).await, "{kind:?}");
+        }
+    });
+}

@@ -1,9 +1,10 @@
-//! The HTTP client of one configured service: a destination of functions, or the mail hook.
+//! The client of one configured service: a destination of functions, or the mail hook.
 //!
 //! Invariant: a request goes to the configured host and nowhere else, and no error quotes its URL or a header.
 
 use super::answer::{self, UNCOUNTED_BYTES};
 use super::exchange::Client;
+use super::smtp::MailServer;
 use ring::hmac;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
 use vivarium_schema::database::{Attachment, DestinationLimits, NamedSecret, ObjectStore, Outgoing, Reply};
-use vivarium_schema::{hex, s3};
+use vivarium_schema::{Database, hex, s3};
 use vivarium_storage::meter::RequestMemory;
 
 const SIGNATURE: HeaderName = HeaderName::from_static("vivarium-signature");
@@ -25,7 +26,12 @@ pub(crate) struct Destination {
     url: Uri,
     credentials: Credentials,
     pub(super) limits: DestinationLimits,
-    client: Client,
+    transport: Transport,
+}
+
+enum Transport {
+    Http(Client),
+    Smtp(MailServer),
 }
 
 /// What the sender adds to the requests to one destination.
@@ -58,6 +64,21 @@ pub(crate) struct Call {
     pub memory: Arc<RequestMemory>,
 }
 
+impl Call {
+    /// For a request that is in no queue, with a new key. The body of a 2xx is not read.
+    pub(crate) fn new(database: &Database, request: Outgoing) -> Call {
+        let runtime = database.node().runtime();
+        Call {
+            request: Arc::new(request),
+            files: Vec::new(),
+            idempotency_key: format!("{:016x}{:016x}", runtime.random(), runtime.random()),
+            wants_body: false,
+            now_micros: runtime.now_micros(),
+            memory: database.request_memory().clone(),
+        }
+    }
+}
+
 impl Destination {
     /// A `url` that is not confidential reaches only private addresses. The error is a message fragment.
     pub(crate) fn new(
@@ -67,7 +88,17 @@ impl Destination {
         ca_file: Option<&Path>,
     ) -> Result<Destination, String> {
         let client = Client::new(url.clone(), ca_file, limits.concurrency)?;
-        Ok(Destination { url, credentials, limits, client })
+        Ok(Destination { url, credentials, limits, transport: Transport::Http(client) })
+    }
+
+    /// One that takes its requests as mails. Of the credentials, only the secrets count.
+    pub(super) fn smtp(
+        url: Uri,
+        credentials: Credentials,
+        limits: DestinationLimits,
+        server: MailServer,
+    ) -> Destination {
+        Destination { url, credentials, limits, transport: Transport::Smtp(server) }
     }
 
     pub(super) fn store(&self) -> Option<&ObjectStore> {
@@ -101,10 +132,14 @@ impl Destination {
 
     async fn receive(&self, call: Call, body: Option<Vec<u8>>) -> Result<Reply, String> {
         let bytes = body.as_deref().unwrap_or_default();
+        let client = match &self.transport {
+            Transport::Http(client) => client,
+            Transport::Smtp(server) => return server.send(&call, bytes).await,
+        };
         let request = self.request(&call, bytes).map_err(|_| "the method, the path or a header is invalid")?;
         let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
         let sent = (body.is_some() || expects_body).then_some(bytes);
-        let (head, parts) = self.client.send(request, sent).await.map_err(|error| error.to_string())?.into_parts();
+        let (head, parts) = client.send(request, sent).await.map_err(|error| error.to_string())?.into_parts();
         let mut reply = Reply::new(head.status.as_u16(), "");
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
         reply.headers.extend(head.headers.iter().map(|(name, value)| (name.to_string(), text(value))));

@@ -9,12 +9,15 @@ mod destination;
 mod exchange;
 mod private_network;
 mod settings;
+mod smtp;
 mod tenant_secrets;
+mod test_mail;
 
 pub use deliveries::deliver;
 pub(crate) use destination::{Call, Credentials, Destination};
 pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFiles};
 pub(crate) use settings::{read_secret, read_signing_key};
+pub use test_mail::TestMail;
 
 use crate::config::SettingsError;
 use arc_swap::ArcSwap;

@@ -4,6 +4,7 @@
 
 use super::destination::{Credentials, Destination, is_reserved};
 use super::private_network::is_private;
+use super::smtp::{Login, MailServer};
 use crate::config::expand_home;
 use crate::{https, text_file};
 use ring::hmac;
@@ -60,7 +61,7 @@ pub enum SecretFiles {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DestinationSettings {
-    /// The base URL of its requests.
+    /// The base URL of its requests, or the address of a mail server.
     pub url: String,
     /// The files with the values of headers, by header name.
     #[serde(default)]
@@ -85,6 +86,10 @@ pub struct DestinationSettings {
     pub secrets: BTreeSet<String>,
     /// Set for an S3-compatible store.
     pub s3: Option<S3Settings>,
+    /// The user at a mail server.
+    pub user: Option<String>,
+    /// The file with that user's password.
+    pub password_file: Option<PathBuf>,
 }
 
 /// The key that signs the requests to an S3-compatible store.
@@ -166,7 +171,36 @@ impl DestinationSettings {
         }
         let credentials = Credentials { headers, key, webhook_secret, secrets, store };
         let ca_file = self.ca_file.as_deref().map(expanded).transpose()?;
+        if MailServer::is_named_by(&url) {
+            let server = self.mail_server(&url, ca_file.as_deref())?;
+            return Ok(Destination::smtp(url, credentials, self.limits()?, server));
+        }
+        if self.user.is_some() || self.password_file.is_some() {
+            return Err("user and password_file are for a mail server; HTTP has header_files".to_owned());
+        }
         Destination::new(url, credentials, self.limits()?, ca_file.as_deref())
+    }
+
+    /// The error is a message fragment.
+    fn mail_server(&self, url: &Uri, ca_file: Option<&Path>) -> Result<MailServer, String> {
+        let is_signed = self.signing_key_file.is_some() || self.webhook_secret.is_some() || self.s3.is_some();
+        if is_signed || !self.header_files.is_empty() {
+            return Err("a mail server has no header_files, signing_key_file, webhook_secret or s3".to_owned());
+        }
+        if !matches!(url.path(), "" | "/") || url.query().is_some() {
+            return Err("the url of a mail server has no path and no query".to_owned());
+        }
+
+        let login = match (&self.user, &self.password_file) {
+            (Some(user), Some(path)) => Some(Login { user: user.clone(), password: read_password(path)? }),
+            (None, None) => None,
+            _ => return Err("set both user and password_file, or neither".to_owned()),
+        };
+        let mut server = MailServer::new(url, login, ca_file)?;
+        if self.private_network {
+            server.keep_private();
+        }
+        Ok(server)
     }
 
     fn url(&self) -> Result<Uri, &'static str> {
@@ -174,10 +208,19 @@ impl DestinationSettings {
         let may_be_private = |host: &str| host.trim_matches(['[', ']']).parse().ok().is_none_or(is_private);
         let is_plain = |url: &Uri| url.scheme_str() == Some("http") && url.host().is_some_and(may_be_private);
         let url: Uri = (self.url.parse().ok())
-            .filter(|url| https::is_confidential(url) || self.private_network && is_plain(url))
-            .ok_or("url must be an https URL, an http URL of localhost, or with private_network = true one of a private address")?;
+            .filter(|url| {
+                https::is_confidential(url) || MailServer::is_named_by(url) || self.private_network && is_plain(url)
+            })
+            .ok_or(
+                "url must be an https URL, an http URL of localhost, or with private_network = true one of a private \
+                 address; for a mail server it begins with smtps:// or smtp://",
+            )?;
         if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-            return Err("url must not have a user or a password; put them into a file of header_files");
+            return Err(if MailServer::is_named_by(&url) {
+                "url must not have a user or a password; set user and password_file"
+            } else {
+                "url must not have a user or a password; put them into a file of header_files"
+            });
         }
         Ok(url)
     }
@@ -240,6 +283,11 @@ pub(super) fn read_hook_secret(path: &Path) -> Result<Vec<u8>, String> {
         return Err(format!("{} has fewer than {HOOK_SECRET_BYTES_MIN} bytes", path.display()));
     }
     Ok(secret)
+}
+
+fn read_password(path: &Path) -> Result<String, String> {
+    let password = String::from_utf8(read_secret(path)?).ok().filter(|password| !password.is_empty());
+    password.ok_or_else(|| format!("{} is empty, or is not UTF-8", path.display()))
 }
 
 fn header_name(name: &str) -> Result<HeaderName, String> {
@@ -315,6 +363,27 @@ mod tests {
             assert!(message.contains(reason) && !message.contains("hush"), "{message}");
         }
         assert!(!read_hook_secret(Path::new("whsec_hush")).unwrap_err().contains("hush"));
+    }
+
+    #[test]
+    fn a_mail_server_takes_only_its_own_settings() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "hush\n").unwrap();
+        let refusal = |text: &str| {
+            let text = text.replace("FILE", &format!("{:?}", file.path()));
+            toml::from_str::<DestinationSettings>(&text).unwrap().load(&BTreeMap::new()).err()
+        };
+        assert_eq!(refusal("url = 'smtp://localhost:1025'\nuser = 'a@example.test'\npassword_file = FILE"), None);
+        for (text, reason) in [
+            ("url = 'smtps://ada:hush@example.test'", "set user and password_file"),
+            ("url = 'smtps://example.test/hush'", "no path"),
+            ("url = 'smtps://example.test'\nuser = 'ada'", "set both"),
+            ("url = 'smtps://example.test'\nheader_files = { A = FILE }", "no header_files"),
+            ("url = 'https://example.test'\nuser = 'ada'\npassword_file = FILE", "for a mail server"),
+        ] {
+            let message = refusal(text).unwrap();
+            assert!(message.contains(reason) && !message.contains("hush"), "{message}");
+        }
     }
 
     #[test]

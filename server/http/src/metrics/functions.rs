@@ -1,4 +1,5 @@
-//! The metrics of functions and jobs, by database. They are built at each scrape, so a dropped database leaves none.
+//! The metrics of functions, jobs and account mail, by database. They are built at each scrape, so a dropped database
+//! leaves none.
 
 use super::databases::{self, LABELS_MAX, OTHERS, Sampled};
 use prometheus_client::metrics::counter::Counter;
@@ -11,6 +12,13 @@ use vivarium_schema::database::{Counters, JobStatus};
 /// A gauge's name, its help text, its value, and how the values of databases that share a label are combined.
 type Measured = (&'static str, &'static str, fn(&JobStatus) -> u64, fn(i64, i64) -> i64);
 
+/// The value of the label `outcome`, and its counter.
+type Outcome = (&'static str, fn(&Counters) -> &AtomicU64);
+
+const JOB_OUTCOMES: [Outcome; 3] =
+    [("done", |all| &all.jobs_done), ("retried", |all| &all.jobs_retried), ("given_up", |all| &all.jobs_given_up)];
+const MAIL_OUTCOMES: [Outcome; 3] =
+    [("sent", |all| &all.mails_sent), ("retried", |all| &all.mails_retried), ("given_up", |all| &all.mails_given_up)];
 const COUNTERS: [Sampled; 5] = [
     ("actions", "Actions that have begun", |all| &all.function_actions, 1.0),
     ("calls", "Calls of the module's functions", |all| &all.function_calls, 1.0),
@@ -34,16 +42,20 @@ const TROUBLED_LABELS_MAX: usize = 20;
 /// Adds the counters. The first databases get a label of their own.
 pub fn register_counters(registry: &mut Registry, databases: &[(&str, &Counters)]) {
     databases::register_sampled(registry.sub_registry_with_prefix("function"), &COUNTERS, databases);
-    let attempts = Family::<[(&'static str, String); 2], Counter>::default();
-    let count = |outcome: &str, counter: fn(&Counters) -> &AtomicU64| {
-        for (label, total) in databases::totals(databases, counter) {
-            attempts.get_or_create(&[label, ("outcome", outcome.to_owned())]).inc_by(total);
-        }
-    };
-    count("done", |all| &all.jobs_done);
-    count("retried", |all| &all.jobs_retried);
-    count("given_up", |all| &all.jobs_given_up);
+    let attempts = by_outcome(&JOB_OUTCOMES, databases);
     registry.register("job_attempts", "Attempts of jobs and deliveries on this node, by outcome", attempts);
+    let mails = by_outcome(&MAIL_OUTCOMES, databases);
+    registry.register("account_mails", "Account mails and notices on this node, by outcome", mails);
+}
+
+fn by_outcome(outcomes: &[Outcome], databases: &[(&str, &Counters)]) -> Family<[(&'static str, String); 2], Counter> {
+    let family = Family::<[(&'static str, String); 2], Counter>::default();
+    for &(outcome, counter) in outcomes {
+        for (label, total) in databases::totals(databases, counter) {
+            family.get_or_create(&[label, ("outcome", outcome.to_owned())]).inc_by(total);
+        }
+    }
+    family
 }
 
 /// Adds the state of the queues. A database whose queue cannot be read has no series.

@@ -66,6 +66,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
         &[
             "databases { name }",
             "databasePage { next }",
+            "sendTestMail(destination: 'x', from: 'x', to: 'x') { accepted }",
             "runningOperations(cluster: true) { id }",
             "sqlSessions(cluster: true) { id }",
             "audit(cluster: true) { hash }",

@@ -3,11 +3,14 @@
 use super::outside::{ALL_METHODS, Outside};
 use crate::app::*;
 use crate::harness::cluster::until;
-use crate::harness::provider::Provider;
+use crate::harness::provider::{Provider, Received, serve};
 use crate::harness::{TestDir, stored_bytes, vivarium};
 use ring::hmac;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 const SECRET: &str = "marked-hook-secret-0123456789abcdef";
 
@@ -230,10 +233,60 @@ fn mails_that_await_a_retry_keep_no_other_mail_from_the_hook() {
     let outside = Outside::start();
     let app = outside.app();
     outside.answer("/mail", 422, &json!({}));
-    // One more than a queue holds.
+    // One more than may be in flight.
     for number in 0..65 {
         let email = format!("{number}@example.com");
         app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": email }));
         until("the first attempt arrives", || (outside.mail()["to"] == email).then_some(()));
     }
+}
+
+#[test]
+fn mails_wait_for_as_long_as_their_service_asks() {
+    /// More than the attempts at a request that is refused for good.
+    const REFUSALS: usize = 3;
+    const MAILS: usize = 4;
+    let attempts = Arc::<Mutex<BTreeMap<String, Vec<Instant>>>>::default();
+    let seen = attempts.clone();
+    let url = serve(move |stream| {
+        let call = Received::read(stream)?;
+        let mut seen = seen.lock().unwrap();
+        let times = seen.entry(call.headers["idempotency-key"].clone()).or_default();
+        times.push(Instant::now());
+        let head = match times.len() {
+            1 => "429 Slow down\r\nretry-after: 2",
+            2..=REFUSALS => "503 Busy\r\nretry-after: 1",
+            _ => "200 OK",
+        };
+        call.try_answer(head, "")
+    });
+    let dir = TestDir::new();
+    let secret = dir.write("secret", SECRET);
+    let config = format!("{UNLIMITED}[auth]\nmail_hook = {url:?}\nmail_hook_secret_file = {secret:?}");
+    let app = App::start_in(dir, ALL_METHODS, &config);
+
+    for number in 0..MAILS {
+        app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": format!("{number}@example.com") }));
+    }
+    let count = |outcome: &str| {
+        let series = format!("vivarium_account_mails_total{{database=\"main\",outcome=\"{outcome}\"}}");
+        app.get("/metrics", Some(&app.admin)).metric::<usize>(&series).unwrap()
+    };
+    until("all mails are sent", || (count("sent") == MAILS).then_some(()));
+    assert_eq!([count("retried"), count("given_up")], [MAILS * REFUSALS, 0]);
+    for times in attempts.lock().unwrap().values() {
+        assert!(times.len() == REFUSALS + 1 && times[1] - times[0] >= Duration::from_secs(2), "{times:?}");
+    }
+}
+
+#[test]
+fn a_mail_that_cannot_wait_long_enough_is_given_up_and_can_be_requested_again() {
+    let (app, hook) = start("info");
+    app.post("/auth/sign-up", None, &login(ADA, PASSWORD));
+    hook.receive().answer("429 Quota\r\nretry-after: 3600", "");
+    let series = r#"vivarium_account_mails_total{database="main",outcome="given_up"}"#;
+    until("it is counted", || (app.get("/metrics", Some(&app.admin)).metric(series) == Some(1)).then_some(()));
+
+    app.post("/auth/mail", None, &json!({ "kind": "VERIFY", "email": ADA }));
+    assert_eq!(app.post("/auth/verify", None, &json!({ "token": receive(&hook, "VERIFY", 200) })).status, 200);
 }

@@ -9,6 +9,8 @@ mod destinations;
 mod fixture;
 mod hooks;
 mod limits;
+mod mail_server;
 mod reload;
+mod smtp;
 mod traces;
 mod triggers;

@@ -86,9 +86,10 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     with_troubled_jobs(&cluster, &prometheus);
 
     // Those of clocks have their own test: a step of all clocks would make the others fire too.
-    // So have those of the cluster's own backup, which this cluster does not take.
+    // So have those of the cluster's own backup, which this cluster does not take, and that of mails, which lasts an hour.
     let is_tested_elsewhere = |alert: &str| {
-        alert.starts_with("VivariumClock") || ["VivariumBackupFailing", "VivariumBackupGap"].contains(&alert)
+        alert.starts_with("VivariumClock")
+            || ["VivariumBackupFailing", "VivariumBackupGap", "VivariumMailsGivenUp"].contains(&alert)
     };
     let others = alerts().into_iter().filter(|alert| !is_tested_elsewhere(alert));
     assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(others));
@@ -105,6 +106,12 @@ fn long_the_alert_of_a_dead_backup_outlasts_its_node() {
 #[ignore = "make long"]
 fn long_the_alerts_of_clocks_fire_beyond_a_minute() {
     test_rules(include_str!("clock_alerts.yml"));
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_alert_of_a_lost_mail_lasts_an_hour() {
+    test_rules(include_str!("mail_alert.yml"));
 }
 
 fn test_rules(cases: &str) {

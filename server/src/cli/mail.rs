@@ -1,0 +1,54 @@
+//! `vivarium mail`: tries the way on which a node sends mail.
+
+use super::server_args::ServerArgs;
+use crate::terminal::{CliError, Exit, output, printable};
+use clap::Subcommand;
+use serde::Deserialize;
+use serde_json::json;
+
+const SEND: &str = "mutation ($destination: String!, $from: String!, $to: String!) { \
+                    sendTestMail(destination: $destination, from: $from, to: $to) { accepted answer } }";
+
+/// Test the mail settings of a node.
+#[derive(Subcommand)]
+pub enum Mail {
+    /// Have the node send a test mail, and print the answer of the mail server; needs a cluster admin
+    Test {
+        /// The sender
+        #[arg(long, value_name = "ADDRESS")]
+        from: String,
+        /// The recipient
+        #[arg(long, value_name = "ADDRESS")]
+        to: String,
+        /// The destination in the node's configuration
+        #[arg(long, value_name = "NAME", default_value = "mail")]
+        destination: String,
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+}
+
+#[derive(Deserialize)]
+struct Outcome {
+    accepted: bool,
+    answer: String,
+}
+
+impl Mail {
+    /// Runs the subcommand.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses, or the destination does not accept the mail.
+    pub fn run(self) -> Result<(), CliError> {
+        let Mail::Test { from, to, destination, server } = self;
+        let variables = json!({ "destination": destination, "from": from, "to": to });
+        let outcome: Outcome = server.client()?.admin_field(SEND, &variables)?;
+
+        let answer = printable(&outcome.answer);
+        if !outcome.accepted {
+            let message = format!("The destination {destination} has not accepted the mail. {answer}");
+            return Err(CliError::new(Exit::Refused, message));
+        }
+        output::data(&format!("The destination {destination} has accepted the mail. {answer}"))
+    }
+}

@@ -1,0 +1,112 @@
+//! A mail server on loopback. The name of a recipient decides its reply to a message.
+
+use crate::harness::TestDir;
+use crate::harness::certificates::Authority;
+use crate::harness::cluster::until;
+use crate::harness::provider::serve;
+use std::collections::VecDeque;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::sync::{Arc, Mutex};
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
+
+pub struct MailServer {
+    /// The host and the port.
+    pub address: String,
+    /// The file with the authority of its certificate.
+    pub authority: String,
+    sessions: Arc<Mutex<VecDeque<String>>>,
+    _dir: TestDir,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Security {
+    None,
+    Tls,
+    StartTls,
+}
+
+impl MailServer {
+    pub fn start(security: Security) -> MailServer {
+        let dir = TestDir::new();
+        Authority::new().sign("127.0.0.1", &dir.path(""));
+        let certificate = CertificateDer::from_pem_file(dir.path("certificate.pem")).unwrap();
+        let key = PrivateKeyDer::from_pem_file(dir.path("key.pem")).unwrap();
+        let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let tls = Arc::new(builder.with_single_cert(vec![certificate], key).unwrap());
+
+        let sessions = Arc::<Mutex<VecDeque<String>>>::default();
+        let received = sessions.clone();
+        let url = serve(move |stream| converse(stream, security, &tls, &received));
+        MailServer { address: url.replace("http://", ""), authority: dir.text("authority.pem"), sessions, _dir: dir }
+    }
+
+    /// The commands and the message of the next session that has sent a message, from its last EHLO on.
+    pub fn receive(&self) -> String {
+        until("a mail arrives", || self.sessions.lock().unwrap().pop_front())
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.sessions.lock().unwrap().is_empty()
+    }
+}
+
+fn converse(
+    mut stream: TcpStream,
+    security: Security,
+    tls: &Arc<ServerConfig>,
+    sessions: &Mutex<VecDeque<String>>,
+) -> io::Result<()> {
+    const GREETING: &[u8] = b"220 ready\r\n";
+    if security != Security::Tls {
+        stream.write_all(GREETING)?;
+    }
+    if security == Security::None {
+        return take_mail(stream, sessions);
+    }
+    if security == Security::StartTls {
+        for reply in ["250-stub\r\n250 STARTTLS\r\n", "220 go on\r\n"] {
+            BufReader::new(&stream).read_line(&mut String::new())?;
+            stream.write_all(reply.as_bytes())?;
+        }
+    }
+
+    let mut stream = StreamOwned::new(ServerConnection::new(tls.clone()).unwrap(), stream);
+    if security == Security::Tls {
+        stream.write_all(GREETING)?;
+    }
+    take_mail(stream, sessions)
+}
+
+fn take_mail(stream: impl Read + Write, sessions: &Mutex<VecDeque<String>>) -> io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    let mut session = String::new();
+    loop {
+        let start = session.len();
+        if stream.read_line(&mut session)? == 0 {
+            return Ok(());
+        }
+        let reply = match &session[start..start + 4] {
+            "EHLO" => "250-stub\r\n250 AUTH PLAIN",
+            "AUTH" => "235 welcome",
+            "QUIT" => "221 bye",
+            "DATA" => {
+                stream.get_mut().write_all(b"354 go on\r\n")?;
+                while !session.ends_with("\r\n.\r\n") && stream.read_line(&mut session)? > 0 {}
+                sessions.lock().unwrap().push_back(session.clone());
+                match session.split(['<', '@']).find(|word| ["busy", "unknown", "silent"].contains(word)) {
+                    Some("busy") => "451 4.3.0 try later",
+                    Some("unknown") => "550 5.1.1 no such user",
+                    Some(_) => continue,
+                    None => "250 2.0.0 queued as 7",
+                }
+            }
+            _ => "250 fine",
+        };
+        stream.get_mut().write_all(format!("{reply}\r\n").as_bytes())?;
+    }
+}
