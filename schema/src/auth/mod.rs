@@ -17,7 +17,7 @@ pub(crate) mod garbage;
 mod identity;
 pub(crate) mod links;
 mod mail;
-mod password_hash;
+pub(crate) mod password_hash;
 pub(crate) mod pending_sign_ups;
 pub mod scram;
 mod session;

@@ -65,6 +65,9 @@ struct SignUp {
 struct SentMail {
     token: Digest,
     sent_at: u64,
+    /// Whether its delivery was given up. Its token works until the next mail replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_lost: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,14 +168,32 @@ impl PendingSignUps {
     pub(crate) fn mail_again(self, transaction: &mut Transaction, runtime: &Runtime) -> Result<Option<Mail>, Error> {
         let now = runtime.now_micros();
         let Some(&id) = self.state.sign_ups.last() else { return Ok(None) };
-        let Some(sign_up) = meta::get::<SignUp>(transaction, &id.key(self.database))? else { return Ok(None) };
-        let last_mail = sign_up.mails.last().map(|mail| mail.sent_at);
-        let has_expired = now >= last_mail.unwrap_or(id.requested_at) + LIFETIME;
-        let is_too_soon = last_mail.is_some_and(|sent_at| now < sent_at + MAIL_INTERVAL_MIN);
+        let Some(mut sign_up) = meta::get::<SignUp>(transaction, &id.key(self.database))? else { return Ok(None) };
+        let has_expired = now >= sign_up.mails.last().map_or(id.requested_at, |mail| mail.sent_at) + LIFETIME;
+        let lost = Vec::from_iter(sign_up.mails.extract_if(.., |mail| mail.is_lost));
+        let is_too_soon = sign_up.mails.last().is_some_and(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN);
         if has_expired || is_too_soon || sign_up.mails.len() >= MAILS_MAX || !self.may_mail(&sign_up.form, now) {
             return Ok(None);
         }
+
+        for mail in lost {
+            transaction.delete(Space::Meta, token_key(self.database, mail.token));
+        }
         Ok(self.mail_and_save(transaction, id, sign_up, runtime))
+    }
+
+    /// Lets the next mail replace the one with this token, if that is for a pending sign-up.
+    pub(crate) fn note_lost(transaction: &mut Transaction, database: DatabaseId, token: Digest) -> Result<(), Error> {
+        let Some(id) = meta::get::<SignUpId>(transaction, &token_key(database, token))? else { return Ok(()) };
+        let Some(mut sign_up) = meta::get::<SignUp>(transaction, &id.key(database))? else { return Ok(()) };
+        let Some(mail) = sign_up.mails.iter_mut().find(|mail| mail.token == token) else { return Ok(()) };
+        mail.is_lost = true;
+
+        let mut pending = PendingSignUps::read(transaction, database, sign_up.address)?;
+        pending.state.mailed_at.retain(|time| *time != mail.sent_at);
+        pending.save(transaction);
+        meta::put_confidential(transaction, id.key(database), &sign_up);
+        Ok(())
     }
 
     fn read(transaction: &mut Transaction, database: DatabaseId, address: Digest) -> Result<PendingSignUps, Error> {
@@ -197,7 +218,7 @@ impl PendingSignUps {
         if self.may_mail(&sign_up.form, now) {
             let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
             meta::put(transaction, token_key(self.database, digest), &id);
-            sign_up.mails.push(SentMail { token: digest, sent_at: now });
+            sign_up.mails.push(SentMail { token: digest, sent_at: now, is_lost: false });
             self.state.mailed_at.retain(|time| now < time + MAIL_WINDOW);
             self.state.mailed_at.push(now);
             mail = Some(Mail { to: sign_up.form.login.clone(), kind: MailKind::Verify, token, code: None });

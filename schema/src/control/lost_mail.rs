@@ -6,6 +6,7 @@
 use super::Accounts;
 use crate::TransactionError;
 use crate::auth::account::Account;
+use crate::auth::pending_sign_ups::PendingSignUps;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::{Mail, Token};
 use vivarium_storage::runtime::BoxFuture;
@@ -27,6 +28,7 @@ impl<'f> Accounts<'f> {
                         }
 
                         let Some(Token { digest, .. }) = Token::parse(mail.token.expose()) else { return Ok(()) };
+                        PendingSignUps::note_lost(&mut attempt.transaction, self.database.id(), digest)?;
                         let account = Account::by_mail(&mut attempt.transaction, self.database.id(), digest).await?;
                         if let Some(account) = account {
                             account.note_lost_mail(&mut attempt.transaction, digest);

@@ -2,6 +2,7 @@
 
 use crate::auth::account::Account;
 use crate::auth::links::LinkKind;
+use crate::auth::password_hash;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
@@ -234,6 +235,7 @@ impl Attempt<'_> {
 
     async fn set_password(&mut self, name: &str, hash: &Secret) -> Result<(), TransactionError> {
         self.require_method(SignInMethod::Password)?;
+        password_hash::require_level(self.database.node(), &mut self.transaction, hash).await?;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
         if user.login(directory.catalog).is_none() {

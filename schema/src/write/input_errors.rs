@@ -25,6 +25,7 @@ impl<'a> InputErrors<'a> {
     /// For a caller without values of its own, so a field that defaults to one of those may be reported as missing.
     pub(crate) fn new(catalog: &'a Catalog, database: DatabaseId, runtime: &'a Runtime) -> InputErrors<'a> {
         let coercer = Coercer {
+            is_for_function: false,
             catalog,
             database,
             now_micros: 0,

@@ -238,3 +238,21 @@ fn pending_sign_ups_wait_for_a_member_that_would_ignore_them() {
         apply(databases.main(), &early()).await;
     });
 }
+
+#[test]
+fn a_lost_mail_of_a_sign_up_is_replaced_at_once_and_counts_against_no_limit() {
+    run(async {
+        let host = Host::open(PENDING).await;
+        let mut lost = sign_up(&host, ANN, "Ann").await.unwrap();
+        // More than an address gets in ten minutes.
+        for _ in 0..11 {
+            assert!(host.mail(ANN, MailKind::Verify).await.is_none());
+            host.accounts().note_lost_mail(&lost).await.unwrap();
+            assert!(is_valid(&host, &lost).await);
+            let next = host.mail(ANN, MailKind::Verify).await.unwrap();
+            assert!(!is_valid(&host, &lost).await);
+            lost = next;
+        }
+        verify(&host, &lost).await.unwrap();
+    });
+}
