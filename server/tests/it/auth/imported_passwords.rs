@@ -33,7 +33,7 @@ fn a_table_of_another_system_brings_its_passwords() {
         });
     }
     assert_eq!(status("di@example.com", ""), 401);
-    assert!(!instance.cli("export User").succeed().contains('$'));
+    assert!(!instance.cli("export --collection User").succeed().contains('$'));
 }
 
 #[test]

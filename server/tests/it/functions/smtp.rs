@@ -101,7 +101,7 @@ fn the_queue_repeats_a_4xx_under_one_message_id_and_gives_up_a_5xx() {
     let (app, server) = start_plain();
     let failed_job = |list: &str| {
         until("an attempt has failed", || {
-            let job = app.administer("", &format!("{{ {list} {{ id error }} }}"))["jobs"][0].take();
+            let job = app.administer("", &format!("{{ {list} {{ id error }} }}"))["jobs"][0].clone();
             Some((job["id"].as_str()?.to_owned(), job["error"].as_str()?.to_owned()))
         })
     };
