@@ -69,15 +69,37 @@ impl PitfallFinder<'_> {
         for (at, slot) in plan.slots.iter().enumerate() {
             search.slot(at, slot)?;
         }
+        // These come last, so that a variable which is also used in a condition is refused there.
+        for slot in &plan.slots {
+            if let Slot::BulkWrite(bulk) = slot {
+                search.max_affected(bulk.at_most.as_ref());
+            }
+        }
         Ok(search.found)
     }
 }
 
 impl Search<'_> {
     fn write(&mut self, write: &WritePlan) -> Result<(), ApiError> {
-        let of_conflict = |name| write.conflict.as_ref().and_then(|conflict| conflict.field(name));
-        self.guard(write.version.as_ref(), "ifVersion")?;
-        self.guard(write.since.as_ref(), "ifUnchangedSince")?;
+        // A new argument does not compile until it is listed here. The others protect nothing, or need their values.
+        let WritePlan {
+            version,
+            since,
+            conflict,
+            collection: _,
+            action: _,
+            data: _,
+            edits: _,
+            by: _,
+            condition: _,
+            restore: _,
+            erased: _,
+            bulk_targets: _,
+            payload: _,
+        } = write;
+        let of_conflict = |name| conflict.as_ref().and_then(|conflict| conflict.field(name));
+        self.guard(version.as_ref(), "ifVersion")?;
+        self.guard(since.as_ref(), "ifUnchangedSince")?;
         self.guard(of_conflict("where"), "onConflict.where")?;
         self.guard(of_conflict("update"), "onConflict.update")
     }
@@ -137,6 +159,16 @@ impl Search<'_> {
         let Some(Template::Variable(at) | Template::Defaulted(at, _)) = guard else { return Ok(()) };
         let Some(variable) = self.take_unset(*at) else { return Ok(()) };
         self.warn(Pitfall::UnsetGuard { variable, argument })
+    }
+
+    /// This is only a warning in a strict schema too, because `@strict` refuses nothing that it has once accepted.
+    fn max_affected(&mut self, limit: Option<&Template>) {
+        let Some(Template::Defaulted(at, Input::Int(default))) = limit else { return };
+        let Some(variable) = self.take_unset(*at) else { return };
+        self.found.warnings.push(format!(
+            "${variable} has no value, so maxAffected allows {default} records: give it a value, or declare it with \
+             @optional."
+        ));
     }
 
     fn condition(&mut self, condition: &Template) -> Result<(), ApiError> {

@@ -125,6 +125,26 @@ async fn a_variable_without_a_value_is_named_unless_it_is_optional() {
 }
 
 #[tokio::test]
+async fn max_affected_without_a_value_is_a_warning_in_both_modes() {
+    let update = r#"mutation ($v: Int) {
+        updateLanes(where: { name: { eq: "a" } }, data: { rank: 1 }, maxAffected: $v) { affectedCount } }"#;
+    let delete =
+        r#"mutation ($v: Int) { deleteLanes(where: { name: { eq: "z" } }, maxAffected: $v) { affectedCount } }"#;
+    for switch in ["", STRICT] {
+        let server = board(switch).await;
+        for operation in [update, delete] {
+            assert_eq!(
+                warnings(&send(&server, operation, json!({})).await),
+                ["$v has no value, so maxAffected allows 1000 records: give it a value, or declare it with @optional."]
+            );
+            assert_eq!(warnings(&send(&server, operation, json!({ "v": 1 })).await), [""; 0]);
+            let optional = operation.replacen(')', " @optional)", 1);
+            assert_eq!(warnings(&send(&server, &optional, json!({})).await), [""; 0]);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_list_without_a_size_warns_of_a_full_page_and_is_refused_without_any_record() {
     let lenient = board("").await;
     let strict = Server::open(&format!("{BOARD}{STRICT}")).await;
