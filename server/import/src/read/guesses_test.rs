@@ -384,6 +384,14 @@ fn backslashes_are_read_as_their_format_means_them() {
 }
 
 #[test]
+fn marks_that_are_removed_inside_a_cell_are_counted() {
+    let file = "name,city\na,'=1\n\"[\n\t'@core',\n\t'@forms']\",b\n";
+    let found = read("a.csv", file, json!({ "spreadsheet": true }));
+    assert!(found.ends_with("; ' removed from the middle of cells in name (2, first in line 3)"), "{found}");
+    assert!(!read("a.csv", file, json!({ "spreadsheet": false })).contains("removed"));
+}
+
+#[test]
 fn lines_in_another_encoding_are_counted() {
     let halves = read("a.csv", b"name,city\n\xc3,\xa9\n", json!({ "encoding": "utf-8" }));
     assert!(halves.starts_with("refused: The line has bytes"), "{halves}");

@@ -4,7 +4,7 @@ use super::cell::{CellType, elements};
 use super::findings::Findings;
 use super::number::{currency, number, significant};
 use super::options::ReadOptions;
-use super::tagged;
+use super::{spreadsheet, tagged};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use vivarium_catalog::{scalar, untrusted_json};
@@ -14,7 +14,11 @@ const EXACT_DIGITS_MAX: usize = 15;
 
 /// How often each part of a value is lost.
 #[derive(Clone, Debug, Default)]
-pub struct Losses(BTreeMap<Loss, u64>);
+pub struct Losses {
+    counts: BTreeMap<Loss, u64>,
+    /// The first line that has a [`Loss::InnerMark`].
+    inner_mark_line: Option<u64>,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Loss {
@@ -27,6 +31,8 @@ enum Loss {
     Height,
     /// A reference goes into a field that is no relation, as its id alone.
     Collection,
+    /// `--spreadsheet` removes an apostrophe that is not at the start of its cell.
+    InnerMark,
 }
 
 impl Losses {
@@ -54,6 +60,14 @@ impl Losses {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Adds a cell whose marks `--spreadsheet` removes.
+    pub fn add_marked(&mut self, cell: &str, line: u64) {
+        for _ in 0..spreadsheet::inner_marks(cell) {
+            self.add(Loss::InnerMark);
+            self.inner_mark_line.get_or_insert(line);
         }
     }
 
@@ -85,20 +99,25 @@ impl Losses {
 
     /// Names each loss of this field, with its number.
     pub fn settle(&self, field: &str, findings: &mut Findings) {
-        for (loss, count) in &self.0 {
+        for (loss, count) in &self.counts {
             let phrase = match loss {
                 Loss::Word(word) => format!("\"{word}\" as null"),
                 Loss::Currency(currency) => format!("the currency {currency} left out"),
                 Loss::Digits => "numbers rounded".to_owned(),
                 Loss::Height => "heights left out".to_owned(),
                 Loss::Collection => "the collections of references left out".to_owned(),
+                Loss::InnerMark => "' removed from the middle of cells".to_owned(),
             };
-            findings.note_for(&phrase, &format!("{field} ({count})"));
+            let amount = match self.inner_mark_line.filter(|_| *loss == Loss::InnerMark) {
+                Some(line) => format!("{count}, first in line {line}"),
+                None => count.to_string(),
+            };
+            findings.note_for(&phrase, &format!("{field} ({amount})"));
         }
     }
 
     fn add(&mut self, loss: Loss) {
-        *self.0.entry(loss).or_default() += 1;
+        *self.counts.entry(loss).or_default() += 1;
     }
 
     fn add_amount(&mut self, kind: &CellType, text: &str) {

@@ -41,11 +41,22 @@ pub fn unmarked(cell: &str) -> Option<String> {
     }
     let mut result = String::new();
     let mut copied = 0;
-    for at in cell_starts(cell).filter(|at| cell[*at..].starts_with(MARK) && is_marked_at(cell, *at)) {
+    for at in marks(cell) {
         result.push_str(&cell[copied..at]);
         copied = at + MARK.len_utf8();
     }
     (copied > 0).then(|| result + &cell[copied..])
+}
+
+/// How many of the marks that [`unmarked`] removes are not at the start of the cell. Earlier releases wrote none there, so
+/// in their files these belong to the text.
+pub fn inner_marks(cell: &str) -> usize {
+    marks(cell).filter(|at| *at > 0).count()
+}
+
+/// The positions of the marks in a cell.
+fn marks(cell: &str) -> impl Iterator<Item = usize> {
+    cell_starts(cell).filter(|at| cell[*at..].starts_with(MARK) && is_marked_at(cell, *at))
 }
 
 /// The positions at which a spreadsheet may begin a cell.

@@ -137,6 +137,9 @@ impl Table {
                 seen.mark.get_or_insert_with(|| (line, text.to_owned()));
             }
             let without_marks = unmarked(text, &self.options);
+            if without_marks.is_some() {
+                cells.losses.add_marked(text, line);
+            }
             let text = without_marks.as_deref().unwrap_or(text);
             cells.losses.add_cell(&target.kind, text, &self.options);
             if let Some(evidence) = &mut cells.evidence {
