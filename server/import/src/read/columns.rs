@@ -26,6 +26,27 @@ pub struct Target {
     pub kind: CellType,
 }
 
+/// A field that is not null when a record leaves it out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Defaulted {
+    /// It could also be null, so an empty cell has two readings.
+    Optional,
+    /// It is a list that cannot be null. Prisma stores a missing list as NULL, and reads that as an empty one.
+    RequiredList,
+}
+
+impl Defaulted {
+    fn of(field: &Field) -> Option<Defaulted> {
+        if field.default.is_none() && !field.updated_at && field.auto_increment.is_none() {
+            None
+        } else if field.required {
+            field.list.map(|_| Defaulted::RequiredList)
+        } else {
+            Some(Defaulted::Optional)
+        }
+    }
+}
+
 /// All fields of a collection that columns can map to.
 #[derive(Default)]
 pub struct Targets {
@@ -51,6 +72,8 @@ pub struct Targets {
     referring: Vec<String>,
     /// The normalized names of the required fields.
     required: Vec<String>,
+    /// By the name of the field.
+    defaulted: BTreeMap<String, Defaulted>,
     /// Each record must have a value in the column `id` or `_id`.
     needs_key: bool,
     /// The field of `@ttl`, if it holds the time of expiry itself.
@@ -106,7 +129,9 @@ impl Targets {
         let required = collection.fields.iter().filter(|field| field.required);
         let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
         let is_key = |field: &Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
+        let defaulted = |field: &Field| Some((field.name.clone(), Defaulted::of(field)?));
         Targets {
+            defaulted: collection.fields.iter().filter_map(defaulted).collect(),
             needs_key: collection.fields.iter().any(|field| is_key(field) && field.required && field.default.is_none()),
             spellings: spellings_of(collection),
             aliases: written.filter_map(alias).collect(),
@@ -207,6 +232,12 @@ impl Targets {
     pub fn relation_of_key(&self, target: &Target) -> Option<&Reference> {
         let [relation, _] = target.path.as_slice() else { return None };
         if let CellType::Record(reference) = &self.foreign.get(relation)?.kind { Some(reference) } else { None }
+    }
+
+    /// Whether a target is a whole field that has a default, or the key of such a relation.
+    pub fn defaulted(&self, target: &Target) -> Option<Defaulted> {
+        let is_whole = target.path.len() == 1 || self.relation_of_key(target).is_some();
+        self.defaulted.get(target.path.first()?).copied().filter(|_| is_whole)
     }
 
     /// Whether records expire at the time in this target.

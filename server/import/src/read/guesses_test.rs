@@ -12,6 +12,10 @@ type Row @collection {
   ones: [One!]! @relation real: Float yes: Boolean place: GeoPoint
 }
 type User @collection { id: ID! key: String @unique @column(name: "_id") name: String }
+type Link @collection {
+  id: ID! slug: String! @default(value: "a") note: String @default(value: "b") notify: Boolean @default(value: true)
+  seen: DateTime @updatedAt tags: [String!]! @default(value: []) plain: Int
+}
 type Size { low: Decimal high: Decimal }
 type One @collection { id: ID! slug: String! @unique }
 type Two @collection { id: ID! number: Int! @unique legacy: Int! @unique }
@@ -389,6 +393,28 @@ fn marks_that_are_removed_inside_a_cell_are_counted() {
     let found = read("a.csv", file, json!({ "spreadsheet": true }));
     assert!(found.ends_with("; ' removed from the middle of cells in name (2, first in line 3)"), "{found}");
     assert!(!read("a.csv", file, json!({ "spreadsheet": false })).contains("removed"));
+}
+
+#[test]
+fn empty_cells_that_get_a_default_in_place_of_null_are_counted() {
+    let file = "slug,note,notify,seen,tags,plain\nw,,,,,\nx,\"\",,,{},\n";
+    let found = read("Link.csv", file, json!({}));
+    let named = "the default for empty cells (--null '' stores null) in note (1), notify (2), seen (2)";
+    assert_eq!(found, format!("{{slug:w}} {{slug:x,note:,tags:[]}} | commas; header in line 1; {named}"));
+    check(
+        "Link.csv",
+        &json!({ "null": [""] }),
+        &[
+            (
+                "slug,notify,tags\nw,,\n",
+                "{slug:w,notify:null} | commas; header in line 1; the default for null lists in tags (1)",
+            ),
+            (
+                "slug,note\nw,\\N\nx,\"\\N\"\n",
+                "{slug:w,note:null} {slug:x,note:\\\\N} | commas; header in line 1; \"\\N\" as null in note (1)",
+            ),
+        ],
+    );
 }
 
 #[test]

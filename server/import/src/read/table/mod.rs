@@ -3,7 +3,7 @@
 mod survey;
 
 use super::cell::{CellType, normalize_name};
-use super::columns::Targets;
+use super::columns::{Defaulted, Targets};
 use super::delimited::{self, CellError, Record, Syntax};
 use super::dialect;
 use super::header::{self, Column, ColumnMapping};
@@ -30,6 +30,8 @@ pub struct Table {
     columns: Vec<Column>,
     /// The notation of each column.
     notations: Vec<Notation>,
+    /// For each column, whether its field has a default.
+    defaulted: Vec<Option<Defaulted>>,
     /// The untitled columns that count the rows.
     counters: Vec<bool>,
     /// Each column's name in [`Row::content`] and its index, in an order that does not depend on the file's column
@@ -93,10 +95,15 @@ impl Table {
         let named = columns.iter().filter(|column| !column.title.is_empty());
         let mut sorted_titles: Vec<String> = named.map(|column| column.title.to_ascii_lowercase()).collect();
         sorted_titles.sort_unstable();
+        let defaulted = |column: &Column| match &column.to {
+            ColumnMapping::Field(target) => targets.defaulted(target),
+            ColumnMapping::Nothing | ColumnMapping::Untitled => None,
+        };
         let mut table = Table {
             syntax: Syntax { spaced: !escaped && titles.iter().skip(1).any(|title| title.starts_with(' ')), ..syntax },
             above: found.above,
             notations: Vec::new(),
+            defaulted: columns.iter().map(defaulted).collect(),
             counters: Vec::new(),
             currencies: vec![None; columns.len()],
             deleted,
@@ -248,6 +255,16 @@ impl Table {
         text == NULL || self.options.null.iter().any(|word| word == text)
     }
 
+    /// Whether a cell in quotes is taken as it is, even if it is empty.
+    fn quotes_mean_text(&self, kind: &CellType, text: &str) -> bool {
+        match *kind {
+            CellType::Text { required } => required || self.quotes_are_significant,
+            CellType::Bytes { required } => text.is_empty() && (required || self.quotes_are_significant),
+            CellType::Key => self.quotes_are_significant,
+            _ => false,
+        }
+    }
+
     /// The fields of a record, as an export writes them.
     fn values(&mut self, record: &Record) -> Result<Map<String, Value>, RowError> {
         let syntax = self.syntax;
@@ -273,13 +290,10 @@ impl Table {
             // A mark says what quotes say: the cell is text, spaces included.
             let without_marks = unmarked(text, &self.options);
             let (text, is_quoted) = without_marks.as_deref().map_or((text, is_quoted), |text| (text, true));
-            let is_text = is_quoted
-                && match target.kind {
-                    CellType::Text { required } => required || self.quotes_are_significant,
-                    CellType::Bytes { required } => text.is_empty() && (required || self.quotes_are_significant),
-                    CellType::Key => self.quotes_are_significant,
-                    _ => false,
-                };
+            let is_text = is_quoted && self.quotes_mean_text(&target.kind, text);
+            if text.is_empty() && self.defaulted[at] == Some(Defaulted::RequiredList) {
+                continue;
+            }
             let value = if self.is_null(text) && !(is_text && (text.is_empty() || text == NULL)) {
                 Ok(Value::Null)
             } else if is_text {

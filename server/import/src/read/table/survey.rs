@@ -1,13 +1,14 @@
 //! The pass over a whole table that checks each guess before any row is used. It converts no cell, and keeps none.
 
 use super::{Line, NULL, Table, unmarked};
-use crate::read::columns::Targets;
+use crate::read::cell::CellType;
+use crate::read::columns::{Defaulted, Targets};
 use crate::read::delimited::{self, Record};
 use crate::read::dialect::{self, Dialect};
 use crate::read::findings::Findings;
 use crate::read::header::ColumnMapping;
 use crate::read::lines::Lines;
-use crate::read::losses::Losses;
+use crate::read::losses::{Loss, Losses};
 use crate::read::notation::{Evidence, Notation, Surroundings};
 use crate::read::omissions::Omissions;
 use crate::read::options::{FileFormat, InputError, ReadOptions};
@@ -114,7 +115,11 @@ impl Table {
         if record.is_unlike_copy && self.options.format.is_none() {
             seen.backslash.get_or_insert_with(|| (line, "The line".to_owned()));
         }
-        for ((column, cells), (text, is_quoted)) in self.columns.iter().zip(&mut seen.cells).zip(record.cells()) {
+        for (at, (cells, (text, is_quoted))) in seen.cells.iter_mut().zip(record.cells()).enumerate() {
+            let column = &self.columns[at];
+            if let Some(loss) = self.loss_of_null(at, text, is_quoted) {
+                cells.losses.add(loss);
+            }
             let target = match &column.to {
                 ColumnMapping::Field(target) if !text.is_empty() => target,
                 ColumnMapping::Untitled => {
@@ -150,6 +155,24 @@ impl Table {
             seen.survey.ends[0] = fingerprint(&record);
         }
         seen.last = Some(record);
+    }
+
+    /// What is lost if this cell is NULL, or a text, as PostgreSQL writes them in CSV.
+    fn loss_of_null(&self, column: usize, text: &str, is_quoted: bool) -> Option<Loss> {
+        let ColumnMapping::Field(target) = &self.columns[column].to else { return None };
+        if !matches!(text, "" | NULL) || is_quoted && self.quotes_mean_text(&target.kind, text) {
+            return None;
+        }
+
+        let empty_is_null = self.is_null("");
+        if text == NULL {
+            let is_text = matches!(target.kind, CellType::Text { .. });
+            return (is_text && empty_is_null && !self.syntax.escaped).then_some(Loss::Word(NULL));
+        }
+        match self.defaulted[column]? {
+            Defaulted::Optional => (!empty_is_null).then_some(Loss::Default),
+            Defaulted::RequiredList => empty_is_null.then_some(Loss::NullList),
+        }
     }
 
     /// Names or questions the guesses about the file as a whole.
