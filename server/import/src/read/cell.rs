@@ -2,10 +2,12 @@
 
 use super::label::Labels;
 use super::notation::Notation;
-use super::number::{number, whole};
+use super::number::{number, whole, without_excess_zeros};
 use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference, single};
 use super::{datetime, tagged};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Number, Value};
 use vivarium_catalog::catalog::{Catalog, Field, FieldKind, Scalar};
 use vivarium_catalog::scalar::Representation;
@@ -16,7 +18,7 @@ use vivarium_catalog::{GlobalId, untrusted_json};
 pub enum CellType {
     /// Verbatim text. For a required field, a quoted empty cell is the empty string.
     Text { required: bool },
-    /// Base64, trimmed. A quoted empty cell is zero bytes wherever a string field would read it as the empty string.
+    /// Base64, or hexadecimal after `\x`, trimmed. A quoted empty cell is zero bytes wherever a string field would read it as the empty string.
     Bytes { required: bool },
     /// Trimmed text: addresses, codes.
     Trimmed,
@@ -123,9 +125,8 @@ impl CellType {
             return Ok(Value::Null);
         }
         Ok(match self {
-            CellType::Text { .. } | CellType::Bytes { .. } | CellType::Trimmed | CellType::Key => {
-                Value::String(text.to_owned())
-            }
+            CellType::Text { .. } | CellType::Trimmed | CellType::Key => Value::String(text.to_owned()),
+            CellType::Bytes { .. } => Value::String(as_base64(text)?),
             CellType::Integer | CellType::Number => {
                 let digits = number(text, notation.decimal);
                 let is_whole = |digits: &str| digits.parse::<f64>().is_ok_and(|number| number.fract() == 0.0);
@@ -139,7 +140,7 @@ impl CellType {
                 let number: Result<Number, _> = serde_json::from_str(&digits);
                 Value::Number(number.map_err(|_| InputError::invalid(format!("\"{text}\" is not a number.")))?)
             }
-            CellType::Decimal => Value::String(number(text, notation.decimal)?),
+            CellType::Decimal => Value::String(without_excess_zeros(number(text, notation.decimal)?)),
             CellType::BigInt => {
                 let digits = whole(&number(text, notation.decimal)?);
                 Value::String(digits.ok_or_else(|| InputError::invalid(format!("\"{text}\" is not a whole number.")))?)
@@ -310,6 +311,19 @@ fn boolean(text: &str) -> Option<bool> {
     BOOLEANS.iter().find_map(|(yes, no)| if text == *yes { Some(true) } else { (text == *no).then_some(false) })
 }
 
+/// Bytes in base64. PostgreSQL writes them in hexadecimal after `\x`, with which no base64 begins.
+fn as_base64(text: &str) -> Result<String, InputError> {
+    let Some(digits) = text.strip_prefix("\\x") else { return Ok(text.to_owned()) };
+    let byte = |pair: &[u8]| {
+        let high = char::from(pair[0]).to_digit(16)?;
+        let low = char::from(*pair.get(1)?).to_digit(16)?;
+        u8::try_from(high * 16 + low).ok()
+    };
+    let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).map(byte).collect();
+    let bytes = bytes.ok_or_else(|| InputError::invalid("After \\x, each byte must be two hexadecimal digits."))?;
+    Ok(STANDARD.encode(bytes))
+}
+
 /// The elements of a list as PostgreSQL writes an array, with the given separator, or a single one. `None` is null.
 pub fn elements(text: &str, options: &ReadOptions) -> Result<Vec<Option<String>>, InputError> {
     let Some(inner) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
@@ -440,6 +454,20 @@ mod tests {
         assert_eq!([separated("a,b; c").unwrap(), separated("{a,b}").unwrap()], [r#"["a,b","c"]"#, r#"["a","b"]"#]);
         assert_eq!(separated("a;;b"), None);
         assert_eq!(read(&CellType::Text { required: true }, " NA"), "\" NA\"");
+    }
+
+    #[test]
+    fn decimals_and_bytes_are_read_as_postgresql_writes_them() {
+        let padded = |digits: &str| read(&CellType::Decimal, &format!("{digits}{}", "0".repeat(29)));
+        assert_eq!([padded("1.5"), padded("-100.0"), padded("0.0")], [r#""1.5""#, r#""-100""#, r#""0""#]);
+        assert_eq!(read(&CellType::Decimal, "1.50"), r#""1.50""#);
+        // The server refuses these.
+        assert_eq!(padded("10"), format!("\"1{}\"", "0".repeat(30)));
+        assert_eq!(read(&CellType::Decimal, "1.5e100"), r#""1.5e100""#);
+
+        let bytes = ["\\x6869", "\\xFF", "\\x", "aGk=", "\\x686", "\\x+1", "\\xé"];
+        let bytes = bytes.map(|text| read(&CellType::Bytes { required: true }, text));
+        assert_eq!(bytes, [r#""aGk=""#, r#""/w==""#, r#""""#, r#""aGk=""#, "wrong", "wrong", "wrong"]);
     }
 
     proptest! {

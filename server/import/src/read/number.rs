@@ -2,6 +2,7 @@
 
 use super::options::InputError;
 use std::borrow::Cow;
+use vivarium_catalog::scalar;
 
 /// The decimal separators that make a text a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,6 +106,16 @@ pub fn number(text: &str, mark: char) -> Result<String, InputError> {
     };
     let point = if fraction.is_empty() { "" } else { "." };
     Ok(format!("{sign}{whole}{point}{fraction}{exponent}"))
+}
+
+/// A result of [`number`] without the zeros at the end of its fraction, if a `Decimal` has no room for them. PostgreSQL
+/// pads each value of Prisma's `numeric(65,30)` to 30 places.
+pub fn without_excess_zeros(number: String) -> String {
+    let has_plain_fraction = number.contains('.') && !number.contains(['e', 'E']);
+    if !has_plain_fraction || scalar::exact(&number).is_some() {
+        return number;
+    }
+    number.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// Expands a result of [`number`] if it is an integer: `1e3` is 1000, `5.0` is 5.
