@@ -94,10 +94,11 @@ fn reference(draft: &mut Draft<'_>, at: FieldAt, side: &Side) {
 
 /// Lets the reference `at` take the place of the field that holds its key, in indexes and in imported files too.
 fn take_over(draft: &mut Draft<'_>, at: FieldAt, holder: usize) {
+    let is_one_to_one = draft.field(at).inverse.is_some_and(|other| draft.field(other).list.is_none());
     let owner = &mut draft.types[at.0];
     let (name, key) = (owner.fields[at.1].head.name.clone(), owner.fields[holder].clone());
-    // A relation has its index, which is unique if both sides are to-one.
-    owner.indexes.retain(|index| index.fields != [key.head.name.as_str()]);
+    // A relation has its own index, which is unique only if both sides are to-one.
+    owner.indexes.retain(|index| index.fields != [key.head.name.as_str()] || index.unique && !is_one_to_one);
     for indexed in owner.indexes.iter_mut().flat_map(|index| &mut index.fields).filter(|it| **it == key.head.name) {
         indexed.clone_from(&name);
     }

@@ -90,6 +90,26 @@ fn fsl_and_prisma_are_recognized_and_converted() {
 }
 
 #[test]
+fn a_unique_foreign_key_of_prisma_stays_unique_beside_a_list() {
+    for (on_field, on_model, is_unique) in [
+        ("@unique", "", true),
+        ("@id", "", true),
+        ("", "@@unique([userId])", true),
+        ("", "@@id([userId])", true),
+        ("", "@@index([userId])", false),
+    ] {
+        let source = format!(
+            "model User {{\n id Int @id\n plans Plan[]\n}}\n\
+             model Plan {{\n userId Int {on_field}\n user User @relation(fields: [userId], references: [id])\n {on_model}\n}}"
+        );
+        let sdl = convert(&source, Some(Product::Prisma)).unwrap().sdl;
+        let catalog = declare(&sdl);
+        let indexes = &catalog.collection_named("Plan").unwrap().indexes;
+        assert_eq!(indexes.iter().any(|index| index.unique), is_unique, "{sdl}");
+    }
+}
+
+#[test]
 fn a_bracket_or_a_string_that_is_not_closed_is_located() {
     let deep = format!("model A {{\n  a Int @default({}", "[".repeat(100));
     for (source, line, words) in [
