@@ -3,13 +3,13 @@
 use crate::terminal::diagnostic::{self, Diagnostic};
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use vivarium_schema::convert::{Product, Refusal, convert};
 
 /// Convert a schema of Fauna, Dgraph, Amplify or Prisma.
 #[derive(Args)]
 pub struct Convert {
-    /// The other product's schema file; `-` for standard input
+    /// The other product's schema file, or a folder of .prisma files; `-` for standard input
     file: PathBuf,
     /// The product; by default the file's language and directives tell
     #[arg(long, value_name = "PRODUCT")]
@@ -30,7 +30,7 @@ impl Convert {
     /// # Errors
     /// When the file is unreadable or not such a schema, or the printed result does not compile yet.
     pub fn run(self) -> Result<(), CliError> {
-        let text = super::schema::read(&self.file)?;
+        let text = if self.file.is_dir() { read_folder(&self.file)? } else { super::schema::read(&self.file)? };
         let product = self.from.map(|source| match source {
             Source::Fauna => Product::Fauna,
             Source::Dgraph => Product::Dgraph,
@@ -71,4 +71,25 @@ impl Convert {
         };
         CliError::new(exit, message)
     }
+}
+
+/// The `.prisma` files in a folder and below it, as one text in the order of their paths.
+fn read_folder(folder: &Path) -> Result<String, CliError> {
+    let unreadable = |error: std::io::Error| CliError::file("read", folder, &error);
+    let mut entries = std::fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(unreadable)?;
+    entries.sort_by_key(std::fs::DirEntry::path);
+
+    let mut text = String::new();
+    for entry in entries {
+        let path = entry.path();
+        // Prisma's generated client has a copy of the schema.
+        let is_generated = ["node_modules", "generated"].iter().any(|name| entry.file_name() == *name);
+        if entry.file_type().map_err(unreadable)?.is_dir() && !is_generated {
+            text += &read_folder(&path)?;
+        } else if path.extension().is_some_and(|extension| extension == "prisma") {
+            text += &super::schema::read(&path)?;
+            text.push('\n');
+        }
+    }
+    Ok(text)
 }

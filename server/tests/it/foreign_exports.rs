@@ -295,6 +295,17 @@ fn the_tables_of_prisma_arrive_with_their_links() {
 }
 
 #[test]
+fn a_folder_of_prisma_files_is_one_schema() {
+    let test_dir = TestDir::new();
+    std::fs::create_dir_all(test_dir.path("prisma/models")).unwrap();
+    test_dir.write("prisma/schema.prisma", "model Cook {\n id Int @id\n tags Tag[]\n}");
+    test_dir.write("prisma/models/tag.prisma", "model Tag {\n id Int @id\n cooks Cook[]\n}");
+    test_dir.write("prisma/seed.ts", "export const seed = {");
+    let sdl = succeed(&["schema", "convert", &test_dir.text("prisma")]);
+    assert!(sdl.contains(r#"tags: [Tag!]! @relation(inverse: "cooks")"#), "{sdl}");
+}
+
+#[test]
 fn the_links_of_a_model_of_prisma_to_itself_keep_their_direction() {
     let moved = Move::converting(
         "model User {\n id Int @id\n following User[] @relation(\"Follows\")\n followedBy User[] @relation(\"Follows\")\n}",
