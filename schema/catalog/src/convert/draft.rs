@@ -79,6 +79,8 @@ pub(super) struct Field {
     pub(super) inverse: Option<FieldAt>,
     /// The `onDelete` of its relation, unless that is the default.
     pub(super) on_delete: Option<&'static str>,
+    /// The source stores the reference of its relation on this side.
+    pub(super) holds_reference: bool,
     /// Its name in exported files, if that is not its own.
     pub(super) column: Option<String>,
     /// The field of its target whose values that column has.

@@ -163,6 +163,12 @@ fn relation(draft: &mut Draft<'_>, at: FieldAt) {
                 field.head.notes.say("This is optional now, because only one side of a relation can be required.");
             }
             arguments.push(format!("inverse: {}", quoted(other.head.printed_name())));
+            let either_could_hold = [&*field, &other].iter().all(|side| !side.required && side.list.is_none());
+            let is_first = !is_earlier;
+            let holds = if field.holds_reference == other.holds_reference { is_first } else { field.holds_reference };
+            if either_could_hold && holds {
+                arguments.push("holdsReference: true".to_owned());
+            }
         }
     }
     arguments.extend(field.on_delete.map(|action| format!("onDelete: {action}")));

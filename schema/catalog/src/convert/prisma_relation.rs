@@ -3,6 +3,7 @@
 use super::draft::{Draft, FieldAt, Head, Kind, quoted};
 use super::prisma_attribute::{Attribute, names};
 use std::collections::BTreeMap;
+use vivarium_storage::runtime::mutant;
 
 /// What `@relation` says on one side.
 #[derive(Default)]
@@ -67,6 +68,7 @@ fn optional_list(draft: &mut Draft<'_>, at: FieldAt) {
 
 fn reference(draft: &mut Draft<'_>, at: FieldAt, side: &Side) {
     let field = draft.field_mut(at);
+    field.holds_reference = !mutant("converted-relation-is-held-by-its-first-side");
     field.on_delete = match side.on_delete.as_deref() {
         Some("Cascade") => Some("CASCADE"),
         Some("SetNull") | None if !field.required => Some("SET_NULL"),
@@ -117,15 +119,9 @@ fn take_over(draft: &mut Draft<'_>, at: FieldAt, holder: usize) {
 fn name_column(draft: &mut Draft<'_>, at: FieldAt, key: &str) {
     let Some(target) = draft.target(at).map(|target| &draft.types[target]) else { return };
     let is_id = target.find(key).is_some_and(|key| target.fields[key].column.as_deref() == Some("id"));
-    let field = draft.field(at);
-    let column = field.column.clone().unwrap_or_default();
-    // Of two optional sides, the one that is declared first holds the reference.
-    let is_held_there = field.inverse.is_some_and(|other| other < at && draft.field(other).list.is_none());
     let field = draft.field_mut(at);
-    if is_held_there && !field.required {
-        field.column = None;
-        field.head.notes.say(&format!("The other side stores this relation, so it has no column {column}."));
-    } else if !is_id || !["Id", "ID", "_id"].iter().any(|ending| column.ends_with(ending)) {
+    let column = field.column.clone().unwrap_or_default();
+    if !is_id || !["Id", "ID", "_id"].iter().any(|ending| column.ends_with(ending)) {
         field.references = Some(key.to_owned());
     }
 }

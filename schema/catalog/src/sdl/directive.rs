@@ -141,6 +141,7 @@ const RULES: &[Rule] = &[
             ("inverse", ArgumentType::Text, false),
             ("onDelete", ArgumentType::Name(ON_DELETE), false),
             ("field", ArgumentType::Text, false),
+            ("holdsReference", ArgumentType::Boolean, false),
         ],
     ),
     now(

@@ -29,6 +29,7 @@ mod excerpt;
 pub(crate) mod extension;
 mod file;
 mod function;
+pub(crate) mod holder;
 mod ids;
 mod index;
 mod key_conversion;
@@ -55,6 +56,7 @@ pub use caller_value::{editable_text, escape_warnings, escaped, stored_warnings,
 pub use compiler::{BYTES_PER_SDL_BYTE, Compiler, CompilerWork};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
+pub use holder::{delete_rule_in_words, holder_warnings};
 
 use crate::Catalog;
 use report::Report;

@@ -1,5 +1,6 @@
 //! Resolves relations: which side holds the reference, its delete rule, and whether the two sides agree.
 
+use super::holder;
 use super::previous::PreviousCatalog;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
@@ -58,7 +59,14 @@ pub(super) fn resolve(
             );
             report.add(field.definition.ty.inner_named_type().location(), "relation-list", message);
         }
-        relations.insert(at, classify((shapes, known), at, inverses.get(&at).copied(), &inverses, report));
+        let relation = classify((shapes, known), at, inverses.get(&at).copied(), &inverses, report);
+        let held_by = match relation {
+            Relation::Reference { .. } => Some(at),
+            Relation::One { owner } | Relation::Many { owner } => Some(owner),
+            Relation::Links { .. } => None,
+        };
+        holder::check(shapes, at, held_by, report);
+        relations.insert(at, relation);
     }
     relations
 }
@@ -209,8 +217,8 @@ fn classify(
     }
 }
 
-/// Which side of a one-to-one relation holds the reference: the required one, else the one that holds it already, else
-/// the first declared.
+/// Which side of a one-to-one relation holds the reference: the required one, else the one that the schema names, else
+/// the one that holds it already, else the first declared.
 fn owner(
     (shapes, known): (&Shapes<'_>, PreviousCatalog<'_>),
     at: FieldAt,
@@ -232,7 +240,7 @@ fn owner(
     match (shapes.field(at).required, shapes.field(other).required) {
         (true, false) => at,
         (false, true) => other,
-        (false, false) => first,
+        (false, false) => holder::named(shapes, at, other).unwrap_or(first),
         (true, true) => {
             if at < other {
                 let message = format!(

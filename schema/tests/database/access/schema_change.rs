@@ -32,6 +32,7 @@ fn a_diff_lists_what_opens_and_closes() {
     Safe Post: Closes UPDATE to editor.
     Safe Post: Opens READ to public where { views: { gt: 5 } }.
     Safe Post: Opens DELETE to editor.
+    Safe schema: Warning: Post.pinnedIn and Topic.pinned do not say which of them holds the reference. In this database it is Post.pinnedIn, so deleting the Topic sets Post.pinnedIn to null. Add holdsReference: true to the @relation of the side that you mean.
     ");
 }
 

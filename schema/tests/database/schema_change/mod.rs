@@ -8,6 +8,7 @@ mod conversions;
 mod deltas;
 mod expected_catalog;
 mod held_writes;
+mod holder;
 mod online;
 mod relations;
 mod renames;

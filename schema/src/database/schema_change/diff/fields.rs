@@ -4,6 +4,7 @@ use super::effect::Effect;
 use super::relations::{RelationDiff, is_one_to_one};
 use super::{Differ, Owner, Safety, renames};
 use crate::catalog::{self, Catalog, Field, FieldKind, OnDelete};
+use crate::sdl::delete_rule_in_words;
 use vivarium_storage::CollectionId;
 
 impl Differ<'_> {
@@ -167,6 +168,12 @@ impl Differ<'_> {
             self.add(coordinate, safety, what);
         } else {
             self.add(coordinate, safety, format!("{typed}Related records are kept{refused}."));
+        }
+
+        let was_other_side = matches!(old.kind, FieldKind::OneToOne { .. });
+        let holder = self.next.collection(owner).filter(|_| was_other_side);
+        if let Some(rule) = holder.and_then(|holder| delete_rule_in_words(self.next, holder, field)) {
+            self.add(coordinate, Safety::Safe, format!("This side holds the reference from now on, so {rule}."));
         }
     }
 

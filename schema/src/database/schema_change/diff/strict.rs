@@ -1,6 +1,7 @@
-//! Changes of `@strict`, and the warnings of what it would refuse.
+//! Changes of `@strict`, and the warnings that every plan repeats.
 
 use super::{Differ, Safety};
+use crate::sdl::holder_warnings;
 use crate::strict::repeated_records;
 
 impl Differ<'_> {
@@ -26,6 +27,9 @@ impl Differ<'_> {
             for pitfall in collection.derived.iter().filter_map(|field| repeated_records(next, collection, field)) {
                 self.add("schema", Safety::Safe, format!("Warning: {pitfall}"));
             }
+        }
+        for warning in holder_warnings(next) {
+            self.add("schema", Safety::Safe, format!("Warning: {warning}"));
         }
     }
 }
