@@ -76,6 +76,23 @@ impl Conversion {
     pub fn of_keys(&self) -> Option<&KeyConversion> {
         if let Conversion::Keys(conversion) = self { Some(conversion) } else { None }
     }
+
+    /// Whether it gives values to a field of a collection that is no relation.
+    pub fn fills(&self, collection: CollectionId, field: &Field) -> bool {
+        match self {
+            Conversion::Values { owner, to, .. } => *owner == Owner::Collection(collection) && *to == field.id,
+            Conversion::Keys(keys) => keys.fills(collection, field),
+            Conversion::References { .. } | Conversion::Links { .. } => false,
+        }
+    }
+
+    /// Whether it carries the values of an old field over to a new one.
+    pub fn reads(&self, owner: Owner, field: FieldId) -> bool {
+        match self {
+            Conversion::Values { owner: at, from, .. } => *at == owner && *from == field,
+            Conversion::Keys(_) | Conversion::References { .. } | Conversion::Links { .. } => false,
+        }
+    }
 }
 
 impl KeyConversion {

@@ -9,6 +9,7 @@ mod deltas;
 mod expected_catalog;
 mod held_writes;
 mod holder;
+mod losses;
 mod online;
 mod relations;
 mod renames;

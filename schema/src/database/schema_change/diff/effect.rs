@@ -47,7 +47,7 @@ pub(in crate::database) struct Difference {
 /// The effect on existing data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// No effect.
+    /// No effect. `dropped` replaces it where the next catalog drops data.
     None,
     /// The collection is dropped with its records.
     DeletesRecords(CollectionId),
@@ -81,6 +81,18 @@ pub(super) enum Effect {
     LosesRecords(CollectionId),
     /// Old versions are deleted, as the description says. Those of deleted records cannot be counted.
     LosesVersions,
+}
+
+impl Effect {
+    /// Whether it is `loss`, or says more of the same values.
+    pub(super) fn includes(self, loss: Effect) -> bool {
+        match self {
+            Effect::DeletesValues(id, field) | Effect::EmptiesValues(id, field) | Effect::ReplacesValues(id, field) => {
+                loss == Effect::LosesValues(Owner::Collection(id), field)
+            }
+            effect => effect == loss,
+        }
+    }
 }
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced

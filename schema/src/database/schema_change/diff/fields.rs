@@ -23,12 +23,13 @@ impl Differ<'_> {
                     Some(id) if old.is_stored() => ("", Effect::DeletesValues(id, old.id)),
                     None if old.is_stored() => (
                         "Deletes the field and its values. The bytes stay until `vivarium schema purge`.",
-                        self.loses_values(before, old),
+                        Effect::None,
                     ),
-                    _ => ("Removes the field.", self.related().unlinks(old)),
+                    _ => ("Removes the field.", Effect::None),
                 };
-                let opposite =
-                    before.records.filter(|_| effect != Effect::None).and_then(|id| self.related().opposite(id, old));
+                let has_pairs = old.is_stored() || matches!(old.kind, FieldKind::ManyToMany { .. });
+                let loses_pairs = has_pairs && !self.related().stays(old);
+                let opposite = before.records.filter(|_| loses_pairs).and_then(|id| self.related().opposite(id, old));
                 self.remove(format!("{}.{}", after.name, old.name), what, effect, renamed_to.remove(&old.name));
                 let removed = self.differences.last_mut().expect("it was just added");
                 removed.opposite = opposite.filter(|_| removed.successor.is_none());
@@ -132,24 +133,23 @@ impl Differ<'_> {
         let (from, to) = (sdl_type(self.previous, old), sdl_type(self.next, field));
         let typed = if from == to { String::new() } else { format!("Changes the type from {from} to {to}.") };
         let unlinked = old.relation().is_some() && !old.is_stored() && !self.related().stays(old);
-        let more = match field.computed {
-            Some(_) => "Computes the field from now on; clients can no longer write it.",
-            None if unlinked && self.related().unlinks(old) == Effect::None => "Related records are disconnected.",
-            None => "",
-        };
-        let what = [typed.as_str(), more].join(" ").trim().to_owned();
-        let effect = match before.records {
-            Some(id) if field.computed.is_some() => Effect::ReplacesValues(id, old.id),
-            Some(id) if old.is_stored() => Effect::EmptiesValues(id, old.id),
-            _ if self.related().stays(old) => Effect::None,
-            None if old.is_stored() => self.loses_values(before, old),
-            _ => self.related().unlinks(old),
-        };
-        self.add_with(coordinate, Safety::Breaking, what, effect);
-    }
+        let mut what = typed;
+        if field.computed.is_some() {
+            what += " Computes the field from now on; clients can no longer write it.";
+        }
+        if unlinked {
+            what += " Related records are disconnected.";
+        }
+        if before.records.is_none() && old.is_stored() {
+            what += " Deletes its values.";
+        }
 
-    fn loses_values(&self, before: Owner<'_>, old: &Field) -> Effect {
-        self.stored(before).map_or(Effect::None, |owner| Effect::LosesValues(owner, old.id))
+        let effect = match before.records.filter(|_| old.is_stored()) {
+            Some(id) if field.computed.is_some() => Effect::ReplacesValues(id, old.id),
+            Some(id) => Effect::EmptiesValues(id, old.id),
+            None => Effect::None,
+        };
+        self.add_with(coordinate, Safety::Breaking, what.trim_start(), effect);
     }
 
     /// A relation to the same collection whose cardinality or storage changed.
@@ -195,7 +195,7 @@ impl Differ<'_> {
         before.fields.iter().find(|old| old.id == from)
     }
 
-    fn related(&self) -> RelationDiff<'_> {
+    pub(super) fn related(&self) -> RelationDiff<'_> {
         RelationDiff { previous: self.previous, next: self.next }
     }
 

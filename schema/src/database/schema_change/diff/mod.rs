@@ -3,6 +3,7 @@
 pub(super) mod access;
 mod account;
 mod derived;
+mod dropped;
 mod effect;
 mod encryption;
 mod exposure;
@@ -41,6 +42,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.access();
     differ.sql_schemas();
     differ.strictness();
+    differ.dropped_data();
     if differ.differences.is_empty() {
         let same = previous.collections == next.collections
             && previous.embedded == next.embedded

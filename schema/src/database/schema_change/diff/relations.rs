@@ -2,7 +2,7 @@
 
 use super::Safety;
 use super::effect::Effect;
-use crate::catalog::{Catalog, Conversion, Field, FieldKind, Owner, Pairs};
+use crate::catalog::{Catalog, Conversion, Field, FieldKind, Pairs};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// The relations of two catalogs.
@@ -42,18 +42,6 @@ impl RelationDiff<'_> {
                 FieldKind::ManyToMany { links, .. } => has_links(links),
                 _ => false,
             }
-    }
-
-    /// The links deleted with a field. If both sides are removed, only one reports them.
-    pub(super) fn unlinks(&self, old: &Field) -> Effect {
-        match old.kind {
-            FieldKind::ManyToMany { target, inverse, links, inverse_links, .. }
-                if inverse.is_none() || links < inverse_links || self.next.collection(target).is_none() =>
-            {
-                Effect::DeletesLinks(links)
-            }
-            _ => Effect::None,
-        }
     }
 
     /// What happens to a field's pairs when a relation of the same name remains.
@@ -113,16 +101,11 @@ impl RelationDiff<'_> {
                 Some((Safety::NeedsBackfill, what, Effect::Joins(entries)))
             }
             Outcome::Replaced => {
-                let (keeps, effect) = match self.stays(old) {
-                    true if !instead.is_empty() => (", which keeps its values", Effect::None),
-                    true => ("", Effect::None),
-                    false if old.is_stored() => ("", Effect::LosesValues(Owner::Collection(owner), old.id)),
-                    false => ("", self.unlinks(old)),
-                };
+                let keeps = if self.stays(old) && !instead.is_empty() { ", which keeps its values" } else { "" };
                 let what = format!(
                     "Its other side becomes {other}{instead}{keeps}. It shows what {other} relates from now on."
                 );
-                Some((Safety::Breaking, what, effect))
+                Some((Safety::Breaking, what, Effect::None))
             }
             Outcome::Kept => {
                 let before = self.split_from(old, field)?;

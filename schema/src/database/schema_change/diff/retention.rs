@@ -40,7 +40,8 @@ impl Differ<'_> {
             Some(old_delay) if old_delay < delay => self.add(&collection.name, Safety::Safe, sentence),
             _ => {
                 // Existing records have no time in a new field, unless the change gives them one.
-                let is_empty = !field.required && field.computed.is_none() && self.converted(before, field).is_none();
+                let is_converted = self.next.conversions.iter().any(|conversion| conversion.fills(known.id, field));
+                let is_empty = !field.required && field.computed.is_none() && !is_converted;
                 let unknown = if is_empty { Effect::None } else { Effect::LosesRecords(known.id) };
                 let effect = old.map_or(unknown, |old| Effect::Expires(known.id, old.id, delay));
                 let sentence = sentence + " Records past that time are deleted immediately.";

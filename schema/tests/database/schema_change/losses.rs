@@ -1,0 +1,41 @@
+//! What a plan says of the data that a change deletes or alters, and what `vivarium dev` therefore refuses.
+
+use crate::auth::fixture::{Host, mutate};
+use vivarium_schema::Database;
+use vivarium_schema::database::{ApplyOptions, Error};
+
+/// The changes for which `vivarium dev` refuses the schema. If there are none, the schema is applied.
+async fn losses(database: &Database, sdl: &str) -> Vec<String> {
+    match database.apply_schema(sdl, ApplyOptions { accepts_lossless: true, ..ApplyOptions::default() }).await {
+        Ok(_) => Vec::new(),
+        Err(Error::Breaking(changes)) => changes.iter().map(ToString::to_string).collect(),
+        Err(error) => panic!("{sdl}: {error:?}"),
+    }
+}
+
+#[tokio::test]
+async fn links_that_give_way_to_a_computed_field_are_counted() {
+    let sdl = |tags: &str| {
+        format!(
+            "type Tag @collection {{ id: ID! n: Int }} type Post @collection {{ id: ID! title: String tags: {tags} }}"
+        )
+    };
+    let host = Host::open(&sdl("[Tag!]!")).await;
+    mutate(&host.main, "createPost(data: { tags: { create: [{ n: 1 }] } })").await;
+    assert_eq!(
+        losses(&host.main, &sdl(r#"String @computed(expr: "title")"#)).await,
+        ["Post.tags: Changes the type from [Tag!]! to String. Computes the field from now on; clients can no longer \
+          write it. Related records are disconnected. Deletes 1 link."]
+    );
+}
+
+#[tokio::test]
+async fn records_may_expire_by_a_time_that_was_computed_from_others() {
+    let team = "type Team @collection { id: ID! until: DateTime }";
+    let seat = r#"type Seat @collection { id: ID! team: Team until: DateTime @computed(expr: "team.until") }"#;
+    let expiring = r#"type Seat @collection @ttl(field: "until") { id: ID! team: Team until: DateTime }"#;
+    let host = Host::open(&format!("{team} {seat}")).await;
+    mutate(&host.main, r#"createSeat(data: { team: { create: { until: "2020-01-01T00:00:00Z" } } })"#).await;
+    let refused = losses(&host.main, &format!("{team} {expiring}")).await;
+    assert!(refused.concat().contains("Records past that time are deleted immediately."), "{refused:?}");
+}
