@@ -90,7 +90,8 @@ impl Conversion {
     pub fn reads(&self, owner: Owner, field: FieldId) -> bool {
         match self {
             Conversion::Values { owner: at, from, .. } => *at == owner && *from == field,
-            Conversion::Keys(_) | Conversion::References { .. } | Conversion::Links { .. } => false,
+            Conversion::Keys(keys) => owner == Owner::Collection(keys.holder) && keys.old_fields().contains(&field),
+            Conversion::References { .. } | Conversion::Links { .. } => false,
         }
     }
 }
@@ -101,6 +102,14 @@ impl KeyConversion {
         match self.direction {
             KeyDirection::ToReference => std::slice::from_ref(&self.reference),
             KeyDirection::ToValues => &self.values,
+        }
+    }
+
+    /// The fields that it replaces.
+    pub fn old_fields(&self) -> &[FieldId] {
+        match self.direction {
+            KeyDirection::ToReference => &self.values,
+            KeyDirection::ToValues => std::slice::from_ref(&self.reference),
         }
     }
 

@@ -1,6 +1,6 @@
 //! What a plan says of the data that a change deletes or alters, and what `vivarium dev` therefore refuses.
 
-use crate::auth::fixture::{Host, mutate};
+use crate::auth::fixture::{Host, ask, mutate};
 use vivarium_schema::Database;
 use vivarium_schema::database::{ApplyOptions, Error};
 
@@ -38,4 +38,24 @@ async fn records_may_expire_by_a_time_that_was_computed_from_others() {
     mutate(&host.main, r#"createSeat(data: { team: { create: { until: "2020-01-01T00:00:00Z" } } })"#).await;
     let refused = losses(&host.main, &format!("{team} {expiring}")).await;
     assert!(refused.concat().contains("Records past that time are deleted immediately."), "{refused:?}");
+}
+
+#[tokio::test]
+async fn values_that_become_a_reference_and_back_are_no_loss() {
+    let sdl = |field: &str| {
+        format!(
+            r#"type Team @collection @table(key: "code") {{ id: ID! code: String! @unique }}
+               type Seat @collection {{ id: ID! {field} }}"#
+        )
+    };
+    let host = Host::open(&sdl("code: String")).await;
+    mutate(&host.main, r#"createTeam(data: { code: "red" })"#).await;
+    mutate(&host.main, r#"createSeat(data: { code: "red" })"#).await;
+    for field in [r#"team: Team @convert(from: "code")"#, r#"team: String @convert(from: "team")"#] {
+        assert_eq!(losses(&host.main, &sdl(field)).await, [""; 0], "{field}");
+    }
+    assert_eq!(
+        ask(&host.main, "{ seats(first: 1) { nodes { team } } }").await["data"]["seats"]["nodes"][0]["team"],
+        "red"
+    );
 }

@@ -20,6 +20,9 @@ impl Differ<'_> {
             if !kept && !replaced {
                 let (what, effect) = match before.records {
                     _ if self.related().stays(old) => ("Removes the field. Related records are kept.", Effect::None),
+                    _ if self.is_key_converted(before, old) => {
+                        ("Removes the field. @convert keeps its values.", Effect::None)
+                    }
                     Some(id) if old.is_stored() => ("", Effect::DeletesValues(id, old.id)),
                     None if old.is_stored() => (
                         "Deletes the field and its values. The bytes stay until `vivarium schema purge`.",
@@ -28,7 +31,7 @@ impl Differ<'_> {
                     _ => ("Removes the field.", Effect::None),
                 };
                 let has_pairs = old.is_stored() || matches!(old.kind, FieldKind::ManyToMany { .. });
-                let loses_pairs = has_pairs && !self.related().stays(old);
+                let loses_pairs = has_pairs && !self.related().stays(old) && !self.is_key_converted(before, old);
                 let opposite = before.records.filter(|_| loses_pairs).and_then(|id| self.related().opposite(id, old));
                 self.remove(format!("{}.{}", after.name, old.name), what, effect, renamed_to.remove(&old.name));
                 let removed = self.differences.last_mut().expect("it was just added");
@@ -134,6 +137,10 @@ impl Differ<'_> {
         let typed = if from == to { String::new() } else { format!("Changes the type from {from} to {to}.") };
         let unlinked = old.relation().is_some() && !old.is_stored() && !self.related().stays(old);
         let mut what = typed;
+        if self.is_key_converted(before, old) {
+            what += " @convert keeps its values.";
+            return self.add(coordinate, Safety::Breaking, what.trim_start());
+        }
         if field.computed.is_some() {
             what += " Computes the field from now on; clients can no longer write it.";
         }
@@ -175,6 +182,12 @@ impl Differ<'_> {
         if let Some(rule) = holder.and_then(|holder| delete_rule_in_words(self.next, holder, field)) {
             self.add(coordinate, Safety::Safe, format!("This side holds the reference from now on, so {rule}."));
         }
+    }
+
+    /// Whether `@convert` makes a reference of the values of `old`, or values of its reference.
+    fn is_key_converted(&self, before: Owner<'_>, old: &Field) -> bool {
+        let mut conversions = self.next.conversions.iter().filter_map(catalog::Conversion::of_keys);
+        conversions.any(|keys| Some(keys.holder) == before.records && keys.old_fields().contains(&old.id))
     }
 
     /// The ID of a type of the previous catalog.
