@@ -1,7 +1,7 @@
 //! Converts values between types, by way of the input that a client would write for them.
 //!
-//! Nothing is rounded, truncated or guessed: a value without an exact equivalent is an error. Only a vector rounds its
-//! numbers, as it does in every write.
+//! Nothing is truncated or guessed: a value without an equivalent is an error. A vector and a SQL type round as they do in
+//! every write, and `alteration` finds the values that this changes.
 
 use crate::catalog::{Catalog, ColumnType, Field, FieldKind, Precision, Scalar};
 use crate::scalar::Representation;
@@ -79,8 +79,7 @@ fn element(
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
         }
-        (value, kind) if [old, new].iter().any(|field| matches!(field.column_type(), Some((ColumnType::Enum, _)))) => {
-            // An enum that SQL has declared converts by its labels.
+        (value, kind) if is_by_label(old, new) => {
             let labelled = match (old.kind, value) {
                 (FieldKind::Enum(id), ValueRef::Int(number)) => previous.enum_type(id).and_then(|it| it.value(number)),
                 _ => None,
@@ -98,8 +97,13 @@ fn element(
     }
 }
 
+/// An enum that SQL has declared converts by its labels.
+pub(super) fn is_by_label(old: &Field, new: &Field) -> bool {
+    [old, new].iter().any(|field| matches!(field.column_type(), Some((ColumnType::Enum, _))))
+}
+
 /// Converts a value to the input that a client would write.
-fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
+pub(super) fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
     match (kind, value) {
         (_, ValueRef::Null) => Input::Null,
         (_, ValueRef::Bool(value)) => Input::Bool(value),
@@ -252,7 +256,7 @@ fn enums_to_strings(input: &Input) -> Input {
 }
 
 /// A numeric input as a Decimal.
-fn number(input: &Input) -> Option<Decimal> {
+pub(super) fn number(input: &Input) -> Option<Decimal> {
     match input {
         Input::Int(number) => Some(Decimal::from(*number)),
         Input::Number(digits) => decimal(digits),
@@ -265,7 +269,7 @@ fn decimal(digits: &str) -> Option<Decimal> {
 }
 
 /// A scalar input as text; `None` for null, lists and objects.
-fn text(input: &Input) -> Option<String> {
+pub(super) fn text(input: &Input) -> Option<String> {
     match input {
         Input::String(text) | Input::Enum(text) | Input::Number(text) => Some(text.clone()),
         Input::Int(number) => Some(number.to_string()),

@@ -200,10 +200,10 @@ async fn try_apply(
         refuse_outdated(&mut transaction, database, &previous, &stage.target).await?;
     }
     differences.extend(diff::stranded_jobs((node, database), &previous, &stage.target).await?);
-    let changes = diff::describe(node, database, &previous, &differences, None).await?;
+    let changes = diff::describe(node, database, &previous, &stage.target, &differences, None).await?;
     let mut gated = changes.clone();
     if options.accepts_lossless {
-        let lossy = diff::lossy_coordinates(node, database, &previous, &differences).await?;
+        let lossy = diff::lossy_coordinates(node, database, &previous, &stage.target, &differences).await?;
         gated.retain(|change| lossy.contains(&change.coordinate));
     }
     gate::check(&gated, (&previous, &last), options)?;
@@ -334,7 +334,7 @@ async fn try_on_records(
     let lost = validator.collections(&build.to_migrate).await.map_err(refused)?;
     let mut changes = None;
     if options.force {
-        changes = Some(diff::describe(node, database, &build.previous, differences, Some(&lost)).await?);
+        changes = Some(diff::describe(node, database, &build.previous, &build.target, differences, Some(&lost)).await?);
     }
     if options.dry_run {
         for collection in &build.target.collections {

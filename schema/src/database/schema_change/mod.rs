@@ -220,7 +220,7 @@ impl Database {
             let next = module.apply(sdl::declare(sdl, Some(&previous)), &previous).map_err(Error::Schema)?;
             let mut differences = diff::between(&previous, &next);
             differences.extend(diff::stranded_jobs((self.node(), self.id()), &previous, &next).await?);
-            Ok(diff::describe(self.node(), self.id(), &previous, &differences, None).await?)
+            Ok(diff::describe(self.node(), self.id(), &previous, &next, &differences, None).await?)
         })
     }
 

@@ -1,6 +1,6 @@
 //! What a plan says of the data that a change deletes or alters, and what `vivarium dev` therefore refuses.
 
-use crate::auth::fixture::{Host, ask, mutate};
+use crate::auth::fixture::{Host, apply, ask, mutate};
 use vivarium_schema::Database;
 use vivarium_schema::database::{ApplyOptions, Error};
 
@@ -58,4 +58,46 @@ async fn values_that_become_a_reference_and_back_are_no_loss() {
         ask(&host.main, "{ seats(first: 1) { nodes { team } } }").await["data"]["seats"]["nodes"][0]["team"],
         "red"
     );
+}
+
+#[tokio::test]
+async fn a_conversion_is_a_loss_only_if_it_alters_a_stored_value() {
+    const TYPES: &str = r#"type Shot { size: Vector at: DateTime @column(type: "timestamp(0)") }"#;
+    let cases = [
+        ("JSON", "{ size: [16777217] }", "Shot", true),
+        ("JSON", r#"{ at: "2026-01-01T10:00:00.7Z" }"#, "Shot", true),
+        ("JSON", r#"{ size: [0.1, 2], at: "2026-01-01T10:00:00Z" }"#, "Shot", false),
+        ("JSON", r#"{ type: "Point", coordinates: [7.1, 50.7] }"#, "GeoPoint", false),
+        ("String", r#""1.10""#, "Float", true),
+        ("String", r#""1.10""#, "Decimal", false),
+        ("String", r#""7""#, "Float", false),
+        ("String", r#""[0.5, 1]""#, "Vector", false),
+        ("String", r#""2026-01-01T10:00:00+02:00""#, "DateTime", true),
+        ("String", r#""2026-01-01T10:00:00.000Z""#, "DateTime", false),
+        ("Date", r#""2026-01-01""#, "DateTime", false),
+        ("Int", "1", "Boolean", false),
+        ("Decimal", r#""1.50""#, "Float", false),
+        ("[Float!]", "[0.123456789012]", "Vector", true),
+        ("[Int!]", "[]", "Int! @default(value: 5)", true),
+        ("[Int!]", "[]", "Int", false),
+    ];
+    let host = Host::open("type Other @collection { id: ID! n: Int }").await;
+    for (number, (old, value, new, is_altered)) in cases.into_iter().enumerate() {
+        let sdl = |kind: &str| {
+            format!(
+                "type C{number} @collection {{ id: ID! v: {kind} parts: [Part{number}!] shot: Shot }}
+                 type Part{number} {{ v: {kind} }} {TYPES}"
+            )
+        };
+        apply(&host.main, &sdl(old)).await;
+        mutate(&host.main, &format!("createC{number}(data: {{ v: {value}, parts: [{{ v: {value} }}] }})")).await;
+        let refused = losses(&host.main, &sdl(new)).await;
+        for owner in ["C", "Part"] {
+            let is_named = ["Alters", "Rounds"]
+                .iter()
+                .any(|verb| refused.iter().any(|change| change.starts_with(&format!("{owner}{number}.v: {verb}"))));
+            assert_eq!(is_named, is_altered, "{value} to {new}: {refused:?}");
+        }
+        assert_eq!(refused.is_empty(), !is_altered, "{value} to {new}: {refused:?}");
+    }
 }

@@ -3,15 +3,16 @@
 //! Comparing catalogs yields [`Difference`]s without reading data; [`describe`] counts records and turns them into
 //! [`Change`]s.
 
-use super::rounding::{Rounding, is_rounded, paths};
+use super::rounding::{Retyping, Rounding, any_at, is_rounded, paths};
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, Schedule, TypeId};
 use crate::database::schema_change::backfill::deadline;
 use crate::database::{Size, size};
-use crate::migrate::LostValues;
+use crate::migrate::{LostValues, is_altered};
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_catalog::reinstate;
 use vivarium_consensus::{Consistency, Node, RangeCursor, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -75,6 +76,8 @@ pub(super) enum Effect {
     Expires(CollectionId, FieldId, i64),
     /// The difference exists only if a stored value is rounded.
     Rounds(Rounding),
+    /// The difference exists only if the conversion alters a stored value.
+    Alters(Retyping),
     /// The field's values are deleted or altered, as the description says.
     LosesValues(Owner, FieldId),
     /// Any record may be deleted, as the description says.
@@ -101,14 +104,15 @@ pub(in crate::database) fn describe<'f>(
     node: &'f Node,
     database: DatabaseId,
     previous: &'f Catalog,
+    next: &'f Catalog,
     differences: &'f [Difference],
     lost: Option<&'f LostValues>,
 ) -> BoxFuture<'f, Result<Vec<Change>>> {
     Box::pin(async move {
-        let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
+        let mut counter = DataCounter { node, database, next, sizes: BTreeMap::new(), lost };
         let mut changes = Vec::with_capacity(differences.len());
         for Difference { coordinate, safety, what, effect, successor, opposite, started } in differences {
-            if matches!(effect, Effect::Rounds(rounding) if !counter.has_rounded(previous, *rounding).await?) {
+            if matches!(effect, Effect::Rounds(_) | Effect::Alters(_)) && !counter.is_lossy(previous, *effect).await? {
                 continue;
             }
             let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
@@ -141,10 +145,11 @@ pub(in crate::database) fn lossy_coordinates<'f>(
     node: &'f Node,
     database: DatabaseId,
     previous: &'f Catalog,
+    next: &'f Catalog,
     differences: &'f [Difference],
 ) -> BoxFuture<'f, Result<BTreeSet<String>>> {
     Box::pin(async move {
-        let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost: None };
+        let mut counter = DataCounter { node, database, next, sizes: BTreeMap::new(), lost: None };
         let mut coordinates = BTreeSet::new();
         for difference in differences.iter().filter(|difference| difference.safety == Safety::Breaking) {
             if counter.is_lossy(previous, difference.effect).await? {
@@ -159,6 +164,7 @@ pub(in crate::database) fn lossy_coordinates<'f>(
 struct DataCounter<'a> {
     node: &'a Node,
     database: DatabaseId,
+    next: &'a Catalog,
     sizes: BTreeMap<CollectionId, Size>,
     lost: Option<&'a LostValues>,
 }
@@ -168,6 +174,7 @@ impl DataCounter<'_> {
         Ok(match effect {
             Effect::None
             | Effect::Rounds(_)
+            | Effect::Alters(_)
             | Effect::LosesValues(..)
             | Effect::LosesRecords(_)
             | Effect::LosesVersions => String::new(),
@@ -230,7 +237,8 @@ impl DataCounter<'_> {
         })
     }
 
-    /// Whether the effect of a breaking difference meets a stored value. A conversion keeps each value, or is refused.
+    /// Whether the effect of a breaking difference meets a stored value. What a conversion alters is a
+    /// difference of its own.
     async fn is_lossy(&mut self, previous: &Catalog, effect: Effect) -> Result<bool> {
         match effect {
             Effect::None
@@ -249,6 +257,7 @@ impl DataCounter<'_> {
             }
             Effect::LosesValues(owner, field) => self.has_value(previous, owner, field).await,
             Effect::Rounds(rounding) => self.has_rounded(previous, rounding).await,
+            Effect::Alters(retyping) => self.has_altered(previous, retyping).await,
             // Such a difference is breaking where those records begin to expire.
             Effect::ConcernsNulls(id, field) => self.has_any(previous, (id, field), |value| value.is_null()).await,
             Effect::Expires(id, field, delay) => self.has_any(previous, (id, field), self.is_due(delay)).await,
@@ -263,8 +272,19 @@ impl DataCounter<'_> {
 
     /// Whether any record has a value in a field of a collection or of an embedded type.
     async fn has_value(&self, previous: &Catalog, owner: Owner, field: FieldId) -> Result<bool> {
+        self.has_anywhere(previous, owner, field, |value| !value.is_null()).await
+    }
+
+    /// Whether any value of a field of a collection or of an embedded type passes a test.
+    async fn has_anywhere(
+        &self,
+        previous: &Catalog,
+        owner: Owner,
+        field: FieldId,
+        passes: impl Fn(ValueRef<'_>) -> bool,
+    ) -> Result<bool> {
         for (id, path) in paths(previous, owner, field) {
-            if self.has_any(previous, (id, path[0]), |value| is_set(value, &path[1..])).await? {
+            if self.has_any(previous, (id, path[0]), |value| any_at(value, &path[1..], &passes)).await? {
                 return Ok(true);
             }
         }
@@ -307,13 +327,14 @@ impl DataCounter<'_> {
     /// Whether any record has a value that would be rounded.
     async fn has_rounded(&self, previous: &Catalog, rounding: Rounding) -> Result<bool> {
         let Some(fitted) = rounding.fitted(previous) else { return Ok(false) };
-        for (id, path) in rounding.paths(previous) {
-            let passes = |value: ValueRef<'_>| is_rounded(&fitted, value, &path[1..]);
-            if self.has_any(previous, (id, path[0]), passes).await? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        self.has_anywhere(previous, rounding.owner, rounding.field, |value| is_rounded(&fitted, value)).await
+    }
+
+    /// Whether any record has a value that its conversion would alter.
+    async fn has_altered(&self, previous: &Catalog, Retyping { owner, from, to }: Retyping) -> Result<bool> {
+        let (_, old) = reinstate::field_of(previous, (owner, from)).expect("a conversion is from a previous field");
+        let (_, new) = reinstate::field_of(self.next, (owner, to)).expect("a conversion is to a next field");
+        self.has_anywhere(previous, owner, from, |value| is_altered((previous, old), (self.next, new), value)).await
     }
 
     async fn size(&mut self, id: CollectionId) -> Result<Size> {
@@ -348,11 +369,12 @@ impl DataCounter<'_> {
         is_enough: fn(&ValueCount) -> bool,
     ) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
-        let mut transaction = commit::begin(self.node, Consistency::Stale, deadline()).await?;
-        transaction.read_only();
         let mut cursor = RangeCursor::new(Space::Document, key::documents(self.database, id));
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };
         while !is_enough(&value_count) {
+            // A scan of all records may take longer than one transaction can.
+            let mut transaction = commit::begin(self.node, Consistency::Stale, deadline()).await?;
+            transaction.read_only();
             // The count ends at a round number, also after a batch that large documents have shortened.
             let rows_max = SCAN_ROWS - value_count.of % SCAN_ROWS;
             let rows = cursor.next(&mut transaction, rows_max).await?.unwrap_or_default();
@@ -389,15 +411,6 @@ impl std::fmt::Display for ValueCount {
             (true, false) => write!(out, "{with} of {}", counted(*of, "record")),
             (false, _) => write!(out, "{with} of the first {of} records"),
         }
-    }
-}
-
-/// Whether there is a value at `path` inside `value`.
-fn is_set(value: ValueRef<'_>, path: &[FieldId]) -> bool {
-    match (value, path) {
-        (ValueRef::List(items), _) => items.iter().any(|item| is_set(item, path)),
-        (ValueRef::Record(record), [member, rest @ ..]) => is_set(record.field(*member), rest),
-        (value, _) => !value.is_null(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The values that a new `@column(type:)` rounds or trims. That is breaking, but only if a record has such a value.
+//! The values that a conversion or a new `@column(type:)` alters. That is breaking, but only if a record has such a value.
 
 use super::effect::Effect;
 use super::exposure::members;
@@ -11,49 +11,72 @@ use vivarium_storage::{CollectionId, FieldId, ValueRef};
 /// A field of the previous catalog, and the SQL type that its values are fitted to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Rounding {
-    owner: Owner,
-    field: FieldId,
+    pub(super) owner: Owner,
+    pub(super) field: FieldId,
     column_type: ColumnType,
     modifier: Option<u32>,
+}
+
+/// A field of the previous catalog, and the field of the next one to which its values are converted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Retyping {
+    pub(super) owner: Owner,
+    pub(super) from: FieldId,
+    pub(super) to: FieldId,
 }
 
 impl Differ<'_> {
     /// Compares a field with the one whose values it takes over.
     pub(super) fn rounding(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
-        use ColumnType::{Char, HalfVec, Inet, Real, Time, Timestamp, TimestampTz, Varchar};
-        let loss = Effect::LosesValues(owner, old.id);
-        if field.kind == FieldKind::Scalar(Scalar::Vector) && old.kind != field.kind {
-            self.add_with(coordinate, Safety::Breaking, "Rounds the converted numbers to 32-bit floats.", loss);
+        let is_copied = field.has_storage_of(old);
+        let keeps_type = old.kind == field.kind && old.list.is_some() == field.list.is_some();
+        if is_copied || keeps_type {
+            self.refitted(coordinate, owner, old, field);
+        } else if !mutant("plan-overlooks-altered-values") {
+            let retyping = Retyping { owner, from: old.id, to: field.id };
+            self.add_with(coordinate, Safety::Breaking, alteration(field), Effect::Alters(retyping));
         }
+    }
+
+    /// A field whose values keep their type, but not their SQL type.
+    fn refitted(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
         let Some((column_type, modifiers)) = field.column_type().filter(|_| !mutant("rounding-is-not-breaking")) else {
             return;
         };
-        let verb = match (column_type, modifiers) {
-            (Real | HalfVec, _) | (Timestamp | TimestampTz, [_]) => "Rounds",
-            (Char | Varchar | Time, [_]) => "Trims",
-            (Inet, _) => "Normalizes",
-            _ => return,
-        };
-        let (name, is_copied) = (column_type.text(modifiers), field.has_storage_of(old));
-        if is_copied && !column_type.narrows(modifiers, old) {
+        let Some(verb) = verb(column_type, modifiers) else { return };
+        if field.has_storage_of(old) && !column_type.narrows(modifiers, old) {
             return;
         }
-        if is_copied || old.kind == field.kind {
-            let rounding = Rounding { owner, field: old.id, column_type, modifier: modifiers.first().copied() };
-            let what = format!("{verb} stored values to {name}.");
-            self.add_with(coordinate, Safety::Breaking, what, Effect::Rounds(rounding));
-        } else if verb == "Rounds" {
-            self.add_with(coordinate, Safety::Breaking, format!("Rounds the converted values to {name}."), loss);
+        let rounding = Rounding { owner, field: old.id, column_type, modifier: modifiers.first().copied() };
+        let what = format!("{verb} stored values to {}.", column_type.text(modifiers));
+        self.add_with(coordinate, Safety::Breaking, what, Effect::Rounds(rounding));
+    }
+}
+
+/// What a SQL type does to a value that it does not keep as it is.
+fn verb(column_type: ColumnType, modifiers: &[u32]) -> Option<&'static str> {
+    use ColumnType::{Char, HalfVec, Inet, Real, Time, Timestamp, TimestampTz, Varchar};
+    match (column_type, modifiers) {
+        (Real | HalfVec, _) | (Timestamp | TimestampTz, [_]) => Some("Rounds"),
+        (Char | Varchar | Time, [_]) => Some("Trims"),
+        (Inet, _) => Some("Normalizes"),
+        _ => None,
+    }
+}
+
+/// What the plan says if the conversion to `field` alters a value.
+fn alteration(field: &Field) -> String {
+    let fitted = field.column_type().and_then(|(ty, modifiers)| Some((verb(ty, modifiers)?, ty.text(modifiers))));
+    match fitted {
+        Some((verb, name)) => format!("{verb} the converted values to {name}."),
+        None if field.kind == FieldKind::Scalar(Scalar::Vector) => {
+            "Rounds the converted numbers to 32-bit floats.".to_owned()
         }
+        None => "Alters stored values: the new type rounds them, or does not keep how they are written.".to_owned(),
     }
 }
 
 impl Rounding {
-    /// Where records have the field.
-    pub(super) fn paths(self, previous: &Catalog) -> Vec<(CollectionId, Vec<FieldId>)> {
-        paths(previous, self.owner, self.field)
-    }
-
     /// The old field with the new SQL type.
     pub(super) fn fitted(self, previous: &Catalog) -> Option<Field> {
         let (_, old) = field_of(previous, (self.owner, self.field))?;
@@ -83,11 +106,20 @@ pub(super) fn paths(previous: &Catalog, owner: Owner, wanted: FieldId) -> Vec<(C
     found
 }
 
-/// Whether `fitted` changes a value at `path` inside `value`. One that it refuses fails the change instead.
-pub(super) fn is_rounded(fitted: &Field, value: ValueRef<'_>, path: &[FieldId]) -> bool {
+/// Whether a value at `path` inside `value` passes a test. The path leads through lists of embedded values.
+pub(super) fn any_at(value: ValueRef<'_>, path: &[FieldId], passes: &impl Fn(ValueRef<'_>) -> bool) -> bool {
     match (value, path) {
-        (ValueRef::List(items), _) => items.iter().any(|item| is_rounded(fitted, item, path)),
-        (ValueRef::Record(record), [member, rest @ ..]) => is_rounded(fitted, record.field(*member), rest),
-        (value, _) => fitted.fit(value.to_value()).is_ok_and(|fit| fit != value.to_value()),
+        (value, []) => passes(value),
+        (ValueRef::List(items), _) => items.iter().any(|item| any_at(item, path, passes)),
+        (ValueRef::Record(record), [member, rest @ ..]) => any_at(record.field(*member), rest, passes),
+        _ => false,
+    }
+}
+
+/// Whether `fitted` changes a value, or an element of it. One that it refuses fails the change instead.
+pub(super) fn is_rounded(fitted: &Field, value: ValueRef<'_>) -> bool {
+    match value {
+        ValueRef::List(items) => items.iter().any(|item| is_rounded(fitted, item)),
+        value => fitted.fit(value.to_value()).is_ok_and(|fit| fit != value.to_value()),
     }
 }
