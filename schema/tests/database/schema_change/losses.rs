@@ -101,3 +101,18 @@ async fn a_conversion_is_a_loss_only_if_it_alters_a_stored_value() {
         assert_eq!(refused.is_empty(), !is_altered, "{value} to {new}: {refused:?}");
     }
 }
+
+#[tokio::test]
+async fn a_sequence_that_the_file_lacks_is_a_loss() {
+    let file = r#"type Order @collection { id: ID! total: Int } extend schema @sqlSchema(name: "old")"#;
+    let numbers = r#"extend schema @sequence(name: "numbers")"#;
+    let host =
+        Host::open(&format!(r#"{file} {numbers} extend schema @sequence(name: "numbers", schema: "old")"#)).await;
+    for (sdl, names) in
+        [(file.to_owned(), &["numbers", "old.numbers"][..]), (format!("{file} {numbers}"), &["old.numbers"])]
+    {
+        let refused = losses(&host.main, &sdl).await;
+        let deleted = refused.iter().filter_map(|change| Some(change.split_once(": Deletes the sequence.")?.0));
+        assert_eq!(Vec::from_iter(deleted), names);
+    }
+}

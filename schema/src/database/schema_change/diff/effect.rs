@@ -84,6 +84,8 @@ pub(super) enum Effect {
     LosesRecords(CollectionId),
     /// Old versions are deleted, as the description says. Those of deleted records cannot be counted.
     LosesVersions,
+    /// A sequence is deleted, and with it the knowledge of which numbers it has given.
+    LosesSequence,
 }
 
 impl Effect {
@@ -177,7 +179,8 @@ impl DataCounter<'_> {
             | Effect::Alters(_)
             | Effect::LosesValues(..)
             | Effect::LosesRecords(_)
-            | Effect::LosesVersions => String::new(),
+            | Effect::LosesVersions
+            | Effect::LosesSequence => String::new(),
             Effect::DeletesRecords(id) => {
                 let (name, size) = (name(previous, id), self.size(id).await?);
                 match size.rows {
@@ -247,7 +250,7 @@ impl DataCounter<'_> {
             | Effect::Joins(_)
             | Effect::ReadsRecords(_)
             | Effect::ConcernsAll(_) => Ok(false),
-            Effect::LosesVersions => Ok(true),
+            Effect::LosesVersions | Effect::LosesSequence => Ok(true),
             Effect::DeletesRecords(id) | Effect::LosesRecords(id) => Ok(self.size(id).await?.rows > 0),
             Effect::DeletesLinks(links) => Ok(size::entries(self.node, self.database, links).await?.rows > 0),
             Effect::DeletesValues(id, field) | Effect::EmptiesValues(id, field) | Effect::ReplacesValues(id, field) => {

@@ -13,6 +13,7 @@ mod relations;
 mod renames;
 mod retention;
 mod rounding;
+mod sequences;
 mod strict;
 mod tables;
 mod unpaired;
@@ -41,13 +42,11 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.logic();
     differ.access();
     differ.sql_schemas();
+    differ.sequences();
     differ.strictness();
     differ.dropped_data();
     if differ.differences.is_empty() {
-        let same = previous.collections == next.collections
-            && previous.embedded == next.embedded
-            && previous.enums == next.enums
-            && previous.abstract_types == next.abstract_types;
+        let same = *next == Catalog { version: next.version, sdl: next.sdl.clone(), ..previous.clone() };
         let what = if same {
             "The text changes, its meaning does not."
         } else {
