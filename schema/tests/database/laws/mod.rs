@@ -14,6 +14,7 @@ mod cron;
 mod data_and_guards;
 mod engine_turns;
 mod fair_queue;
+mod named_losses;
 mod optional_paths;
 mod previews;
 mod proved_sign_ups;
