@@ -6,15 +6,6 @@ use super::target::Target;
 
 const ROWS: &str = "SELECT * FROM items ORDER BY id;";
 
-/// Runs a test of this module with a planted bug, for which it must fail.
-fn assert_killed(bug: &str, test: &str) {
-    let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-    let output =
-        command.args(["--ignored", "--exact", &format!("postgres::losses::{test}")]).env("PLANTED_BUG", bug).output();
-    let report = String::from_utf8(output.unwrap().stdout).unwrap();
-    assert!(report.contains("0 passed; 1 failed"), "{test} does not detect {bug}:\n{report}");
-}
-
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn long_a_source_that_went_back_in_time_is_noticed() {
@@ -104,6 +95,9 @@ fn long_writes_that_the_log_lacks_arrive_or_stop_the_follower() {
 #[cfg(debug_assertions)]
 #[ignore = "needs PostgreSQL"]
 fn long_the_planted_bugs_of_a_follower_that_trusts_the_log_are_detected() {
-    assert_killed("follower-trusts-positions", "long_a_source_that_went_back_in_time_is_noticed");
-    assert_killed("follower-never-recounts", "long_writes_that_the_log_lacks_arrive_or_stop_the_follower");
+    super::assert_killed("follower-trusts-positions", "losses::long_a_source_that_went_back_in_time_is_noticed");
+    super::assert_killed(
+        "follower-never-recounts",
+        "losses::long_writes_that_the_log_lacks_arrive_or_stop_the_follower",
+    );
 }
