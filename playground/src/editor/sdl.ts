@@ -44,7 +44,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(inverse: "")',
     info: 'Links to records of another collection.',
-    args: ['inverse', 'onDelete', 'field'],
+    args: ['inverse', 'onDelete', 'field', 'holdsReference'],
   },
   {
     name: 'default',

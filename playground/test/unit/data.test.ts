@@ -241,6 +241,18 @@ test('the side that stores a reference is found, with the rule of either side', 
   expect(referrers('Profile')).toEqual([]);
 });
 
+test('of two optional sides, the one that the schema names stores the reference', () => {
+  const holders = (ofUser: string, ofAvatar: string) => {
+    const referrers = referrersOf(`
+      type User @collection { avatar: Avatar @relation(inverse: "user" ${ofUser}) }
+      type Avatar @collection { user: User @relation(inverse: "avatar" ${ofAvatar}) }`);
+    return [...referrers('User'), ...referrers('Avatar')].map(one => one.type);
+  };
+  expect(holders('', '')).toEqual(['User']);
+  expect(holders('', 'holdsReference: true')).toEqual(['Avatar']);
+  expect(holders('holdsReference: false', '')).toEqual(['Avatar']);
+});
+
 test('an embedded value is told in words', () => {
   expect(inWords({ street: 'Lane 5', city: 'York', zip: null })).toBe('Lane 5, York');
   expect(

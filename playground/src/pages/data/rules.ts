@@ -91,12 +91,24 @@ export interface Referrer {
   rule: string;
 }
 
+/** What a field says in `@relation(holdsReference:)`. */
+function saysItHolds(field: FieldDefinitionNode): boolean | undefined {
+  const value = relation(field)?.arguments?.find(one => one.name.value === 'holdsReference')?.value;
+  return value?.kind === Kind.BOOLEAN ? value.value : undefined;
+}
+
+/** Of one to one, the required side stores the reference, else the one that is named, else the one that is declared first. */
+function holdsReference(field: FieldDefinitionNode, other: FieldDefinitionNode, isFirst: boolean): boolean {
+  if (field.type.kind === Kind.NON_NULL_TYPE) return true;
+  if (other.type.kind === Kind.NON_NULL_TYPE) return false;
+  return saysItHolds(field) ?? !(saysItHolds(other) ?? !isFirst);
+}
+
 /** The fields that refer to a collection, by its name. They need no other side. */
 export function referrersOf(sdl: string): (target: string) => Referrer[] {
   const fields = typesOf(sdl)
     .filter(isCollection)
     .flatMap(({ name, fields }) => withoutComputed(fields).map(field => ({ type: name.value, field })));
-  const isRequired = (field: FieldDefinitionNode) => field.type.kind === Kind.NON_NULL_TYPE;
   return target =>
     fields.flatMap(({ type, field }, at) => {
       if (isList(field.type) || nameOf(field.type) !== target) return [];
@@ -107,8 +119,7 @@ export function referrersOf(sdl: string): (target: string) => Referrer[] {
           (argument(relation(other.field), 'inverse') ?? argument(relation(other.field), 'field')) === field.name.value,
       );
       const there = fields[back]?.field;
-      // Of one to one, the required side stores the reference, else the one that is declared first.
-      if (there && !isList(there.type) && !isRequired(field) && (isRequired(there) || back < at)) return [];
+      if (there && !isList(there.type) && !holdsReference(field, there, at < back)) return [];
       const rule = argument(relation(field), 'onDelete') ?? argument(relation(there), 'onDelete') ?? 'RESTRICT';
       return [{ type, field: field.name.value, rule }];
     });
