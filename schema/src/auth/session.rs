@@ -109,6 +109,14 @@ impl Session {
         matches!(self.claim, Claim::Token(_) | Claim::Jwt(_))
     }
 
+    /// Its credential, if that is a JWT.
+    pub fn as_jwt(&self) -> Option<&Jwt> {
+        match &self.claim {
+            Claim::Jwt(jwt) => Some(jwt),
+            _ => None,
+        }
+    }
+
     fn of(claim: Claim) -> Session {
         Session { claim, view_as: None, is_established: false, diagnostics: false }
     }

@@ -12,7 +12,7 @@ use crate::functions::Destination;
 use arc_swap::ArcSwap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tokio::sync::Notify;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use vivarium_schema::database::Endpoints;
 use vivarium_schema::name_pattern::{self, ByDatabase, PLACEHOLDER};
@@ -24,7 +24,7 @@ pub(super) const SAMPLE_NAME: &str = "database";
 /// The issuers, providers, passkey sites and mail hooks of all databases.
 pub struct AuthServices {
     sections: ArcSwap<ByDatabase<Arc<AuthSection>>>,
-    replaced: Notify,
+    replaced: watch::Sender<()>,
 }
 
 /// The table of one database or pattern.
@@ -51,7 +51,10 @@ impl AuthServices {
             })?;
             sections.push((key.clone(), Arc::new(section)));
         }
-        Ok(AuthServices { sections: ArcSwap::from_pointee(sections.into_iter().collect()), replaced: Notify::new() })
+        Ok(AuthServices {
+            sections: ArcSwap::from_pointee(sections.into_iter().collect()),
+            replaced: watch::Sender::new(()),
+        })
     }
 
     /// Takes over newer settings. Requests that have begun keep the old ones.
@@ -63,17 +66,23 @@ impl AuthServices {
             }
         }
         self.sections.store(sections);
-        self.replaced.notify_one();
+        self.replaced.send_replace(());
+    }
+
+    /// Changes with each later call of [`AuthServices::replace`].
+    pub(crate) fn reloads(&self) -> watch::Receiver<()> {
+        self.replaced.subscribe()
     }
 
     /// Reloads the keys of the current issuers periodically. Never returns.
     pub fn keep_fresh(self: Arc<AuthServices>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            let mut reloads = self.reloads();
             loop {
                 let sections = self.sections.load_full();
                 let issuers = sections.iter().filter_map(|(_, section)| section.issuers.as_ref());
                 let _refreshing: JoinSet<()> = issuers.flat_map(Issuers::keep_fresh).collect();
-                self.replaced.notified().await;
+                reloads.changed().await.expect("this task holds the sender");
             }
         })
     }

@@ -4,6 +4,7 @@ use super::tenants::reload;
 use crate::app::*;
 use crate::files::Sample;
 use crate::harness::TestDir;
+use crate::live::clients::Socket;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -99,6 +100,24 @@ fn a_reload_reaches_a_known_jwt_and_its_file_token() {
         reload(&app, next);
         unauthenticated(&app.get(&link, None));
     }
+}
+
+#[test]
+fn a_reload_closes_a_socket_only_if_its_jwt_gets_other_rights() {
+    let app = start(UNLIMITED);
+    let jwt = signed(1, json!({}), json!({}));
+    let config = std::fs::read_to_string(app.dir.path("vivarium.toml")).unwrap().replace(UNLIMITED, "");
+    let mut socket = Socket::open(&app, Some(&jwt));
+
+    reload(&app, &config.replace(r#""app""#, r#"["app", "another"]"#));
+    socket.subscribe("1", "{ reports { totalCount } }").expect("next");
+    socket.expect("complete");
+    reload(&app, &config.replace(r#"roles = "roles""#, r#"roles = "groups""#));
+    assert_eq!(socket.close_code(), 1013);
+
+    let socket = Socket::open(&app, Some(&jwt));
+    reload(&app, "");
+    assert_eq!(socket.close_code(), 4403);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 mod incoming;
 mod link;
 mod protocol;
+mod reload;
 mod session;
 mod transport;
 
@@ -111,9 +112,13 @@ async fn serve(
     request.headers_mut().extend(credentials);
     let context = RequestContext::of(service, &request, request_id).expect("the request was routed here");
     let refused = |refusal| refuse(service, &refusal);
+    // Before the token is verified, so that no reload is missed.
+    let reloads = service.services().auth.reloads();
     // Boxed, so that an idle socket does not keep the memory of this future.
     let mut caller = Box::pin(guard::admit(&context, &request)).await.map_err(refused)?;
-    let bytes = SOCKET_BYTES + tls::connection_bytes(&request);
+    let token = caller.session.as_jwt().map(|_| credential::token_text(&request));
+    let token_bytes = token.as_ref().map_or(0, |token| token.expose().len());
+    let bytes = SOCKET_BYTES + tls::connection_bytes(&request) + token_bytes;
     drop(request);
     slot.check(caller.class()).map_err(refused)?;
     // A socket cannot replace its token, so operations after a refresh must not count as token reuse.
@@ -123,7 +128,8 @@ async fn serve(
     let connected = database.connect_session(&caller.session, caller.class(), bytes);
     let connected = connected.map_err(|full| refused(full.into()))?;
     transport.set_owner(body::owner(&context, &caller));
-    Ok(SocketSession::new(&context, &caller, database, &connected).run(transport).await)
+    let rights_changed = reload::rights_changed(&context, database, &caller.session, token, reloads).boxed();
+    Ok(SocketSession::new(&context, &caller, database, &connected).run(transport, rights_changed).await)
 }
 
 /// Waits for `connection_init`, and returns the credentials in it.

@@ -88,7 +88,7 @@ impl<'a> SocketSession<'a> {
     }
 
     /// Acknowledges the connection and serves it until it must close.
-    pub async fn run(&mut self, transport: &mut Transport) -> Close {
+    pub async fn run(&mut self, transport: &mut Transport, mut rights_changed: BoxFuture<'_, Close>) -> Close {
         let mut stopping = pin!(self.context.service.stopping());
         let mut session_ended = self.connected.ended();
         self.enqueue(None, protocol::ack(self.context.service.options().http.socket_operations_max));
@@ -116,6 +116,7 @@ impl<'a> SocketSession<'a> {
                 }
                 () = &mut stopping, if self.closing.is_none() => self.begin_close(Close::stopping()),
                 end = &mut session_ended, if self.closing.is_none() => self.on_session_end(&end),
+                close = &mut rights_changed, if self.closing.is_none() => self.begin_close(close),
             }
         }
     }
