@@ -212,22 +212,27 @@ impl Attempt<'_> {
             .await
     }
 
-    /// As [`Attempt::rehearse`], for a login that `holder` has. A trigger may have stored that login as a unique value,
-    /// and its refusal would reveal the user. So a form that a made-up login at the same domain gets through also passes.
+    /// As [`Attempt::rehearse`], for a login that `holder` has. A trigger or another index may hold that login as a unique
+    /// value, and its refusal would reveal the user. So a form that a made-up login at the same domain gets through also
+    /// passes, and the refusal of that login replaces one of a duplicate.
     async fn rehearse_over(&mut self, form: &SignUpForm, holder: &Account) -> Result<(), TransactionError> {
         let stored = holder.user.login(&self.catalog).unwrap_or(&form.login);
         let refusal = match self.rehearse(form, stored).await {
             Err(TransactionError::Failed(refusal)) if refusal.code != Code::Forbidden => refusal,
             outcome => return outcome,
         };
-        if self.has_user_trigger(ChangeKind::Created) {
-            let domain = form.login.rfind('@').map_or("", |at| &form.login[at..]);
-            let login = format!("{:016x}{domain}", self.database.node().runtime().random());
-            if self.rehearse(&SignUpForm { login, ..form.clone() }, stored).await.is_ok() {
-                return Ok(());
-            }
+        let is_duplicate = refusal.code == Code::UniqueViolation;
+        if !is_duplicate && !self.has_user_trigger(ChangeKind::Created) {
+            return Err(TransactionError::Failed(refusal));
         }
-        Err(TransactionError::Failed(refusal))
+
+        let domain = form.login.rfind('@').map_or("", |at| &form.login[at..]);
+        let login = format!("{:016x}{domain}", self.database.node().runtime().random());
+        let made_up = SignUpForm { login, ..form.clone() };
+        match self.rehearse(&made_up, stored).await {
+            Err(_) if !is_duplicate => Err(TransactionError::Failed(refusal)),
+            outcome => outcome,
+        }
     }
 
     async fn add_pending(&mut self, form: &SignUpForm) -> Result<SignedUp, TransactionError> {

@@ -108,6 +108,26 @@ fn a_trigger_that_stores_addresses_as_unique_values_reveals_no_user() {
 }
 
 #[test]
+fn another_unique_index_on_the_login_reveals_no_user() {
+    for schema in [PENDING.to_owned(), early()] {
+        let schema = schema
+            .replace("@collection", r#"@collection @unique(fields: ["org", "email"])"#)
+            .replace("name: String", r#"name: String org: String @default(value: "a")"#);
+        run(async move {
+            let host = Host::open(&schema).await;
+            mutate(&host.main, &format!(r#"createUser(data: {{ email: "{ANN}", handle: "taken" }})"#)).await;
+            assert_eq!(sign_up(&host, ANN, "eve").await.unwrap().kind, MailKind::Reset);
+
+            let data = r#"{"handle": "taken"}"#;
+            let refusal = async |login| {
+                host.accounts().sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure()
+            };
+            assert_eq!(refusal(ANN).await, refusal(BOB).await);
+        });
+    }
+}
+
+#[test]
 fn an_address_keeps_its_five_newest_sign_ups_and_gets_ten_mails_in_ten_minutes() {
     run(async {
         let host = Host::open(PENDING).await;
