@@ -137,11 +137,10 @@ fn addresses_and_subjects_stay_text() {
     assert!(session.contains("multipart/alternative") && session.contains("<p>two</p>"), "{session}");
     assert_eq!(header(&session, "Reply-To"), "help@example.com");
 
-    call(&app, "fetch", &mail(&json!({ "subject": "=?utf-8?q?a?=" })));
-    assert_eq!(
-        header(&server.receive(), "Subject"),
-        format!("=?utf-8?b?{}?=", BASE64_STANDARD.encode("=?utf-8?q?a?="))
-    );
+    for subject in ["=?utf-8?q?a?=", "Grüße  Jürgen", "ü \t ü", " indented"] {
+        call(&app, "fetch", &mail(&json!({ "subject": subject })));
+        assert_eq!(header(&server.receive(), "Subject"), format!("=?utf-8?b?{}?=", BASE64_STANDARD.encode(subject)));
+    }
 
     for (options, reason) in [
         (mail(&json!({ "to": "ada@example.com, eve@example.com" })), "to must be one address"),

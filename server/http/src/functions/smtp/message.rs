@@ -87,10 +87,12 @@ fn mailbox(field: &str, given: &str) -> Result<Mailbox, String> {
     Ok(mailbox)
 }
 
-/// lettre encodes only the words that are not printable ASCII. A reader would decode one that looks encoded.
+/// lettre encodes only the words that are not printable ASCII. A reader would decode one that looks encoded, and
+/// would drop the whitespace that lettre leaves between two encoded words.
 fn subject(text: String) -> HeaderValue {
     let name = HeaderName::new_from_ascii_str("Subject");
-    if !text.contains("=?") && text.split(' ').all(|word| word.len() <= WORD_BYTES_MAX) {
+    let is_word = |word: &str| !word.trim().is_empty() && word.len() <= WORD_BYTES_MAX;
+    if text.is_empty() || (!text.contains("=?") && text.split(' ').all(is_word)) {
         return HeaderValue::new(name, text);
     }
 
