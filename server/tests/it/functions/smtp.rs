@@ -142,8 +142,16 @@ fn addresses_and_subjects_stay_text() {
         assert_eq!(header(&server.receive(), "Subject"), format!("=?utf-8?b?{}?=", BASE64_STANDARD.encode(subject)));
     }
 
+    for name in ["Acme, Inc.", "Shop (test)", "[Dev] Shop: Orders"] {
+        call(&app, "fetch", &mail(&json!({ "from": format!("{name} <hello@example.com>") })));
+        let encoded = BASE64_STANDARD.encode(name);
+        assert_eq!(header(&server.receive(), "From"), format!("=?utf-8?b?{encoded}?= <hello@example.com>"));
+    }
+
     for (options, reason) in [
         (mail(&json!({ "to": "ada@example.com, eve@example.com" })), "to must be one address"),
+        (mail(&json!({ "to": "ada@example.com, Eve <eve@example.com>" })), "to must be one address"),
+        (mail(&json!({ "to": "Ada <ada@example.com>, Eve <eve@example.com>" })), "to must be one address"),
         (mail(&json!({ "to": "ada@example.com\r\nRCPT TO:<eve@example.com>" })), "to must be one address"),
         (mail(&json!({ "from": "\"a\r\nBcc: b\" <hello@example.com>" })), "from must be one address"),
         (mail(&json!({ "replyTo": "" })), "replyTo must be one address"),

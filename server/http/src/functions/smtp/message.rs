@@ -79,12 +79,22 @@ fn mailbox(field: &str, given: &str) -> Result<Mailbox, String> {
         return Err(invalid());
     }
 
-    let mut mailbox: Mailbox = given.parse().map_err(|_| invalid())?;
+    let mut mailbox: Mailbox = given.parse().ok().or_else(|| with_unquoted_name(given)).ok_or_else(invalid)?;
     if !mailbox.email.domain().is_ascii() {
         let domain = Host::parse(mailbox.email.domain()).map_err(|_| invalid())?;
         mailbox.email = Address::new(mailbox.email.user(), domain.to_string()).map_err(|_| invalid())?;
     }
     Ok(mailbox)
+}
+
+/// Reads a name that the standard wants in quotes, as in `Acme, Inc. <hello@example.com>`. A name that could hold another
+/// address is refused.
+fn with_unquoted_name(given: &str) -> Option<Mailbox> {
+    let (name, address) = given.trim().strip_suffix('>')?.split_once('<')?;
+    if name.contains(['@', '>', '"', '\\']) {
+        return None;
+    }
+    format!("\"{}\" <{address}>", name.trim()).parse().ok()
 }
 
 /// lettre encodes only the words that are not printable ASCII. A reader would decode one that looks encoded, and
