@@ -129,7 +129,12 @@ impl Accounts<'_> {
             SignedUp::Pending(mail) => {
                 self.context.audit("sign-up", "awaits verification");
                 // Only now is it known that the schema sends a mail for a sign-up.
-                self.charge(Limit::Mails)?;
+                if let Err(refusal) = self.charge(Limit::Mails) {
+                    if let Some(mail) = &mail {
+                        self.stored().note_lost_mail(mail).await?;
+                    }
+                    return Err(refusal);
+                }
                 self.name_provider(email);
                 Ok(self.send(async move { Ok(mail) }))
             }

@@ -229,6 +229,23 @@ fn mails_to_strangers_are_bounded_and_use_up_none_for_users() {
 }
 
 #[test]
+fn sign_ups_that_get_429_use_up_no_mail_of_their_address() {
+    let outside = Outside::start();
+    let dir = TestDir::new();
+    let config = outside.config(&dir).replace("[rate_limits]", "[rate_limits]\naddress_mails_per_day = 1");
+    let app = App::start_in(dir, &ALL_METHODS.replace("methods", "pendingSignUps: true, methods"), &config);
+    assert_eq!(app.post("/auth/sign-up", None, &login("bob@example.com", PASSWORD)).status, 202);
+    assert_eq!(outside.mail()["to"], "bob@example.com");
+    for _ in 0..10 {
+        refused(&app.post("/auth/sign-up", None, &login(ADA, "another password")), 429, "RATE_LIMITED");
+    }
+
+    // The admin key stands for another client, because no limit applies to it.
+    assert_eq!(app.post("/auth/sign-up", Some(&app.admin), &login(ADA, PASSWORD)).status, 202);
+    assert_eq!(outside.mail()["to"], ADA);
+}
+
+#[test]
 fn mails_that_await_a_retry_keep_no_other_mail_from_the_hook() {
     let outside = Outside::start();
     let app = outside.app();
