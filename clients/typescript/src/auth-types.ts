@@ -71,7 +71,7 @@ export interface Auth {
   sendCode(form: { email: string }): Promise<void>;
   /** Has a token mailed, for `verify` or `setPassword`. */
   sendMail(form: { email: string; kind: 'VERIFY' | 'RESET' }): Promise<void>;
-  /** Confirms an address. It needs the password if the schema has other methods too. */
+  /** Confirms an address. Without `password`, it sends the JWT of the option `token`, if there is one. */
   verify(form: { token: string; password?: string | undefined }): Promise<void>;
   /** With a mailed `token` it signs in, and returns the session. A first password needs a fresh session, and no `old`. */
   setPassword(

@@ -35,7 +35,11 @@ export function callsOf(session: Session): Record<keyof Calls, (first: never, se
     },
     sendCode: form => nothing(send(session, 'mail', null, { ...form, kind: 'SIGN_IN' })),
     sendMail: form => nothing(send(session, 'mail', null, form)),
-    verify: form => nothing(send(session, 'verify', null, form)),
+    async verify(form) {
+      // A user of an issuer has no password, and sends their JWT in its place.
+      const needsJwt = form.password === undefined && session.options.token !== undefined;
+      await send(session, 'verify', needsJwt ? await session.token() : null, form);
+    },
     setPassword: async form =>
       keep(session, await ('token' in form ? send(session, 'password', null, form) : asUser('password', form))),
     changeEmail: form => nothing(asUser('email', form)),

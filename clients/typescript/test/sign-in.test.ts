@@ -37,6 +37,21 @@ function illegal(): never {
 
 const bytes = (...numbers: number[]) => new Uint8Array(numbers).buffer;
 
+test("a verification without a password has the issuer's JWT", async () => {
+  const sent: (string | null)[] = [];
+  const db = connect({
+    url: 'http://localhost',
+    token: () => 'jwt',
+    fetch: async (input, init) => {
+      sent.push(new Request(input, init).headers.get('authorization'));
+      return Response.json({ user: SESSION.user }, { headers: { 'x-request-id': '1' } });
+    },
+  });
+  await db.auth.verify({ token: 'mailed' });
+  await db.auth.verify({ token: 'mailed', password: 'correct horse' });
+  assert.deepEqual(sent, ['Bearer jwt', '']);
+});
+
 test("a password manager's credential is read from its members", async () => {
   const { db, sent } = open();
   answerWith({ clientDataJSON: bytes(1), attestationObject: new Uint8Array([251, 255]), getPublicKey: illegal });
