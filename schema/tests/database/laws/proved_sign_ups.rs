@@ -160,7 +160,8 @@ impl World {
                 data[name] = value;
             }
         }
-        Form { address: *self.rng.pick(&ADDRESSES), password: format!("password {number}"), data: data.to_string() }
+        let address = *self.rng.pick(&ADDRESSES);
+        Form { address, password: format!("password {number}"), data: data.to_string() }
     }
 
     fn recent(&mut self) -> &Sent {
