@@ -5,10 +5,13 @@ use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
 use super::pending_sign_ups::{self, PendingSignUps};
 use super::time::DAY;
+use super::user::Directory;
 use super::{Digest, sign_in_mails};
 use crate::GlobalId;
+use crate::catalog::Catalog;
 use crate::meta::{self, CLUSTER};
 use crate::stored_catalog::StoredCatalog;
+use std::collections::btree_map::{BTreeMap, Entry};
 use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Space};
@@ -16,15 +19,44 @@ use vivarium_storage::{DatabaseId, Space};
 /// How long an expired key stays listed, a revoked key's name is remembered, and a JWT subject's sign-out is kept.
 const RETENTION: u64 = 30 * DAY;
 
+/// The catalogs that one transaction has decoded, so that it does not decode one for each cell.
+#[derive(Default)]
+pub(crate) struct Catalogs(BTreeMap<DatabaseId, Catalog>);
+
+impl Catalogs {
+    fn get(&mut self, transaction: &Transaction, database: DatabaseId) -> Result<Option<&Catalog>> {
+        let catalog = match self.0.entry(database) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let Some(cell) = transaction.peek(&catalog_key(database))? else { return Ok(None) };
+                entry.insert(StoredCatalog::of(transaction, database, cell)?.decode()?)
+            }
+        };
+        Ok(Some(&*catalog))
+    }
+}
+
 /// Whether a credential cell can be removed. One stays if only a missing master key could tell.
-pub(crate) async fn is_obsolete(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
-    match grants_nothing(transaction, key, value, now).await {
+pub(crate) async fn is_obsolete(
+    transaction: &mut Transaction,
+    catalogs: &mut Catalogs,
+    key: &[u8],
+    value: &[u8],
+    now: u64,
+) -> Result<bool> {
+    match grants_nothing(transaction, catalogs, key, value, now).await {
         Err(Error::KeyMissing(_)) => Ok(false),
         verdict => verdict,
     }
 }
 
-async fn grants_nothing(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
+async fn grants_nothing(
+    transaction: &mut Transaction,
+    catalogs: &mut Catalogs,
+    key: &[u8],
+    value: &[u8],
+    now: u64,
+) -> Result<bool> {
     let Some((owner, kind, id)) = CellKind::split(key) else { return Ok(false) };
     let digest = Digest(id.try_into().unwrap_or_default());
     let retained_since = now.saturating_sub(RETENTION);
@@ -62,13 +94,27 @@ async fn grants_nothing(transaction: &mut Transaction, key: &[u8], value: &[u8],
         CellKind::SignInMails => {
             is_unwritten_since(transaction, key, now.saturating_sub(sign_in_mails::MEMORY)).await?
         }
-        CellKind::SignUp | CellKind::SignUpAddress | CellKind::SignUpToken => {
+        CellKind::SignUp => {
+            is_unwritten_since(transaction, key, now.saturating_sub(pending_sign_ups::LIFETIME)).await?
+                || is_orphaned_sign_up(transaction, catalogs, owner, key)?
+        }
+        CellKind::SignUpAddress | CellKind::SignUpToken => {
             is_unwritten_since(transaction, key, now.saturating_sub(pending_sign_ups::LIFETIME)).await?
         }
         // It is removed with the last sign-up.
         CellKind::SignUpBytes => false,
         CellKind::SpentFlow => meta::decode::<u64>(value)? <= now,
     })
+}
+
+fn is_orphaned_sign_up(
+    transaction: &Transaction,
+    catalogs: &mut Catalogs,
+    database: DatabaseId,
+    key: &[u8],
+) -> Result<bool> {
+    let Some(catalog) = catalogs.get(transaction, database)? else { return Ok(false) };
+    PendingSignUps::is_orphaned(transaction, Directory { database, catalog }, &key.into())
 }
 
 /// Judges a cell by its version, which needs no key.
@@ -90,12 +136,12 @@ async fn may_be_undropped(transaction: &mut Transaction, database: DatabaseId, u
 }
 
 /// Removes a cell if it is still obsolete.
-pub(crate) async fn remove(transaction: &mut Transaction, key: &[u8], now: u64) -> Result<()> {
+pub(crate) async fn remove(transaction: &mut Transaction, catalogs: &mut Catalogs, key: &[u8], now: u64) -> Result<()> {
     let key = key.into();
     transaction.depend_on(Space::Meta, &key);
     // Unopened: the account of a user that is gone needs no key.
     if let Some(cell) = transaction.peek_in(Space::Meta, &key).await?
-        && is_obsolete(transaction, &key, &cell.value, now).await?
+        && is_obsolete(transaction, catalogs, &key, &cell.value, now).await?
     {
         match CellKind::split(&key) {
             Some((_, CellKind::ApiKey, _)) => meta::decode::<ApiKey>(&cell.value)?.revoke(transaction, now),

@@ -3,6 +3,9 @@
 //! Each has one confidential cell, which a cell of its address and a cell of each of its tokens point to. The keys of
 //! the sign-ups sort by age, and one more cell has the sum of their sizes.
 //!
+//! A proof and an erasure find the sign-ups of an address by a digest of its entry in the index of logins. So a sign-up
+//! ends when a new index changes that digest: its tokens stop working, and the hourly cleanup removes it.
+//!
 //! Invariant: only the confidential cell holds the address, and no master key is needed to remove any of the cells.
 
 use super::account::{MAIL_INTERVAL_MIN, MAILS_MAX};
@@ -92,14 +95,24 @@ impl PendingSignUps {
     /// The form of the sign-up that a token was mailed for, unless it has expired or ended.
     pub(crate) fn form_of_token(
         transaction: &mut Transaction,
-        database: DatabaseId,
+        directory: Directory<'_>,
         token: Digest,
         now: u64,
     ) -> Result<Option<SignUpForm>, Error> {
+        let database = directory.database;
         let Some(id) = meta::get::<SignUpId>(transaction, &token_key(database, token))? else { return Ok(None) };
         let Some(sign_up) = meta::get::<SignUp>(transaction, &id.key(database))? else { return Ok(None) };
         let is_valid = sign_up.mails.iter().any(|mail| mail.token == token && now < mail.sent_at + LIFETIME);
-        Ok(is_valid.then_some(sign_up.form))
+        if !is_valid || sign_up.is_orphaned(transaction, directory)? {
+            return Ok(None);
+        }
+        Ok(Some(sign_up.form))
+    }
+
+    /// Whether the sign-up with this key has ended because the index of logins was replaced.
+    pub(super) fn is_orphaned(transaction: &Transaction, directory: Directory<'_>, key: &Key) -> Result<bool, Error> {
+        let Some(sign_up) = meta::peek::<SignUp>(transaction, key)? else { return Ok(false) };
+        sign_up.is_orphaned(transaction, directory)
     }
 
     /// Removes all sign-ups of an address.
@@ -236,6 +249,13 @@ impl PendingSignUps {
         } else {
             meta::put(transaction, key, &self.state);
         }
+    }
+}
+
+impl SignUp {
+    /// Whether its address no longer leads to it.
+    fn is_orphaned(&self, transaction: &Transaction, directory: Directory<'_>) -> Result<bool, Error> {
+        Ok(directory.address_digest(transaction, &self.form.login)? != Some(self.address))
     }
 }
 

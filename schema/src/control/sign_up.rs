@@ -90,7 +90,9 @@ impl<'f> Accounts<'f> {
 impl Attempt<'_> {
     /// The form of the pending sign-up that a token was mailed for. It outlasts the removal of `pendingSignUps`.
     pub(super) fn pending_form(&mut self, token: Token) -> Result<Option<SignUpForm>, TransactionError> {
-        Ok(PendingSignUps::form_of_token(&mut self.transaction, self.database.id(), token.digest, self.now)?)
+        let now = self.now;
+        let (directory, transaction) = self.directory();
+        Ok(PendingSignUps::form_of_token(transaction, directory, token.digest, now)?)
     }
 
     /// Issues another token for the newest pending sign-up of a login, if there is one.

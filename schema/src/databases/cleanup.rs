@@ -26,8 +26,9 @@ impl Hosted {
             let mut search = self.read(Consistency::Stale).await?;
             let Some(rows) = cursor.next(&mut search, BATCH).await? else { return Ok(()) };
             let mut obsolete = Vec::new();
+            let mut catalogs = garbage::Catalogs::default();
             for (key, cell) in rows {
-                if garbage::is_obsolete(&mut search, &key, &cell.value, time).await? {
+                if garbage::is_obsolete(&mut search, &mut catalogs, &key, &cell.value, time).await? {
                     obsolete.push(key);
                 }
             }
@@ -37,8 +38,9 @@ impl Hosted {
                 self.main
                     .transact(self.main.control_options(), |attempt| {
                         Box::pin(async move {
+                            let mut catalogs = garbage::Catalogs::default();
                             for key in obsolete {
-                                garbage::remove(&mut attempt.transaction, key, time).await?;
+                                garbage::remove(&mut attempt.transaction, &mut catalogs, key, time).await?;
                             }
                             Ok(())
                         })

@@ -170,7 +170,7 @@ fn a_full_store_drops_its_oldest_sign_up() {
 #[test]
 fn sign_ups_are_sealed_expire_and_reach_no_backup() {
     run(async {
-        let host = Host::open(&PENDING.replace("Email! @unique", "Email! @encrypted @unique")).await;
+        let host = Host::open(&PENDING.replace("name: String", "name: String @encrypted")).await;
         let mail = sign_up(&host, ANN, "example").await.unwrap();
         assert_eq!(cell_count(&host), 4);
         for (key, value) in host.cells(Space::Meta, &[0x0b]) {
@@ -188,6 +188,28 @@ fn sign_ups_are_sealed_expire_and_reach_no_backup() {
         host.travel_to(DAY);
         assert!(!is_valid(&host, &mail).await && host.mail(ANN, MailKind::Verify).await.is_none());
         host.databases.clean_up().await.unwrap();
+        assert_eq!(cell_count(&host), 0);
+    });
+}
+
+#[test]
+fn a_new_index_of_logins_ends_the_sign_ups_that_no_proof_or_erasure_would_find() {
+    run(async {
+        let host = Host::open(&PENDING.replace("Email! @unique", "Email! @encrypted @unique")).await;
+        let first = sign_up(&host, ANN, "first").await.unwrap();
+        let generation = host.main.rotate_encryption(&Session::admin()).await.unwrap();
+        assert!(is_valid(&host, &first).await);
+        host.main.rewrite_encrypted(generation, String::new()).await.unwrap();
+
+        let second = sign_up(&host, ANN, "second").await.unwrap();
+        let other = sign_up(&host, BOB, "bob").await.unwrap();
+        let user = verify(&host, &second).await.unwrap();
+        mutate(&host.main, &format!(r#"eraseUsers(ids: ["{user}"])"#)).await;
+        assert_eq!(code(verify(&host, &first).await), Code::Unauthenticated);
+
+        host.databases.clean_up().await.unwrap();
+        verify(&host, &other).await.unwrap();
+        assert_eq!(names(&host).await, ["bob"]);
         assert_eq!(cell_count(&host), 0);
     });
 }
