@@ -110,6 +110,10 @@ impl Carried {
         let password_hash = password_hash.map_err(|message| refusal(PASSWORD_HASH_MEMBER, &message))?;
         Ok(Carried { is_blocked, identities, password_hash })
     }
+
+    pub(super) fn has_password_hash(&self) -> bool {
+        self.password_hash.is_some()
+    }
 }
 
 impl Identity {

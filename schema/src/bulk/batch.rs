@@ -96,6 +96,9 @@ pub struct BulkWritten {
     pub differ: u64,
     /// Records that were updated.
     pub updated: u64,
+    /// Password hashes that were not used, because their users already existed.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unused_hashes: u64,
     /// Rows that were rejected entirely.
     pub refused: Vec<BulkRefusal>,
     /// Rows that refer to records that do not exist yet, and later rows for the same records.
@@ -103,6 +106,10 @@ pub struct BulkWritten {
     /// The relations that other records have lost to the rows.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub displaced: Vec<BulkDisplacement>,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// A row has connected a record that can have only one partner, and so has taken it from another record.

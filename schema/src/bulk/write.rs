@@ -70,6 +70,7 @@ impl<'f> Bulk<'f> {
             written.there += half.there;
             written.differ += half.differ;
             written.updated += half.updated;
+            written.unused_hashes += half.unused_hashes;
             written.refused.extend(half.refused.into_iter().map(moved));
             written.waiting.extend(half.waiting.into_iter().map(moved));
             let displaced = half.displaced.into_iter();
@@ -386,6 +387,7 @@ impl<'a> BatchImport<'a> {
         }
         if self.batch.on_conflict == OnConflict::Ignore {
             self.written.there += 1;
+            self.count_unused_hash(row);
             return Ok(());
         }
         let (catalog, collection, database) = (self.catalog, self.collection, self.database);
@@ -402,10 +404,12 @@ impl<'a> BatchImport<'a> {
         // The records that a long list omits are only known once all of it is written.
         if differences.is_empty() && !(continues && self.batch.on_conflict == OnConflict::Update) {
             self.written.there += 1;
+            self.count_unused_hash(row);
             return Ok(());
         }
         if self.batch.on_conflict == OnConflict::Refuse && found.by_source {
             self.written.there += 1;
+            self.count_unused_hash(row);
             self.written.differ += 1;
             return Ok(());
         }
@@ -431,10 +435,18 @@ impl<'a> BatchImport<'a> {
             Ok(()) => {
                 self.block(found.id, &row.account).await?;
                 self.written.updated += 1;
+                self.count_unused_hash(row);
             }
             Err(failure) => self.refuse(row.at, &failure, false),
         }
         Ok(())
+    }
+
+    /// Counts the password hash in the row of an existing user, who keeps their password.
+    fn count_unused_hash(&mut self, row: &Row<'_>) {
+        if row.given.part == 0 && row.account.has_password_hash() {
+            self.written.unused_hashes += 1;
+        }
     }
 
     /// Writes the relations of a record that was created without them.

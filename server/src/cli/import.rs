@@ -261,6 +261,9 @@ impl Import {
                  import becomes a new record, and --label NAME imports identical lines as new records."
             ));
         }
+        if let Some(note) = summary.note_on_hashes() {
+            output::print_info(&format!("{note}. `vivarium user set-password --hash` replaces a user's password."));
+        }
         if *differ > 0 {
             output::print_info(&format!(
                 "{} {} different values: --on-conflict update overwrites them.",

@@ -76,6 +76,9 @@ pub struct Summary {
     pub differ: u64,
     /// Records that were updated.
     pub updated: u64,
+    /// Password hashes that were not used, because their users already existed.
+    #[serde(rename = "unusedHashes", skip_serializing_if = "Option::is_none")]
+    pub unused_hashes: Option<u64>,
     /// Some rows have no unique key and are matched by source key.
     #[serde(skip)]
     pub is_known_by_lines: bool,
@@ -94,6 +97,16 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// A sentence without its full stop that counts the unused password hashes, if there are any.
+    pub fn note_on_hashes(&self) -> Option<String> {
+        let count = self.unused_hashes?;
+        Some(if count == 1 {
+            "1 password hash was not used, because its user exists already".to_owned()
+        } else {
+            format!("{count} password hashes were not used, because their users exist already")
+        })
+    }
+
     /// Counts a row as rejected, and adds it to the rejects.
     ///
     /// # Errors
@@ -421,6 +434,9 @@ impl Run<'_> {
             summary.there += written.there;
             summary.differ += written.differ;
             summary.updated += written.updated;
+            if written.unused_hashes > 0 {
+                *summary.unused_hashes.get_or_insert(0) += written.unused_hashes;
+            }
             summary.records += written.created + written.there + written.updated;
             // Records that were created without their relations, and are removed again.
             let removed = written.refused.iter().filter(|refusal| refusal.begun && stage == Stage::Last).count() as u64;

@@ -63,6 +63,9 @@ pub struct BatchResult {
     pub differ: u64,
     /// Records that were updated.
     pub updated: u64,
+    /// Password hashes that were not used, because their users already existed.
+    #[serde(default)]
+    pub unused_hashes: u64,
     /// Rejected rows.
     pub refused: Vec<RowRefusal>,
     /// Rows that refer to missing records.
@@ -311,12 +314,13 @@ impl From<BatchError> for ImportError {
 impl From<BulkWritten> for BatchResult {
     fn from(written: BulkWritten) -> BatchResult {
         let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(RowRefusal::from).collect();
-        let BulkWritten { created, there, differ, updated, refused, waiting, displaced } = written;
+        let BulkWritten { created, there, differ, updated, unused_hashes, refused, waiting, displaced } = written;
         BatchResult {
             created,
             there,
             differ,
             updated,
+            unused_hashes,
             refused: refusals(refused),
             waiting: refusals(waiting),
             displaced,

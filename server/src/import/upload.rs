@@ -70,7 +70,7 @@ fn summarize(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {
         updated,
         rejected,
         rejects: rejects.iter().cloned().map(reject).collect(),
-        reading: summary.reading.clone(),
+        reading: summary.reading.iter().cloned().chain(summary.note_on_hashes()).collect(),
         question: None,
     }
 }

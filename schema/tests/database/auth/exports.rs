@@ -117,7 +117,7 @@ fn an_import_gives_a_password_only_to_a_new_user_and_only_at_a_bounded_cost() {
             line("4@example.com", true.into()),
         ];
         let written = import(&host, &lines, "UPDATE").await;
-        assert_eq!([written.created, written.there], [1, 1]);
+        assert_eq!([written.created, written.there, written.unused_hashes], [1, 1, 1]);
         assert_eq!(Vec::from_iter(written.refused.iter().map(|refusal| refusal.row)), [2, 3, 4]);
         for refusal in &written.refused {
             assert!(refusal.field == "$passwordHash" && !refusal.message.contains("plain"), "{}", refusal.message);

@@ -37,6 +37,21 @@ fn a_table_of_another_system_brings_its_passwords() {
 }
 
 #[test]
+fn an_import_says_how_many_hashes_it_did_not_use() {
+    let instance = Instance::open();
+    instance.declare("main", SCHEMA);
+    instance.dir.write("User.csv", "email\nada@example.com\nbob@example.com\n");
+    instance.cli("import User.csv").succeed();
+
+    let rows = String::from_iter(USERS.map(|(email, hash, _)| format!("{email},\"{hash}\"\n")));
+    instance.dir.write("User.csv", &format!("email,hash\n{rows}"));
+    let import = "import User.csv --columns hash=$passwordHash --on-conflict update";
+    let (_, message) = instance.cli(import).exit(0);
+    assert!(message.contains("2 password hashes were not used"), "{message}");
+    assert_eq!(instance.cli(import).json()["unusedHashes"], 3);
+}
+
+#[test]
 fn the_first_sign_in_replaces_a_bcrypt_hash() {
     let instance = Instance::open();
     instance.declare("main", SCHEMA);
