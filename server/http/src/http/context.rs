@@ -41,6 +41,49 @@ pub struct RequestContext<'a> {
     is_direct: bool,
 }
 
+/// A [`RequestContext`] without its trace and its body, for a response that outlives its handler.
+pub struct DetachedContext {
+    service: HttpService,
+    route: Route,
+    database_name: Arc<str>,
+    request_id: String,
+    origin: Origin,
+    address: IpAddr,
+    client: Option<SocketAddr>,
+    is_direct: bool,
+}
+
+impl DetachedContext {
+    pub fn of(context: &RequestContext<'_>) -> DetachedContext {
+        DetachedContext {
+            service: context.service.clone(),
+            route: context.route,
+            database_name: Arc::clone(&context.database_name),
+            request_id: context.request_id.to_owned(),
+            origin: context.origin,
+            address: context.address(),
+            client: context.client,
+            is_direct: context.is_direct,
+        }
+    }
+
+    pub fn context(&self) -> RequestContext<'_> {
+        RequestContext {
+            service: &self.service,
+            route: self.route,
+            database_name: Arc::clone(&self.database_name),
+            request_id: &self.request_id,
+            trace: None,
+            origin: self.origin,
+            address: self.address,
+            forwarded: OnceLock::new(),
+            client: self.client,
+            body: OnceLock::new(),
+            is_direct: self.is_direct,
+        }
+    }
+}
+
 /// A browser asks for all pictures of a page at once, and never again for one that was refused. So downloads have an
 /// allowance of their own, of which a caller can save up so many seconds.
 const DOWNLOAD_BURST_SECONDS: u32 = 20;

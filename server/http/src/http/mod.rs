@@ -38,6 +38,7 @@ mod operation;
 pub mod path_prefix;
 mod persisted;
 mod playground;
+mod reload;
 mod request_id;
 mod response;
 mod response_memory;

@@ -3,23 +3,25 @@
 //! Invariant: the next message is produced only when the connection polls the body.
 
 use super::accept::{self, ResponseMediaType, StreamFormat};
-use super::context::RequestContext;
+use super::context::{DetachedContext, RequestContext};
 use super::encoding::Streamed;
 use super::execution::{self, AdmittedSubscription};
 use super::occupancy::StreamSlot;
 use super::response::{self, HttpError};
 use super::service::HttpService;
-use super::{response_memory, tls};
+use super::{credential, reload, response_memory, tls};
 use crate::auth::Caller;
 use bytes::Bytes;
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_schema::{Code, EndReason, ResumeToken};
+use vivarium_schema::auth::Secret;
+use vivarium_schema::{Code, Database, EndReason, ResumeToken, Session};
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 /// `EventSource` ignores an event without a `data` field.
@@ -36,6 +38,7 @@ struct ResponseStream {
     format: StreamFormat,
     client: Option<SocketAddr>,
     request_id: String,
+    rights_changed: BoxFuture<'static, HttpError>,
     _slot: StreamSlot,
 }
 
@@ -63,8 +66,11 @@ pub async fn handle(
     operation.resume_after = last_event_id(request)?;
     let slot = service.occupancy().open_stream(&service.metrics().live.http_streams)?;
     slot.check(caller.class())?;
-    let bytes = STREAM_BYTES + tls::connection_bytes(request);
-    let connected = service.database(caller)?.connect_session(&caller.session, caller.class(), bytes);
+    let token = caller.session.as_jwt().map(|_| credential::token_text(request));
+    let token_bytes = token.as_ref().map_or(0, |token| token.expose().len());
+    let bytes = STREAM_BYTES + tls::connection_bytes(request) + token_bytes;
+    let database = service.database(caller)?;
+    let connected = database.connect_session(&caller.session, caller.class(), bytes);
     let connected = connected
         .map_err(|full| HttpError::from(full).with_header(header::RETRY_AFTER, response::retry_after(FULL_RETRY)))?;
     let subscription = match execution::subscribe(context, caller, &connected, operation).await? {
@@ -80,6 +86,7 @@ pub async fn handle(
         format,
         client: request.remote_addr().as_socket_addr().copied(),
         request_id: request_id.to_owned(),
+        rights_changed: watch_rights(context, database.clone(), caller.session.clone(), token),
         _slot: slot,
     };
     let (stalls, client) = (Arc::clone(service.stalls()), stream.client);
@@ -92,6 +99,27 @@ pub async fn handle(
     });
     let pieces = chunks.flat_map(move |chunk| response_memory::in_pieces(chunk, Arc::clone(&stalls), client));
     Ok(respond(format, Body::from_bytes_stream(pieces), request_id))
+}
+
+/// [`reload::rights_changed`] for a response's body, which can borrow nothing from its request.
+fn watch_rights(
+    context: &RequestContext<'_>,
+    database: Database,
+    session: Session,
+    token: Option<Secret>,
+) -> BoxFuture<'static, HttpError> {
+    if token.is_none() {
+        return Box::pin(std::future::pending());
+    }
+
+    let mut reloads = context.service.services().auth.reloads();
+    // A reload may have come since the token was verified, for example while the request's body arrived.
+    reloads.mark_changed();
+    let detached = DetachedContext::of(context);
+    Box::pin(async move {
+        let context = detached.context();
+        reload::rights_changed(&context, &database, &session, token, reloads).await
+    })
 }
 
 /// Whether an `EventSource` is reconnecting. It gives up permanently on any status but 200.
@@ -114,7 +142,7 @@ pub fn keep_reconnecting(response: Response, request_id: &str) -> Response {
 impl ResponseStream {
     /// A message or a keep-alive; `Break` has the last chunk.
     async fn next_chunk(&mut self) -> ControlFlow<Vec<u8>, Bytes> {
-        let ResponseStream { service, subscription, format, client, request_id, .. } = self;
+        let ResponseStream { service, subscription, format, client, request_id, rights_changed, .. } = self;
         let refused = |refusal: HttpError| Break(format.interruption(&refusal.body(request_id)));
         // Held only during the wait for a message, so that a client that stops reading still times out.
         let exemptions = service.exemptions();
@@ -122,6 +150,7 @@ impl ResponseStream {
         let next = tokio::select! {
             biased;
             () = service.stopping() => return refused(HttpError::stopping()),
+            refusal = rights_changed => return refused(refusal),
             next = subscription.next(service) => next,
             () = tokio::time::sleep(service.options().http.keep_alive_interval()) => return Continue(format.keep_alive()),
         };

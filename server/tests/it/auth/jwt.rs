@@ -4,7 +4,7 @@ use super::tenants::reload;
 use crate::app::*;
 use crate::files::Sample;
 use crate::harness::TestDir;
-use crate::live::clients::Socket;
+use crate::live::clients::{NDJSON, SSE, Socket, Stream};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -118,6 +118,31 @@ fn a_reload_closes_a_socket_only_if_its_jwt_gets_other_rights() {
     let socket = Socket::open(&app, Some(&jwt));
     reload(&app, "");
     assert_eq!(socket.close_code(), 4403);
+}
+
+#[test]
+fn a_reload_ends_a_stream_only_if_its_jwt_gets_other_rights() {
+    let app = start(UNLIMITED);
+    let bearer = format!("Bearer {}", signed(1, json!({}), json!({})));
+    let config = std::fs::read_to_string(app.dir.path("vivarium.toml")).unwrap().replace(UNLIMITED, "");
+    let open = |accept| {
+        let headers = [accept, ("authorization", bearer.as_str())];
+        let mut stream = Stream::open(&app, "subscription { reports { totalCount } }", &headers);
+        assert_eq!(stream.result()["data"]["reports"]["totalCount"], 0);
+        stream
+    };
+    let mut events = open(SSE);
+    let mut lines = open(NDJSON);
+
+    reload(&app, &config.replace(r#""app""#, r#"["app", "another"]"#));
+    assert_eq!(app.post("/rest/reports", Some(&app.admin), &json!({ "org": "a" })).status, 201);
+    for stream in [&mut events, &mut lines] {
+        assert_eq!(stream.result()["data"]["reports"]["totalCount"], 1);
+    }
+
+    reload(&app, &config.replace(r#"roles = "roles""#, r#"roles = "groups""#));
+    assert_eq!(lines.result()["errors"][0]["extensions"]["code"], "UNAVAILABLE");
+    assert_eq!([events.line(), lines.line()], [None, None]);
 }
 
 #[test]

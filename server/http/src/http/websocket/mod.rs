@@ -5,7 +5,6 @@
 mod incoming;
 mod link;
 mod protocol;
-mod reload;
 mod session;
 mod transport;
 
@@ -13,7 +12,7 @@ use super::context::RequestContext;
 use super::occupancy::StreamSlot;
 use super::response::{HttpError, REQUEST_ID};
 use super::service::HttpService;
-use super::{body, credential, guard, tls};
+use super::{body, credential, guard, reload, tls};
 use futures_util::FutureExt;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -128,7 +127,8 @@ async fn serve(
     let connected = database.connect_session(&caller.session, caller.class(), bytes);
     let connected = connected.map_err(|full| refused(full.into()))?;
     transport.set_owner(body::owner(&context, &caller));
-    let rights_changed = reload::rights_changed(&context, database, &caller.session, token, reloads).boxed();
+    let rights_changed = reload::rights_changed(&context, database, &caller.session, token, reloads);
+    let rights_changed = rights_changed.map(|refusal| refuse(service, &refusal)).boxed();
     Ok(SocketSession::new(&context, &caller, database, &connected).run(transport, rights_changed).await)
 }
 
