@@ -93,7 +93,7 @@ describe('blog', () => {
     await refused('GRAPHQL_VALIDATION_FAILED', publish(visitor));
     await refused('BAD_USER_INPUT', publish(eve, { author: { connect: { id: ann.id } } }));
     await refused('CHECK_VIOLATION', publish(eve, { title: '' }));
-    await refused('QUERY_TOO_COMPLEX', publish(eve, { body: 'x'.repeat(70_000) }));
+    await refused('CHECK_VIOLATION', publish(eve, { body: 'x'.repeat(70_000) }));
     await refused('CHECK_VIOLATION', publish(eve, { title: 'long '.repeat(2000) }));
     await eve.cannot(
       `updateArticle(${by(article)}, data: { body: "Spam" })`,
