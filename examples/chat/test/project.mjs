@@ -11,7 +11,8 @@ import { until } from '../../test/deployment.mjs';
 
 export const TEMPLATE = fileURLToPath(new URL('..', import.meta.url));
 export const PASSWORD = 'correct horse battery';
-const PASSWORD_HASH = '$argon2id$v=19$m=19456,t=2,p=1$zQhoGKam8LL73aRp4H2nQA$Jqdxz111hyOEJQj9nmNCIkDRBzizDgWNaMVRvCcD9Ms';
+const PASSWORD_HASH =
+  '$argon2id$v=19$m=19456,t=2,p=1$zQhoGKam8LL73aRp4H2nQA$Jqdxz111hyOEJQj9nmNCIkDRBzizDgWNaMVRvCcD9Ms';
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('VIVARIUM_BINARY is not set: use check.sh');
 const SOURCES = ['index.html', 'package.json', 'tsconfig.json', 'vite.config.ts', 'src', 'vivarium'];
 
