@@ -144,6 +144,8 @@ impl<'a> Printer<'a> {
             Arguments::None => return String::new(),
             Arguments::List(list) | Arguments::GroupNodes(list) => list.number.to_string(),
             Arguments::Groups(groups) => groups.number.to_string(),
+            // A payload's records and its `query` may each have the field without an alias.
+            Arguments::Path(path) => format!("{} {path:?}", field.alias.as_ref().unwrap_or(&field.name)),
             _ => field.alias.as_ref().unwrap_or(&field.name).clone(),
         };
         if let Some(text) = self.arguments.get(&key) {
