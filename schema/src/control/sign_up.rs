@@ -152,7 +152,8 @@ impl Attempt<'_> {
     /// Makes a user the caller of this commit's triggers.
     pub(super) async fn fire_triggers_as(&mut self, user: DocumentId) -> Result<(), TransactionError> {
         if !self.catalog.logic.triggers.is_empty() {
-            let (database, principal) = (self.database, new_user(user));
+            let database = self.database;
+            let principal = new_user(user);
             let user = database.user_record(&self.catalog, &principal, &mut self.transaction).await?;
             let caller = database.authorize_principal(self.schema.clone(), principal, user.as_ref());
             self.execution = Some(Box::new(Execution::new(database, caller, database.default_deadline())));

@@ -124,7 +124,8 @@ impl Question {
 /// # Errors
 /// When the collection is unknown or the options are invalid.
 pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams, limits: &Limits) -> Result<Preview, String> {
-    let (collection, options) = (params.collection(catalog)?, params.options(limits)?);
+    let collection = params.collection(catalog)?;
+    let options = params.options(limits)?;
     let mut preview = Preview::default();
     let open = || Ok(Box::new(Cursor::new(file.clone())) as Box<dyn Read + Send>);
     let begun = Reading::of(&open, &params.file, (catalog, collection), &options).and_then(|reading| {

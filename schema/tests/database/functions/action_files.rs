@@ -168,7 +168,8 @@ fn a_caller_who_may_not_read_a_file_gets_and_sends_nothing() {
 fn a_file_that_is_misnamed_or_misused_is_refused() {
     run(async {
         let host = open_with(SCANS, EXPORTS).await;
-        let (db, admin) = (&host.main, &Session::admin());
+        let db = &host.main;
+        let admin = &Session::admin();
         let stored = store(db, "shared", &sample(2)).await;
         for (file, words) in [
             (sample(2).as_upload("a.bin", ""), "no upload of this request"),

@@ -29,7 +29,8 @@ pub struct TreeSize {
 impl TreeSize {
     /// Scans a text, which need not be valid.
     pub fn of(text: &[u8]) -> TreeSize {
-        let (mut commas, mut containers) = (0, 0);
+        let mut commas = 0;
+        let mut containers = 0;
         let mut is_in_string = false;
         let mut has_opened = false;
         let mut bytes = text.iter().copied();

@@ -44,7 +44,8 @@ fn a_json_field_takes_exactly_its_limit_in_every_format() {
 
 #[test]
 fn more_values_pass_where_no_json_field_gets_them_all() {
-    let (half, more) = (list(JSON_VALUES_MAX / 2 + 1), list(JSON_VALUES_MAX + 1));
+    let half = list(JSON_VALUES_MAX / 2 + 1);
+    let more = list(JSON_VALUES_MAX + 1);
     let skipping = ReadOptions { columns: vec!["other=".to_owned()], memory_bytes_max: Some(0), ..Default::default() };
     let records = [
         format!(r#"{{"shape":{half},"data":{half}}}"#),

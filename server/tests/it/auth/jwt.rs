@@ -47,7 +47,8 @@ fn signed(seed: u8, header: Value, claims: Value) -> String {
 
 #[test]
 fn claims_reach_the_rules_of_one_database() {
-    let (app, jwt) = (start(UNLIMITED), signed(1, json!({}), json!({})));
+    let app = start(UNLIMITED);
+    let jwt = signed(1, json!({}), json!({}));
     for org in ["a", "b"] {
         let create = format!("mutation {{ createReport(data: {{ org: {org:?} }}) {{ report {{ id }} }} }}");
         data(&app.post("/graphql", Some(&app.admin), &query(&create)));
@@ -80,7 +81,8 @@ fn a_file_token_has_the_claims_and_the_life_of_its_jwt() {
 
 #[test]
 fn a_reload_reaches_a_known_jwt_and_its_file_token() {
-    let (app, jwt) = (start(UNLIMITED), signed(1, json!({}), json!({})));
+    let app = start(UNLIMITED);
+    let jwt = signed(1, json!({}), json!({}));
     let report = json!({ "org": "a", "file": Sample::text("a").json() });
     let url = app.post("/rest/reports", Some(&app.admin), &report).json()["file"]["url"].take();
     let link = format!("{}?t={}", url.as_str().unwrap(), token(&app.post("/auth/file-token", Some(&jwt), &json!({}))));

@@ -70,7 +70,8 @@ fn the_test_mail_goes_through_both_kinds_of_tls_and_never_without_the_one_that_i
     let dir = TestDir::new();
     let password = dir.write("password", "marked password\n");
     let settings = |scheme: &str, server: &MailServer, trusted: &MailServer| {
-        let (address, authority) = (&server.address, &trusted.authority);
+        let address = &server.address;
+        let authority = &trusted.authority;
         format!("url = '{scheme}://{address}'\nca_file = {authority:?}\nuser = 'shop'\npassword_file = {password:?}\n")
     };
     let app = start(&format!(

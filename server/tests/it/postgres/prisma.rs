@@ -292,7 +292,8 @@ fn rows_arrive_equal_and_a_delete_removes_the_same_rows() {
             let rows = postgres.run(&(deletes + &String::from_iter(relations.iter().map(Relation::query_of_rows))));
             let rows = BTreeSet::from_iter(rows.lines().map(str::to_owned));
             let records = BTreeSet::from_iter(relations.iter().flat_map(|relation| relation.records(&target)));
-            let (missing, extra) = (&rows - &records, &records - &rows);
+            let missing = &rows - &records;
+            let extra = &records - &rows;
             assert!(rows == records, "seed {seed}, {id} deletes: lacks {missing:?}, has {extra:?}\n{}", target.sdl());
         }
     }

@@ -11,7 +11,8 @@ use vivarium_storage::runtime::mutant;
 impl Differ<'_> {
     /// The records of a removed collection take their values and links with them, so only the remaining types count.
     pub(super) fn dropped_data(&mut self) {
-        let (previous, next) = (self.previous, self.next);
+        let previous = self.previous;
+        let next = self.next;
         for known in &previous.collections {
             if let Some(collection) = next.collection(known.id) {
                 self.dropped_fields(Owner::Collection(known.id), &collection.name, &known.fields, &collection.fields);
