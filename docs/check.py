@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the manual: runs its examples against a real server, and checks its links.
+"""Tests the manual: runs its examples against a real server, and checks its links and its length.
 
 Usage: docs/check.py BINARY
        docs/check.py --export FOLDER    writes the users' pages and their llms.txt, for the npm package
@@ -62,6 +62,11 @@ SAVED = re.compile(r"\w+ (file|append) (\S+)")
 SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
 # Ends a process that hangs, and with it the wait for its output.
 PROCESS_SECONDS_MAX = 120
+# A guide teaches, and leaves the exact rules to a page of the reference.
+GUIDE_WORDS_MAX = 1_500
+# The guides that the author of an app reads first.
+FIRST_GUIDES = ["schema", "queries", "writes", "access", "authentication", "functions", "browser-apps"]
+FIRST_GUIDES_WORDS_MAX = 10_000
 LLMS_HEAD = """# Vivarium
 
 > A GraphQL-first database. You declare collections, relations and access rules in a schema, and it serves a typed
@@ -312,6 +317,21 @@ def check_index() -> None:
     refuse("not listed", [str(page.relative_to(ROOT)) for page in repository_files("docs/*.md") if page not in listed])
 
 
+def words(page: Path) -> int:
+    """Counts the words outside code blocks. Marks such as the bars of a table are no words."""
+    return sum(1 for token in FENCE.sub("", page.read_text()).split() if re.search(r"\w", token))
+
+
+def check_lengths() -> None:
+    guides = {page.stem: words(page) for page in repository_files("docs/guide/*.md")}
+    too_long = [f"guide/{name}.md has {count}" for name, count in guides.items() if count > GUIDE_WORDS_MAX]
+    refuse(f"a guide has at most {GUIDE_WORDS_MAX} words, so move its exact rules to docs/reference/", too_long)
+
+    total = sum(guides[name] for name in FIRST_GUIDES)
+    if total >= FIRST_GUIDES_WORDS_MAX:
+        raise CheckError(f"the guides {FIRST_GUIDES} have {total} words, and must stay under {FIRST_GUIDES_WORDS_MAX}")
+
+
 def llms_line(link: str, path: str) -> str:
     """A page's line in llms.txt, which names the sections of the page."""
     sections = re.findall(r"^## (.*)", FENCE.sub("", (DOCS / path).read_text()), re.MULTILINE)
@@ -371,6 +391,7 @@ def checks(binary: Path) -> Iterator[tuple[str, Callable[[], None]]]:
     yield "links", check_links
     yield "pages cited in source files", check_citations
     yield "the index", check_index
+    yield "the lengths of the guides", check_lengths
     yield "the export", check_export
 
 
