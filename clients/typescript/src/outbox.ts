@@ -89,14 +89,14 @@ export class Outbox implements Queue {
     if (!this.isCurrent()) throw userChanged();
 
     const unplaced = { ...content, owner: this.store.owner, key, name, isHeld, attempts: 0 };
-    const position = await this.store.add(unplaced);
+    const position = await this.store.add(unplaced, this.context.tabs);
     // A reading that has ended since may have seen the row.
     const entry = this.entries.get(key) ?? this.entryOf({ ...unplaced, position });
     entry.place = place;
     session.writes.markStored(place);
     if (this.isClosed) this.abandon(entry);
     else this.entries.set(key, entry);
-    await this.announce();
+    await this.read();
     return entry.write;
   }
 
@@ -236,8 +236,8 @@ export class Outbox implements Queue {
         return parseResult(ended)?.data;
       },
       dismiss: async () => {
-        await this.store.removeFailed(row);
-        await this.announce();
+        await this.store.removeFailed(row, this.context.tabs);
+        await this.read();
       },
     };
     return { row, write, settle };

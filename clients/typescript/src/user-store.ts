@@ -4,6 +4,7 @@
 import { StorageError } from './errors.js';
 import { type IndexedDb, settled, type Tables } from './indexed-db.js';
 import { COMMITTED_MAX, RESULTS_MAX, WAITING_MAX } from './limits.js';
+import type { Tabs } from './tabs.js';
 import { bytesOf, type NewRow, type Row } from './write-row.js';
 
 export interface StoredResult {
@@ -46,7 +47,11 @@ export class UserStore {
     return this.database.transact('read', tables => this.rowsIn(tables));
   }
 
-  add(row: NewRow): Promise<number> {
+  /**
+   * It tells the other tabs before the commit, after which this tab may be closed. Their readings wait for the
+   * transaction.
+   */
+  add(row: NewRow, tabs: Tabs): Promise<number> {
     return this.durably(async tables => {
       const rows = await this.rowsIn(tables);
       if (rows.filter(({ commit }) => !commit).length >= WAITING_MAX) {
@@ -55,6 +60,7 @@ export class UserStore {
       if (!(await this.makeRoom(tables, rows, row.bytes))) {
         throw new StorageError(`The stored writes would take more than the ${this.bytesMax} bytes of the store.`);
       }
+      tabs.notify();
       return (await settled(tables.rows.add(row))) as number;
     });
   }
@@ -70,10 +76,12 @@ export class UserStore {
     });
   }
 
-  removeFailed({ position, key }: Row): Promise<void> {
+  /** It tells the other tabs as `add` does. */
+  removeFailed({ position, key }: Row, tabs: Tabs): Promise<void> {
     return this.durably(async ({ rows }) => {
       const row: Row | undefined = await settled(rows.get(position));
       if (row?.key === key && row.failure) rows.delete(position);
+      tabs.notify();
     });
   }
 

@@ -88,6 +88,8 @@ export class Browser {
 
 export class Tab {
   readonly db: Client;
+  /** If set, the tab ends when its next durable transaction has committed, before its code learns of that. */
+  endsAtCommit = false;
   private readonly life = new AbortController();
   private readonly transactions = new Set<IDBTransaction>();
   private readonly channel: { onmessage?: (event: { data: Message }) => void; postMessage(data: Message): void };
@@ -162,6 +164,9 @@ export class Tab {
         if (!this.isOpen) throw new DOMException('The tab is closed.', 'InvalidStateError');
         const transaction = begin(...given);
         this.transactions.add(transaction);
+        if (this.endsAtCommit && given[2]?.durability === 'strict') {
+          transaction.addEventListener('complete', () => this.kill());
+        }
         return transaction;
       };
     });

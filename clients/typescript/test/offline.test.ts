@@ -42,8 +42,8 @@ function start(t: TestContext, options: Partial<Options> = {}) {
   const network = new Network();
   t.after(() => browser.kill());
   const open = async (own: Partial<Options> = {}, script?: (db: Client) => void) => {
-    const { db } = await browser.open({ url, fetch: network.fetch, ...options, ...own }, script);
-    return { db, send: sender(db) };
+    const tab = await browser.open({ url, fetch: network.fetch, ...options, ...own }, script);
+    return { tab, db: tab.db, send: sender(tab.db) };
   };
   const load: typeof open = (own, script) => {
     browser.kill();
@@ -135,6 +135,20 @@ test('a refused write is reported with its variables until it is dismissed, even
   await (await load()).db.outbox.get().failed[0]?.dismiss();
   assert.deepEqual((await load()).db.outbox.get().failed, []);
   assert.deepEqual(await chat.stored('refusal'), ['later']);
+});
+
+test('an open tab learns of a write and of a dismissal whose tab has closed at their commit', async t => {
+  const { open } = start(t);
+  const watcher = await open();
+  const writer = await open();
+  writer.tab.endsAtCommit = true;
+  writer.send({ room: 'closed', text: 'refused' }).catch(() => {});
+  await reaches(watcher.db, state => state.failed.length === 1);
+
+  const dismisser = await open();
+  dismisser.tab.endsAtCommit = true;
+  dismisser.db.outbox.get().failed[0]?.dismiss();
+  await reaches(watcher.db, state => state.failed.length === 0);
 });
 
 test('stored writes and others commit in the order of their calls, also if another tab sends', async t => {

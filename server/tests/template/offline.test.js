@@ -105,8 +105,9 @@ test('a write that is refused later shows in every tab, also after a reload, unt
   const third = await profile.visit(site.url);
   for (const tab of [page, third]) await tab.getByText('A task has 1 to 200 characters.').waitFor();
   await click(third, 'Dismiss');
+  // A tab that closes before its transaction commits has dismissed nothing.
+  for (const tab of [third, page]) await tab.getByRole('alert').waitFor({ state: 'detached' });
   await third.close();
-  await page.getByRole('alert').waitFor({ state: 'detached' });
 });
 
 test('a sign-out asks about a waiting write, and leaves nothing for the next user', async () => {

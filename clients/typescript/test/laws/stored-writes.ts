@@ -311,8 +311,8 @@ export const storedWrites: Law = {
       name: 'a write is sent before it is stored',
       edit: [
         'outbox.js',
-        'const position = await this.store.add(unplaced);',
-        'this.sender.send(unplaced); const position = await this.store.add(unplaced);',
+        'const position = await this.store.add(unplaced, this.context.tabs);',
+        'this.sender.send(unplaced); const position = await this.store.add(unplaced, this.context.tabs);',
       ],
       failure: /the order differs|has committed|twice/,
     },
