@@ -45,6 +45,9 @@ pub enum LogGap {
     /// A forced recovery has discarded it, or what followed it.
     #[error("the cluster was recovered, and may no longer have the backup's last commits")]
     Lost,
+    /// The node has its last commit, but other entries after that, such as those of elections.
+    #[error("the cluster has all commits of the backup, but it was rolled back since, or a copy of it was started")]
+    Rewound,
 }
 
 impl Node {
@@ -180,21 +183,37 @@ fn find_gap(wal: &Wal, snapshot: &Snapshot, after: Position) -> Result<Option<Lo
     if after.index <= applied.index && after.term <= applied.term && after.version <= applied.version {
         let Some(term) = wal.term(GROUP, after.index) else { return Ok(Some(LogGap::Purged)) };
         // Nodes whose disks were rolled back repeat indexes and terms, but not versions.
-        let version = if applied.version == after.version { None } else { last_version(wal, after.index)? };
+        let version =
+            if applied.version == after.version { None } else { last_version(wal, after.index, Version(u64::MAX))? };
         if term == after.term && version.is_none_or(|version| version == after.version) {
             return Ok(None);
         }
     }
     // A recovery may have kept the last commit, and discarded only the entries after it.
-    let is_recorded = snapshot.lost_around(Version(after.version.0.saturating_add(1)))?.is_some();
-    Ok(Some(if is_recorded { LogGap::Lost } else { LogGap::Diverged }))
+    if snapshot.lost_around(Version(after.version.0.saturating_add(1)))?.is_some() {
+        return Ok(Some(LogGap::Lost));
+    }
+    // A planted bug: histories are judged by their entries, and not by their commits.
+    let is_rewound = has_last_commit(wal, applied, after)? && !mutant("backup-refuses-undone-start");
+    Ok(Some(if is_rewound { LogGap::Rewound } else { LogGap::Diverged }))
 }
 
-/// The version of the last commit at or before `index`; `None` if the log has none.
-fn last_version(wal: &Wal, index: u64) -> Result<Option<Version>> {
+/// Whether the last commit of `position` is in the node's history. False if only purged entries could tell.
+fn has_last_commit(wal: &Wal, applied: Position, position: Position) -> Result<bool> {
+    if applied.version == position.version || position.version == Version(0) {
+        return Ok(true);
+    }
+    Ok(applied.version > position.version
+        && last_version(wal, position.index.min(applied.index), position.version)? == Some(position.version))
+}
+
+/// The version of the last commit at or before `index` that is no later than `latest`; `None` if the log has none.
+fn last_version(wal: &Wal, index: u64, latest: Version) -> Result<Option<Version>> {
     for index in (1..=index).rev() {
         let Some((.., payload)) = wal.entries(GROUP, index..index + 1, 0)?.pop() else { break };
-        if let Some(Command::Commit(commit) | Command::Decision(Decision { commit, .. })) = decode(payload)? {
+        if let Some(Command::Commit(commit) | Command::Decision(Decision { commit, .. })) = decode(payload)?
+            && commit.version <= latest
+        {
             return Ok(Some(commit.version));
         }
     }

@@ -137,11 +137,12 @@ async fn a_replay_omits_filtered_writes_and_skipped_duplicates() {
     let page = read_after(start).await.unwrap();
     assert_eq!(Vec::from_iter(page.commits.iter().map(LoggedCommit::version)), [kept]);
     assert!(read_after(page.end).await.unwrap().commits.is_empty());
-    for foreign in
-        [Position { index: u64::MAX, ..start }, Position { term: 9, ..start }, Position { version: kept, ..start }]
-    {
+    for rewound in [Position { index: u64::MAX, ..start }, Position { term: 9, ..start }] {
+        assert_eq!(read_after(rewound).await.unwrap_err(), crate::LogGap::Rewound);
+        let foreign = Position { version: Version(start.version.0 + 1), ..rewound };
         assert_eq!(read_after(foreign).await.unwrap_err(), crate::LogGap::Diverged);
     }
+    assert_eq!(read_after(Position { version: kept, ..start }).await.unwrap_err(), crate::LogGap::Diverged);
     node.close().await.unwrap();
 
     let options = options(&dir.path().join("restored"));

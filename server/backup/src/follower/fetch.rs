@@ -61,7 +61,7 @@ impl From<BackupRefusal> for FetchError {
         let message = refusal.to_string();
         match refusal {
             BackupRefusal::Gap(LogGap::Diverged) => FetchError::Diverged(message),
-            BackupRefusal::Gap(LogGap::Purged | LogGap::Lost) => FetchError::Gap(message),
+            BackupRefusal::Gap(LogGap::Purged | LogGap::Lost | LogGap::Rewound) => FetchError::Gap(message),
             BackupRefusal::OtherSource => Error::new(ErrorKind::Refused, message).into(),
             BackupRefusal::Busy | BackupRefusal::Unavailable(_) | BackupRefusal::ShardsUnavailable(_) => {
                 FetchError::Postponed(message)

@@ -3,7 +3,7 @@
 //! Invariant: until then the current log gets every commit, and the node holds its log from the snapshot's position.
 
 use super::snapshot_task::{Saved, SnapshotPlan, SnapshotTask};
-use super::{FetchError, Fetched, Follower, Log};
+use super::{FetchError, Fetched, Follower, Log, Notice};
 use crate::archive::{Generation, LogWriter, Span, are_of_one_history};
 use crate::{Encryption, Error, ErrorKind, Result, Step};
 use std::io::Read;
@@ -171,7 +171,11 @@ impl<E: Encryption> Follower<E> {
 
     fn hand_over(&mut self, log: Log) {
         let is_damaged = self.damage.take().is_some();
-        if is_damaged || self.log.is_none() {
+        let adjoins = self.ended.as_ref().is_some_and(|ended| ended.last.end.version == log.opened.start.version);
+        if adjoins && !is_damaged {
+            let relief = "The backup has no gap after all: nothing was committed before the new snapshot.";
+            self.notices.push(Notice::Warning(relief.to_owned()));
+        } else if is_damaged || self.log.is_none() {
             let Span { start, manifest, .. } = &log.opened;
             let from = if start.version == Version(0) { Version(manifest.created) } else { start.version };
             self.status.restorable_from = Some(from);

@@ -257,6 +257,37 @@ async fn a_cluster_that_lacks_stored_commits_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_with_all_stored_commits_goes_on_after_the_starts_of_another() {
+    // With writes, the log of the image is shorter than the backup's, as long, or longer.
+    for writes in 0..4 {
+        let (source, local) = (Source::open(1).await, tempfile::tempdir().unwrap());
+        let clock = Runtime::seeded(2);
+        let folders = [MemoryStore::default().folder(), local.path().into()];
+        let first = source.commit().await;
+        let (started, image) = source.split().await;
+        let started = started.restart().await.restart().await;
+        for folder in &folders {
+            started.settle(&mut follow(folder, 0, &clock)).await.unwrap();
+        }
+        for _ in 0..writes {
+            image.commit().await;
+        }
+
+        for folder in &folders {
+            assert_eq!(image.settle(&mut follow(folder, 0, &clock)).await.unwrap().problem(), None);
+            assert_eq!(BackupStatus::read(folder).unwrap().has_gap, writes > 0);
+        }
+        let last = image.commit().await;
+        for folder in &folders {
+            image.settle(&mut follow(folder, 0, &clock)).await.unwrap();
+            assert_eq!([Some(first), None].map(|at| restored(folder, at).unwrap()), [first, last]);
+            // The other folder now lacks a commit.
+            assert_eq!(started.settle(&mut follow(folder, 0, &clock)).await.unwrap_err().kind, ErrorKind::Refused);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rollback_that_an_earlier_server_calls_a_gap_is_refused_by_its_snapshot() {
     let (folder, clock) = (MemoryStore::default().folder(), Runtime::seeded(2));
     let (original, copy) = Source::open(1).await.split().await;
@@ -434,6 +465,7 @@ fn the_planted_bugs_of_a_follower_are_detected() {
     for (bug, test) in [
         ("backup-follows-diverged-writer", "a_cluster_that_lacks_stored_commits_is_refused"),
         ("backup-follows-diverged-writer", "a_forked_period_is_refused_and_each_branch_is_restored_by_its_name"),
+        ("backup-refuses-undone-start", "a_cluster_with_all_stored_commits_goes_on_after_the_starts_of_another"),
         ("backup-ignores-missing-object", "a_missing_object_is_reported_and_a_new_generation_begins"),
         ("backup-success-clears-problems", "a_failing_step_stays_in_the_status_until_it_succeeds"),
         ("backup-log-waits-for-snapshot", "every_commit_is_stored_at_once_while_a_generation_begins"),

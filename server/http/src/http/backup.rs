@@ -111,7 +111,9 @@ fn refusal(error: &BackupRefusal) -> HttpError {
         BackupRefusal::OtherSource => refuse(StatusCode::CONFLICT, Code::BadUserInput),
         // Not 410, after which a command of an earlier release would begin a generation.
         BackupRefusal::Gap(LogGap::Diverged) => refuse(StatusCode::CONFLICT, Code::InvalidCursor),
-        BackupRefusal::Gap(LogGap::Purged | LogGap::Lost) => refuse(StatusCode::GONE, Code::InvalidCursor),
+        BackupRefusal::Gap(LogGap::Purged | LogGap::Lost | LogGap::Rewound) => {
+            refuse(StatusCode::GONE, Code::InvalidCursor)
+        }
     }
 }
 
