@@ -35,7 +35,7 @@ impl Retention {
         let Some(surplus) = generations.len().checked_sub(self.count.get()) else { return Ok(0) };
         let mut deleted = 0;
         // Each gap begins a generation. A row of them must not push the earlier days out.
-        while deleted < surplus && self.is_before_window(&generations[deleted + 1], now_micros)? {
+        while deleted < surplus && self.is_before_window(&generations[deleted + 1..], now_micros)? {
             deleted += 1;
         }
         // Without the earlier branch of a fork, the later one would answer for its moments.
@@ -57,10 +57,17 @@ impl Retention {
         Ok(deleted)
     }
 
-    fn is_before_window(&self, generation: &Generation, now_micros: u64) -> Result<bool> {
-        // A damaged log tells no time, so only the count decides.
-        let created = intact(open_log(generation))?.map_or(0, |log| log.manifest.created);
-        Ok(Duration::from_micros(now_micros.saturating_sub(created)) >= self.window)
+    /// Whether the first of these generations began before the window. If a clock that was ahead has dated it, the next
+    /// one tells.
+    fn is_before_window(&self, generations: &[Generation], now_micros: u64) -> Result<bool> {
+        for generation in generations {
+            // A damaged log tells no time, so only the count decides.
+            let created = intact(open_log(generation))?.map_or(0, |log| log.manifest.created);
+            if let Some(age) = now_micros.checked_sub(created) {
+                return Ok(Duration::from_micros(age) >= self.window);
+            }
+        }
+        Ok(self.window.is_zero())
     }
 }
 

@@ -71,7 +71,7 @@ impl<E: Encryption> Follower<E> {
         }
         let log = self.log.as_ref()?;
         let last = log.writer.last();
-        let age = Duration::from_micros(self.runtime.now_micros().saturating_sub(log.opened.manifest.created));
+        let age = self.elapsed(log.opened.manifest.created);
         let is_old = self.options.snapshot_interval.is_some_and(|interval| age >= interval) && !last.has_more;
         let is_urgent = self.damage.is_some();
         let waits = self.snapshot_backoff.as_ref().is_some_and(|backoff| {

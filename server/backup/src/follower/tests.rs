@@ -459,6 +459,19 @@ async fn every_commit_is_stored_at_once_while_a_generation_begins() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_was_ahead_ends_neither_snapshots_nor_pruning() {
+    let (source, folder, clock) = (Source::open(1).await, MemoryStore::default().folder(), Runtime::seeded(2));
+    let mut follower = follow(&folder, 2, &clock);
+    for hours in [0, 365 * 24, 0, 2, 4] {
+        clock.skew(hours * HOUR);
+        source.commit().await;
+        source.settle(&mut follower).await.unwrap();
+    }
+    let logs = Vec::from_iter(Generation::list(&folder).unwrap().iter().map(Generation::log));
+    assert_eq!(logs, ["000004.log", "000005.log"].map(|name| folder.path().join(name)));
+}
+
 #[test]
 #[ignore = "make planted"]
 fn the_planted_bugs_of_a_follower_are_detected() {

@@ -165,6 +165,9 @@ impl BackupGauges {
         for step in Step::ALL {
             self.failing.get_or_create(&[("step", step.name())]).set(status.failures.contains_key(&step).into());
         }
+        // A clock that was ahead must not hide that later backups are missing.
+        self.covered.fetch_min(now.0, Ordering::Relaxed);
+        self.sent.fetch_min(now.0, Ordering::Relaxed);
         let covered = self.covered.load(Ordering::Relaxed);
         let newest = covered.max(self.sent.load(Ordering::Relaxed));
         self.last_success.set(i64::try_from(newest / 1_000_000).unwrap_or(i64::MAX));
@@ -191,5 +194,10 @@ mod tests {
         assert_eq!(sample(8), "7 NaN");
         gauges.followed(None, second(9));
         assert_eq!([10, 70, 100_000].map(sample), ["9 1", "9 61", "9 NaN"]);
+
+        // The clock was ahead, and is set back.
+        gauges.snapshot_sent(None, second(9_000_000));
+        gauges.followed(None, second(9_000_000));
+        assert_eq!([100_001, 100_061].map(sample), ["100001 0", "100001 60"]);
     }
 }
