@@ -207,7 +207,7 @@ impl ContinuousBackup {
             let is_healed = self.state.borrow().is_told_to_stop;
             let follower = Follower::new(self.options(dir.path(), interval), Plain, Runtime::seeded(rng.next()));
             let follower = follower.at(if is_healed { dir.clone() } else { failing.clone() });
-            let mut follower = follower.keeping(NonZeroUsize::new(plan.generations as usize));
+            let mut follower = follower.keeping(NonZeroUsize::new(plan.generations as usize)).examining_all();
             match follower.resume() {
                 Err(error) if error.is_of_store() => continue,
                 resumed => resumed.map_err(unusable)?,

@@ -47,9 +47,38 @@ impl Inventory {
         Ok(())
     }
 
-    /// Leaves out generations that were deleted since.
-    pub fn remove(&mut self, deleted: &[Generation]) {
-        self.0.retain(|generation, _| !deleted.contains(generation));
+    /// Keeps only these generations. Examines those that are new to it, or have lost a name in their folder.
+    ///
+    /// # Errors
+    /// A failure of the store.
+    pub fn refresh(&mut self, generations: &[Generation], names: &[String]) -> Result<()> {
+        self.0.retain(|generation, examined| {
+            generations.contains(generation) && (examined.damage.is_some() || generation.is_among(names))
+        });
+        for generation in generations {
+            if !self.0.contains_key(generation) {
+                self.add(generation, 0)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`Inventory::add`], but only lists the objects, because the writer knows the span.
+    ///
+    /// # Errors
+    /// A failure of the store.
+    pub fn add_written(&mut self, span: &Span, frames_min: u64, names: &[String]) -> Result<()> {
+        let generation = &span.generation;
+        if !generation.is_among(names) || first_missing_frame(generation, frames_min)?.is_some() {
+            return self.add(generation, frames_min);
+        }
+        self.0.insert(generation.clone(), Examined { span: Some(span.clone()), damage: None });
+        Ok(())
+    }
+
+    /// Leaves out generations, such as those that were deleted since.
+    pub fn remove(&mut self, generations: &[Generation]) {
+        self.0.retain(|generation, _| !generations.contains(generation));
     }
 
     /// Why a generation cannot be restored whole.

@@ -51,7 +51,12 @@ impl Generation {
     /// When the folder is unreadable.
     pub fn list(dir: impl Into<Location>) -> Result<Vec<Generation>> {
         let dir: Location = dir.into();
-        Ok(Generation::among(&dir, &dir.list()?, "log"))
+        Ok(Generation::with_log(&dir, &dir.list()?))
+    }
+
+    /// As [`Generation::list`], from the names in the folder.
+    pub(crate) fn with_log(dir: &Location, names: &[String]) -> Vec<Generation> {
+        Generation::among(dir, names, "log")
     }
 
     /// The generations that have a snapshot and no log, oldest first.
@@ -158,6 +163,11 @@ impl Generation {
     pub(crate) fn check_snapshot(&self) -> Result<()> {
         let missing = || Error::new(ErrorKind::File, format!("{} is missing.", self.snapshot().display()));
         self.snapshot_file().exists()?.then_some(()).ok_or_else(missing)
+    }
+
+    /// Whether its snapshot and its log are among the names in its folder.
+    fn is_among(&self, names: &[String]) -> bool {
+        ["backup", "log"].iter().all(|extension| names.contains(&self.name(extension)))
     }
 
     fn part(&self, extension: &str) -> Location {

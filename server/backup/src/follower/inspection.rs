@@ -1,9 +1,10 @@
 //! Looks at the folder of a continuous backup twice a minute: for missing objects, another writer, and old generations.
+//! Each request to a store has a price, so the frames of finished generations are listed only once an hour.
 //!
 //! Invariant: no generation is deleted unless the one with the newest moment was just found whole.
 
 use super::{Follower, Notice};
-use crate::archive::{Generation, Inventory, Retention, intact};
+use crate::archive::{Generation, Inventory, Retention, Span, intact};
 use crate::recovery_point::{open_log, timestamp};
 use crate::{Encryption, Error, Location, Result, Step};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -13,27 +14,36 @@ use vivarium_storage::runtime::{mutant, sometimes};
 
 /// Half of the time in which a missing object must be noticed.
 const INTERVAL: Duration = Duration::from_secs(30);
+/// How long the findings about a finished generation are trusted, while it has its snapshot and its log.
+const TRUST_TIME: Duration = Duration::from_secs(60 * 60);
 /// The earlier generations that are examined in a folder that keeps all. Each costs a few requests.
 const UNPRUNED_GENERATIONS_MAX: usize = 8;
 
 /// A look at the folder, while the log goes on.
 pub struct Inspection {
     dir: Location,
-    current: Generation,
+    /// The log with the newest moment.
+    current: Span,
     /// The frames that its log has stored.
     frames: u64,
     earlier_max: usize,
+    /// What is known of the finished generations; `None` if all are examined anew.
+    finished: Option<Inventory>,
     retention: Option<Retention>,
     now_micros: u64,
     result: Sender<Result<Findings>>,
 }
 
 /// When the follower inspects.
-#[derive(Default)]
 pub(super) struct Inspections {
     running: Option<Receiver<Result<Findings>>>,
     /// When the last began; `None` if one is due.
     began_micros: Option<u64>,
+    /// What the last one has found of the finished generations.
+    finished: Option<Inventory>,
+    /// When the last one began that examined all of them.
+    examined_micros: u64,
+    pub trust_time: Duration,
 }
 
 struct Findings {
@@ -53,25 +63,26 @@ struct Findings {
 
 impl Inspection {
     /// Inspects the folder.
-    pub fn run(self) {
+    pub fn run(mut self) {
+        let findings = self.inspect();
         // The follower may be gone.
-        let _ = self.result.send(self.inspect());
+        let _ = self.result.send(findings);
     }
 
-    fn inspect(&self) -> Result<Findings> {
-        let mut generations = Generation::list(&self.dir)?;
+    fn inspect(&mut self) -> Result<Findings> {
+        let current = self.current.generation.clone();
+        let names = self.dir.list()?;
+        let mut generations = Generation::with_log(&self.dir, &names);
         let newest = generations.last().cloned();
-        generations.retain(|generation| *generation < self.current);
+        generations.retain(|generation| *generation < current);
         let mut inventory = None;
         let damage = if self.dir.is_in_store() {
-            let examined = &generations[generations.len().saturating_sub(self.earlier_max)..];
-            let inventory = inventory.insert(Inventory::take(examined)?);
-            inventory.add(&self.current, self.frames)?;
-            inventory.damage(&self.current).map(str::to_owned)
+            let inventory = inventory.insert(self.take_inventory(&generations, &names)?);
+            inventory.damage(&current).map(str::to_owned)
         } else {
-            self.current.check_snapshot().err().map(|error| error.message)
+            current.check_snapshot().err().map(|error| error.message)
         };
-        generations.push(self.current.clone());
+        generations.push(current.clone());
         let prune = |retention: Retention| {
             let deleted = retention.prune(&self.dir, &generations, self.now_micros)?;
             Ok(generations[..deleted].to_vec())
@@ -85,7 +96,26 @@ impl Inspection {
             }
             _ => {}
         }
-        Ok(Findings { current: self.current.clone(), newest, damage, inventory, pruned, kept_from })
+        Ok(Findings { current, newest, damage, inventory, pruned, kept_from })
+    }
+
+    /// Examines the current generation and the earlier ones. `names` are those in the folder.
+    fn take_inventory(&mut self, earlier: &[Generation], names: &[String]) -> Result<Inventory> {
+        let earlier = &earlier[earlier.len().saturating_sub(self.earlier_max)..];
+        if let Some(mut inventory) = self.finished.take() {
+            inventory.refresh(earlier, names)?;
+            inventory.add_written(&self.current, self.frames, names)?;
+            return Ok(inventory);
+        }
+        let mut inventory = Inventory::take(earlier)?;
+        inventory.add(&self.current.generation, self.frames)?;
+        Ok(inventory)
+    }
+}
+
+impl Default for Inspections {
+    fn default() -> Inspections {
+        Inspections { running: None, began_micros: None, finished: None, examined_micros: 0, trust_time: TRUST_TIME }
     }
 }
 
@@ -105,10 +135,17 @@ impl<E: Encryption> Follower<E> {
         let log = self.log.as_ref()?;
         let (result, running) = channel();
         let now_micros = self.runtime.now_micros();
-        self.inspections = Inspections { running: Some(running), began_micros: Some(now_micros) };
+        let is_trusted = self.elapsed(self.inspections.examined_micros) < self.inspections.trust_time;
+        let finished = self.inspections.finished.take().filter(|_| is_trusted);
+        if finished.is_none() {
+            self.inspections.examined_micros = now_micros;
+        }
+        self.inspections.running = Some(running);
+        self.inspections.began_micros = Some(now_micros);
         Some(Inspection {
             dir: self.dir.clone(),
-            current: log.opened.generation.clone(),
+            current: log.span(),
+            finished,
             frames: log.writer.objects(),
             earlier_max: if self.retention.is_some() { usize::MAX } else { UNPRUNED_GENERATIONS_MAX },
             // A cluster with another history deletes nothing.
@@ -161,8 +198,10 @@ impl<E: Encryption> Follower<E> {
             self.report_gap(log.span().begins(), &damage);
             self.damage = Some(damage);
         }
-        if let Some(inventory) = findings.inventory {
+        if let Some(mut inventory) = findings.inventory {
             self.note_inventory(&inventory);
+            inventory.remove(&[findings.current]);
+            self.inspections.finished = Some(inventory);
         }
         Ok(())
     }

@@ -178,6 +178,14 @@ impl<E: Encryption> Follower<E> {
         Follower { retention, ..self }
     }
 
+    /// Examines all generations at each inspection, for a simulation that cannot wait for an hour.
+    #[cfg(madsim)]
+    #[must_use]
+    pub fn examining_all(mut self) -> Follower<E> {
+        self.inspections.trust_time = Duration::ZERO;
+        self
+    }
+
     /// The index of the node to ask.
     pub fn node(&self) -> usize {
         self.node

@@ -8,6 +8,7 @@ use crate::store::{Existing, MemoryStore, ObjectStore, Outcome, Sizes};
 use crate::{Plain, SnapshotEncoder, SnapshotSource, snapshot};
 use std::io::Cursor;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 use vivarium_consensus::{CommitOptions, Consistency, LogGap, Node, NodeOptions};
@@ -470,6 +471,46 @@ async fn a_clock_that_was_ahead_ends_neither_snapshots_nor_pruning() {
     }
     let logs = Vec::from_iter(Generation::list(&folder).unwrap().iter().map(Generation::log));
     assert_eq!(logs, ["000004.log", "000005.log"].map(|name| folder.path().join(name)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_inspections_of_an_hour_are_cheap_and_find_what_finished_generations_lack() {
+    let (source, store, clock) = (Source::open(1).await, MemoryStore::default(), Runtime::seeded(2));
+    let calls = Arc::new(AtomicUsize::new(0));
+    let counted = calls.clone();
+    // The store asks twice in each request.
+    let folder = store.failing(move || counted.fetch_add(1, Ordering::Relaxed) == usize::MAX).folder();
+    let mut follower = follow(&folder, 7, &clock);
+    for hours in 0..7 {
+        clock.skew(hours * HOUR);
+        source.settle(&mut follower).await.unwrap();
+        source.commit().await;
+        source.step(&mut follower).await.unwrap();
+    }
+    assert_eq!(Generation::list(&folder).unwrap().len(), 7);
+    let mut time = 6 * HOUR;
+    let mut inspect = |times: usize| {
+        for _ in 0..times {
+            time += MINUTE / 2;
+            clock.skew(time);
+            follower.take_inspection().unwrap().run();
+            follower.collect_inspection().unwrap();
+        }
+        follower.status()
+    };
+
+    calls.store(0, Ordering::Relaxed);
+    let whole = inspect(120);
+    // Of 2,000 requests, heartbeats take 720, and two other nodes 500.
+    let requests = calls.load(Ordering::Relaxed) / 2;
+    assert!(requests <= 700, "{requests}");
+    assert!(!whole.has_gap && whole.problem().is_none(), "{whole:?}");
+
+    folder.join("000002.backup").delete().unwrap();
+    let without_snapshot = inspect(1);
+    assert!(without_snapshot.has_gap && without_snapshot.restorable_from > whole.restorable_from);
+    folder.join("000005.frames/000000000001").delete().unwrap();
+    assert!(inspect(120).restorable_from > without_snapshot.restorable_from);
 }
 
 #[test]

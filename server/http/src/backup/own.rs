@@ -27,6 +27,8 @@ use vivarium_storage::runtime::{self, Instant};
 const ROLE_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the other nodes read the store. That also shows whether they could take over.
 const WATCH_INTERVAL: Duration = Duration::from_secs(15);
+/// How often they also list it, which costs more.
+const LISTING_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// How often they ask the leader for its status, and how long they wait for it.
 const RELAY_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failure doubles from the first to the second.
@@ -86,6 +88,7 @@ impl OwnBackup {
 
     fn work(&self, workers: &mut Workers) {
         let mut retry_pause = RETRY_PAUSE_MIN;
+        let mut listed = None;
         while self.service.state().database().is_none() {
             if self.is_stopped_within(ROLE_INTERVAL) {
                 return;
@@ -93,8 +96,9 @@ impl OwnBackup {
         }
         loop {
             let (began, was_leader) = (runtime::now(), self.leads());
-            let worked =
-                self.open().and_then(|dir| if was_leader { self.lead(dir, workers) } else { self.watch(&dir) });
+            let worked = self
+                .open()
+                .and_then(|dir| if was_leader { self.lead(dir, workers) } else { self.watch(&dir, &mut listed) });
             let pause = match worked {
                 Ok(()) if was_leader => Duration::ZERO,
                 Ok(()) => WATCH_INTERVAL,
@@ -129,12 +133,14 @@ impl OwnBackup {
         Ok(dir)
     }
 
-    /// Checks that this node could take over. If the leader tells no status, the store has to.
-    fn watch(&self, dir: &Location) -> Result<()> {
-        if self.relay() {
-            recovery_point::newest(dir)?;
-        } else {
+    /// Checks that this node could take over. If the leader tells no status, the store has to. `listed` is when this
+    /// node last listed the store.
+    fn watch(&self, dir: &Location, listed: &mut Option<Instant>) -> Result<()> {
+        if !self.relay() {
             self.publish(BackupStatus::read(dir)?);
+        } else if listed.is_none_or(|time| time.elapsed() >= LISTING_INTERVAL) {
+            recovery_point::newest(dir)?;
+            *listed = Some(runtime::now());
         }
         self.service.metrics().backups.own.set_access_failure(None);
         Ok(())

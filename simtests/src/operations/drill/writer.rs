@@ -3,7 +3,7 @@
 use super::{clock, now};
 use crate::check::recovery_points::{Claim, SECOND};
 use crate::operations::{Nodes, note};
-use crate::plan::Drill;
+use crate::plan::{Drill, DrillFault, ObjectKind};
 use std::io::Cursor;
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -151,6 +151,12 @@ impl Writer {
         }
         let follower = Follower::new(options, Plain, clock(self.nodes.rng.borrow_mut().next()));
         let mut follower = follower.at(self.dir.clone()).keeping(NonZeroUsize::new(self.plan.generations as usize));
+        // The loss of a finished generation's frame is otherwise noticed within an hour, which no drill lasts.
+        let loses_frames =
+            |fault: &DrillFault| matches!(fault, DrillFault::Delete(ObjectKind::Frame | ObjectKind::Bundle));
+        if self.plan.faults.iter().any(loses_frames) {
+            follower = follower.examining_all();
+        }
         follower.resume()?;
         Ok(follower)
     }
