@@ -177,6 +177,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         });
         self.try_change(|plan| plan.operations.clear());
         self.try_change(|plan| plan.drill = None);
+        self.try_change(|plan| plan.drill.iter_mut().for_each(|drill| drill.undone_starts = 0));
         self.try_change(|plan| plan.knobs.buggify = false);
         self.try_change(|plan| {
             if let Some(cluster) = &mut plan.cluster {

@@ -28,6 +28,9 @@ pub struct Drill {
     /// The faults, one after the other.
     #[serde(default, skip_serializing_if = "is_default")]
     pub faults: Vec<DrillFault>,
+    /// After the faults, the nodes start so many times without a write, and go back to an image from before that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub undone_starts: u64,
 }
 
 /// A fault of a continuous backup.
@@ -107,6 +110,7 @@ impl Drill {
             generations: 0,
             calm_s: rng.between(10, 50),
             faults,
+            undone_starts: *Rng::stream(seed, "undone starts of the drill").pick(&[0, 0, 1, 2, 3]),
         };
         if has_snapshots {
             drill.snapshot_every_s = rng.between(15, 45);

@@ -139,6 +139,12 @@ impl Run<'_> {
             self.recover().await?;
             self.follow_for(LAG_MICROS_MAX + WRITE_PAUSE_MICROS_MAX).await?;
         }
+        self.audit(None).await?;
+        if self.plan.undone_starts == 0 || self.is_taken_over {
+            return Ok(());
+        }
+        self.undo_starts().await?;
+        self.follow_for(LAG_MICROS_MAX + WRITE_PAUSE_MICROS_MAX).await?;
         self.audit(None).await
     }
 
@@ -242,6 +248,35 @@ impl Run<'_> {
         // Until the first writer meets the generation of the second, both claim the times since the rollback.
         self.points.note_damage(lost_at, now());
         self.follow_for(NOTICE_MICROS_MAX + TICK_MICROS).await
+    }
+
+    /// Starts the nodes without a write, and puts their disks back. The backup lacks no commit, so it must go on.
+    async fn undo_starts(&mut self) -> Result<(), Violation> {
+        note("starts without a write are undone in the drill");
+        self.points.allow_problem();
+        self.next_write = u64::MAX;
+        let version = self.newest_version().await;
+        let image = self.fleet.image();
+        for _ in 0..self.plan.undone_starts {
+            self.restart().await?;
+            self.recover().await?;
+            self.points.allow_problem();
+        }
+
+        // The nodes may have committed by themselves, and then the image lacks a commit.
+        if self.newest_version().await == version {
+            self.points.allow_gap();
+            self.fleet.restart_from(&image).await?;
+            self.writer = Writer::new(self.plan, &self.dir, &self.nodes);
+            sometimes("a drill undoes starts without a write");
+        }
+        self.recover().await?;
+        self.next_write = now();
+        Ok(())
+    }
+
+    async fn newest_version(&self) -> u64 {
+        self.nodes.insist(async |handle: NodeHandle| handle.newest_version().await).await
     }
 
     /// Follows nodes that have diverged. The status must tell of that; or of a gap, if their log is purged beyond the fork.
