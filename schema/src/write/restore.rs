@@ -16,7 +16,7 @@ use crate::{ApiError, Code, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Error;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Value, Version};
 
 type Values = BTreeMap<FieldId, Value>;
 /// Links to add or to remove, each with the permit for its other end.
@@ -363,6 +363,10 @@ impl<'a> Restorer<'_, 'a> {
             if let Some(policy) = self.working_set.view.policy()
                 && !field.is_some_and(|field| policy.shows(collection, field) && policy.writes(field, operation))
             {
+                // For a record that exists, `newer_links` warns.
+                if operation == AccessOperation::Create {
+                    self.warn_of_closed_links(id, side.indexes()).await?;
+                }
                 continue;
             }
             let indexes = side.indexes();
@@ -377,9 +381,12 @@ impl<'a> Restorer<'_, 'a> {
                     continue;
                 }
                 if is_itself || self.is_visible(side.other, other).await? {
-                    let permit = self.working_set.permit_link(indexes, other, path).await?;
-                    missing.push((indexes, other, permit));
-                    given.extend(field.map(|field| field.id));
+                    if let Some(permit) = self.permit_link(indexes, other, path).await? {
+                        missing.push((indexes, other, permit));
+                        given.extend(field.map(|field| field.id));
+                    } else if let Some(field) = field {
+                        self.warn(field, "no access rule lets you add an old link. Let an admin restore the record");
+                    }
                 } else if let Some(field) = field
                     && !(side.other == collection.id && self.batch.contains(&other))
                     && self.could_read(side.other, other).await?
@@ -389,6 +396,27 @@ impl<'a> Restorer<'_, 'a> {
             }
         }
         Ok(missing)
+    }
+
+    /// Warns if a deleted record had visible links in a relation that the caller can read, and cannot write.
+    async fn warn_of_closed_links(&mut self, id: DocumentId, indexes: LinkIndexes) -> Result<(), TransactionError> {
+        let Some(policy) = self.working_set.view.policy() else { return Ok(()) };
+        let shown = |collection: &'a Collection, index: IndexId| {
+            let is_side = |field: &&Field| matches!(field.kind, FieldKind::ManyToMany { links, .. } if links == index);
+            let field = collection.fields.iter().find(is_side)?;
+            policy.shows(collection, field).then_some((collection, field))
+        };
+        let other = self.working_set.collection(indexes.forward.target);
+        let side = shown(self.collection, indexes.forward.id).or_else(|| shown(other, indexes.inverse.id));
+        let Some((collection, field)) = side else { return Ok(()) };
+
+        let mut past = self.working_set.view.through(&mut self.old);
+        let others = past.including_hidden().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
+        if !self.working_set.view.visible(other.id, &others).await?.is_empty() {
+            let reason = "no access rule lets you write it. Let an admin restore the record";
+            self.warnings.insert(difference(collection, field, reason));
+        }
+        Ok(())
     }
 
     /// The visible links that the old version lacks, and that the caller may remove. Adds their relations to `given`.
@@ -436,20 +464,31 @@ impl<'a> Restorer<'_, 'a> {
     ) -> Result<Links<'a>, TransactionError> {
         let (indexes, mut permitted) = (LinkIndexes::of(self.collection.id, field), Vec::new());
         for other in others {
-            match self.working_set.permit_link(indexes, other, path).await {
-                Ok(permit) => permitted.push((indexes, other, permit)),
-                Err(TransactionError::Failed(failure)) if failure.code == Code::Forbidden => {
-                    self.warn(field, "no access rule lets you remove a newer link. Let an admin restore the record");
+            match self.permit_link(indexes, other, path).await? {
+                Some(permit) => permitted.push((indexes, other, permit)),
+                None => {
+                    self.warn(field, "no access rule lets you remove a newer link. Let an admin restore the record")
                 }
-                Err(error) => return Err(error),
             }
         }
         Ok(permitted)
     }
 
+    /// `None` if no rule lets the caller change a link to `other`. That does not fail the restore.
+    async fn permit_link(
+        &mut self,
+        indexes: LinkIndexes,
+        other: DocumentId,
+        path: &InputPath<'_>,
+    ) -> Result<Option<Permit<'a>>, TransactionError> {
+        match self.working_set.permit_link(indexes, other, path).await {
+            Err(TransactionError::Failed(failure)) if failure.code == Code::Forbidden => Ok(None),
+            permit => permit.map(Some),
+        }
+    }
+
     fn warn(&mut self, field: &Field, reason: &str) {
-        let name = &self.collection.name;
-        self.warnings.insert(format!("{name}.{} is not as it was at that version: {reason}.", field.name));
+        self.warnings.insert(difference(self.collection, field, reason));
     }
 
     /// Whether the caller can learn that a record existed at the old version.
@@ -471,6 +510,11 @@ impl<'a> Restorer<'_, 'a> {
     async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {
         Ok(!self.working_set.view.visible(collection, &[id]).await?.is_empty())
     }
+}
+
+/// The warning for a relation whose links were not reset.
+fn difference(collection: &Collection, field: &Field, reason: &str) -> String {
+    format!("{}.{} is not as it was at that version: {reason}.", collection.name, field.name)
 }
 
 /// The spellings of the old version, and for closed fields those that the record holds now.

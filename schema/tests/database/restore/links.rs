@@ -60,3 +60,36 @@ async fn links_that_the_caller_may_not_remove_stay_and_are_named_unless_hidden()
     assert!(warned.contains("Post.tags is not as it was") && warned.contains("Post.pins is not as it was"), "{warned}");
     assert_eq!(values(&ask(db, &Session::admin(), LINKS).await), "locked secret 1");
 }
+
+#[tokio::test]
+async fn an_old_link_that_the_caller_may_not_add_is_named_and_the_rest_is_restored() {
+    let (Host { main: db, .. }, editor) = (&Host::open(SCHEMA).await, &role("editor"));
+    let then = create(db, "Post", "p", r#"tags: { create: [{ name: "locked" }, { name: "open" }] }"#).await;
+    let post = &id(db, "post", "p").await;
+    update(db, "Post", "p", "tags: { set: [] }").await;
+    let warned = warnings(&restore(db, editor, "Posts", &[post], then).await);
+    assert!(warned.contains("Post.tags is not as it was") && warned.contains("add an old link"), "{warned}");
+    assert_eq!(values(&ask(db, &Session::admin(), LINKS).await), "open 0");
+}
+
+#[tokio::test]
+async fn the_links_that_a_deleted_record_does_not_get_back_are_named_unless_hidden() {
+    let schema = SCHEMA
+        .replace("[READ, UPDATE, HISTORY]", "[READ, CREATE, UPDATE, HISTORY]")
+        .replace("Reader @collection", r#"Reader @collection @access(to: [READ], role: "editor")"#);
+    let (Host { main: db, .. }, editor) = (&Host::open(&schema).await, &role("editor"));
+    let then = create(db, "Post", "p", r#"pins: { create: { name: "secret" } }"#).await;
+    let post = &id(db, "post", "p").await;
+    delete(db, "Post", "p").await;
+    let response = restore(db, editor, "Posts", &[post], then).await;
+    assert_eq!([values(&response), warnings(&response)], ["1", "null"]);
+
+    update(db, "Post", "p", r#"pins: { create: { name: "open" } }"#).await;
+    let then = create(db, "Reader", "r", r#"likes: { connect: { name: "p" } }"#).await;
+    delete(db, "Post", "p").await;
+    let warned = warnings(&restore(db, editor, "Posts", &[post], then).await);
+    assert!(
+        warned.contains("Post.pins is not as it was") && warned.contains("Reader.likes is not as it was"),
+        "{warned}"
+    );
+}
