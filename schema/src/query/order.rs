@@ -260,6 +260,11 @@ impl Order {
         Some(bytes)
     }
 
+    /// Whether the best hits of a search come first.
+    pub(crate) fn begins_with_best(&self) -> bool {
+        self.keys.first().is_some_and(|key| key.leaf == OrderLeaf::Score && key.direction == Direction::Descending)
+    }
+
     /// Its only key, if that is the score.
     fn only_score(&self) -> Option<&OrderKey> {
         self.keys.first().filter(|key| key.leaf == OrderLeaf::Score && self.keys.len() == 1)

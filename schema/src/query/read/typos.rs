@@ -33,6 +33,10 @@ impl Reader<'_> {
         parent: Option<DocumentId>,
     ) -> Result<(), TransactionError> {
         self.correct_missing(parts, parent).await?;
+        // In any other order, the records of a rare word would be lost among those of its corrections.
+        if !parts[0].list.order.begins_with_best() {
+            return Ok(());
+        }
         let typos = self.rare_typos(parts, parent).await?;
         if typos.is_empty() || mutant("one-record-ends-a-correction") {
             return Ok(());

@@ -122,6 +122,9 @@ async fn a_word_that_is_far_rarer_than_its_neighbour_is_corrected_after_its_own_
     assert_eq!(found(&format!("{typo}, where: {{ shelf: {{ lt: 3 }} }}")).await, "3 0 iphone");
     assert_eq!(found(r#"search: { text: "iphnoe", typos: false }"#).await, "1 0");
     assert_eq!(found(r#"search: { text: "iphone" }"#).await, "50 1");
+    assert_eq!(found(&format!("{typo}, orderBy: {{ shelf: DESC }}")).await, "1 0");
+    assert_eq!(found(&format!("{typo}, orderBy: [{{ score: DESC }}, {{ shelf: DESC }}]")).await, "51 0 iphone");
+    assert_eq!(found(r#"search: { text: "iphine" }, orderBy: { shelf: DESC }"#).await, "50 50 iphone");
     let cursor = read(db, &format!("items({typo}, first: 1) {{ pageInfo {{ endCursor }} }}")).await;
     assert_eq!(found(&format!("{typo}, after: {cursor:?}")).await, "51 1 iphone");
 
