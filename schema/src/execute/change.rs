@@ -44,6 +44,7 @@ struct CommitLevel {
     before: State,
     after: State,
     relinked: Relinked,
+    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -92,6 +93,7 @@ pub(crate) async fn write_changes(
     let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
     resolver.bound.reset_count();
     let level = resolver.commit(plan, writes, purpose).await?;
+    level.warnings.iter().for_each(|warning| out.answer.warn(warning.clone()));
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
@@ -168,7 +170,7 @@ impl Resolver<'_> {
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (writes.commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let relinked = Box::pin(self.relinked(writes.links, version, purpose)).await?;
+        let (relinked, warnings) = Box::pin(self.relinked(plan, writes.links, version, purpose)).await?;
         let writes = writes.records(&relinked);
         let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
@@ -214,7 +216,7 @@ impl Resolver<'_> {
         let differing = differing_fields(plan, &changes, [&before, &after]);
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose, changes.len()).await?;
         self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose, changes.len()).await?;
-        Ok(CommitLevel { version, changes, before, after, relinked })
+        Ok(CommitLevel { version, changes, before, after, relinked, warnings })
     }
 
     /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.

@@ -54,17 +54,19 @@ impl Resolver<'_> {
         Ok(commits)
     }
 
-    /// The records whose links the commit `version` changed.
+    /// The records whose links the commit `version` changed, and the warnings for those that cannot be found.
     ///
     /// # Errors
-    /// `INVALID_CURSOR` for a stream that reports updates, if some of these records cannot be found.
+    /// `INVALID_CURSOR` in place of a warning, for a stream that selects those links.
     pub(super) async fn relinked(
         &mut self,
+        plan: &ChangePlan,
         relations: &[RelationWrites],
         version: Version,
         purpose: Purpose<'_>,
-    ) -> Result<Relinked, TransactionError> {
+    ) -> Result<(Relinked, Vec<String>), TransactionError> {
         let mut relinked = Relinked::new();
+        let mut warnings = Vec::new();
         let reports_updates = matches!(purpose, Purpose::Stream { kinds, .. } if kinds.contains(&ChangeKind::Updated));
         for RelationWrites { field, indexes, writes } in relations {
             let view = &mut self.reader.view;
@@ -92,17 +94,19 @@ impl Resolver<'_> {
             if changes.lacks_holders && reports_updates {
                 let collection = self.reader.view.collection(indexes.inverse.target);
                 let name = &collection.field(*field).expect("a plan is used with its own catalog").name;
-                let message = format!(
-                    "The commit {version} removed too many links of {}.{name} to report every record. Query the data \
-                     again, and stream from that query's version.",
+                let loss = format!(
+                    "The commit {version} removed too many links of {}.{name} to report every record",
                     collection.name
                 );
-                return Err(ApiError::new(Code::InvalidCursor, message)
-                    .with("oldest", format!("{:016}", version.0))
-                    .into());
+                if plan.selected_links.contains(field) {
+                    let message = format!("{loss}. Query the data again, and stream from that query's version.");
+                    let oldest = format!("{:016}", version.0);
+                    return Err(ApiError::new(Code::InvalidCursor, message).with("oldest", oldest).into());
+                }
+                warnings.push(format!("{loss}: if you keep a copy of them, read it again."));
             }
         }
-        Ok(relinked)
+        Ok((relinked, warnings))
     }
 
     /// Whether the commit `version` has erased one of the targets.

@@ -23,6 +23,8 @@ pub(crate) struct ChangePlan {
     pub(crate) fields: Vec<Selected<ChangeField>>,
     /// The many-to-many relations whose changes the selection can show, with their names as JSON.
     pub(crate) links: Vec<(FieldId, Box<[u8]>)>,
+    /// Those of them that `changedLinks` or the relation itself selects, so that the caller may keep a copy of them.
+    pub(crate) selected_links: Vec<FieldId>,
 }
 
 /// A field of a change.
@@ -137,7 +139,12 @@ impl<'d> Builder<'d> {
         self.within.pop();
         let followed = collection.fields.iter().filter(|each| fields.iter().any(|it| self.shows_links(&it.kind, each)));
         let links = followed.map(|each| (each.id, json_string(&each.name))).collect();
-        Ok(ChangePlan { slot, collection: collection.id, fields, links })
+        let is_selected = |relation: &&Field| {
+            let mut others = fields.iter().filter(|it| !matches!(it.kind, ChangeField::ChangedFields(_)));
+            others.any(|it| self.shows_links(&it.kind, relation))
+        };
+        let selected_links = collection.fields.iter().filter(is_selected).map(|relation| relation.id).collect();
+        Ok(ChangePlan { slot, collection: collection.id, fields, links, selected_links })
     }
 
     /// Whether a field of a change can show that the links of `relation` have changed.
