@@ -24,7 +24,8 @@ pub(super) fn watch_only(
 ) {
     let variables = request.variables.as_deref().unwrap_or_default();
     // An escape could spell the name of a field.
-    if ready.plan.calls_function() || ready.plan.reads_past || variables.contains("\\u") {
+    let has_escape = variables.contains("\\u") || request.query.contains("\\u");
+    if ready.plan.calls_function() || ready.plan.reads_past || has_escape {
         return;
     }
     let named = BTreeSet::from_iter(words(&request.query).chain(words(variables)));

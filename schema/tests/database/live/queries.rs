@@ -85,6 +85,18 @@ async fn only_the_fields_that_a_query_can_read_wake_it() {
 }
 
 #[tokio::test]
+async fn a_field_that_the_document_spells_with_an_escape_wakes_its_query() {
+    let Host { main: db, .. } =
+        &Host::open("type Item @collection { id: ID! name: String! @unique text: String @search sold: Int }").await;
+    create(db, "Item", "a", r#"text: "fern", sold: 2"#).await;
+    create(db, "Item", "b", r#"text: "fern", sold: 1"#).await;
+    let items = r#"items(search: { text: "fern", boost: [{ field: "\u0073old", pivot: 5 }] }) { nodes { name } }"#;
+    let mut items = subscribe(db, items, "a b").await;
+    update(db, "Item", "b", "sold: 9").await;
+    assert_eq!(items.next().await, "b a");
+}
+
+#[tokio::test]
 async fn equal_subscribers_share_one_evaluation_and_leave_nothing_behind() {
     let Host { main: db, .. } = &Host::open(TASKS).await;
     let mut all = Vec::new();
