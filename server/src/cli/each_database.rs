@@ -44,9 +44,18 @@ struct Named {
 impl Targets {
     /// Sends a mutation that returns whether it has changed anything, and prints the text for that.
     pub(super) fn switch(&self, field: &str, changed: &str, unchanged: &str) -> Result<(), CliError> {
+        self.switch_and_report(field, &|_, has_changes| Ok(if has_changes { changed } else { unchanged }.to_owned()))
+    }
+
+    /// As [`Targets::switch`], for a text that also depends on the state afterwards.
+    pub(super) fn switch_and_report(
+        &self,
+        field: &str,
+        describe: &dyn Fn(&Client, bool) -> Result<String, CliError>,
+    ) -> Result<(), CliError> {
         let send = |client: &Client| {
             let has_changes: bool = client.admin_field(&format!("mutation {{ {field} }}"), &json!({}))?;
-            Ok(Report { has_changes, text: if has_changes { changed } else { unchanged }.to_owned(), json: json!({}) })
+            Ok(Report { has_changes, text: describe(client, has_changes)?, json: json!({}) })
         };
         match &self.databases {
             Some(pattern) => run(&self.server.client()?, pattern, Format::Text, &send),

@@ -52,11 +52,17 @@ impl Expiry {
                 let status: Status = server.client()?.admin_query(STATUS, &["clocksDisagree"])?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
-            Expiry::ConfirmClock(targets) => targets.switch(
-                "confirmClock",
-                "Confirmed the clock. Expired data is being deleted again.",
-                "There is no clock jump to confirm.",
-            ),
+            Expiry::ConfirmClock(targets) => targets.switch_and_report("confirmClock", &|client, has_changes| {
+                if !has_changes {
+                    return Ok("There is no clock jump to confirm.".to_owned());
+                }
+                let confirmed = "Confirmed the clock. Expired data is being deleted again.";
+                Ok(match super::jobs::obstacle(client) {
+                    Ok(Some(obstacle)) => format!("{confirmed}\n{obstacle}"),
+                    // The server may be of a release without jobs.
+                    Ok(None) | Err(_) => confirmed.to_owned(),
+                })
+            }),
         }
     }
 }

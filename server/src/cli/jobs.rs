@@ -2,6 +2,7 @@
 
 use super::each_database::Targets;
 use super::server_args::ServerArgs;
+use crate::client::Client;
 use crate::terminal::{CliError, or_dash, output, printable, table};
 use clap::{ArgGroup, Args, Subcommand};
 use serde::{Deserialize, Serialize};
@@ -143,7 +144,7 @@ impl Jobs {
     pub fn run(self) -> Result<(), CliError> {
         match self.action.unwrap_or(Action::Status(self.status)) {
             Action::Status(Report { server, json }) => {
-                let status = Status::fetch(&server)?;
+                let status = Status::fetch(&server.client()?)?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Action::List { report, failed, limit } => {
@@ -165,7 +166,10 @@ impl Jobs {
                         "--all takes the jobs that were given up, and --waiting those between two attempts.",
                     );
                 }
-                Status::fetch(&selection.server).map(Status::mention_pause)
+                if let Some(obstacle) = obstacle(&selection.server.client()?)? {
+                    output::print_info(obstacle);
+                }
+                Ok(())
             }
             Action::Drop { unreadable, selection } => {
                 let dropped = selection.send("dropJobs", unreadable.then_some("unreadable"))?;
@@ -177,9 +181,14 @@ impl Jobs {
                 "Paused jobs and deliveries. `vivarium jobs resume` ends the pause.",
                 "Jobs and deliveries are paused already.",
             ),
-            Action::Resume(targets) => {
-                targets.switch("resumeJobs", "Resumed jobs and deliveries.", "There is no pause to end.")
-            }
+            Action::Resume(targets) => targets.switch_and_report("resumeJobs", &|client, has_changes| {
+                Ok(match (obstacle(client)?, has_changes) {
+                    (None, true) => "Resumed jobs and deliveries.".to_owned(),
+                    (None, false) => "There is no pause to end.".to_owned(),
+                    (Some(obstacle), true) => format!("Ended one pause, but another remains. {obstacle}"),
+                    (Some(obstacle), false) => obstacle.to_owned(),
+                })
+            }),
             Action::Log { report, limit } => {
                 let mut lines: Vec<LogLine> = report.server.client()?.admin_field(LOG, &json!({ "first": limit }))?;
                 output::mention_limit(lines.len(), limit.into());
@@ -194,6 +203,12 @@ impl Jobs {
     }
 }
 
+/// Why the queue of the client's database stands still, and how to end that; `None` if it runs.
+pub(super) fn obstacle(client: &Client) -> Result<Option<&'static str>, CliError> {
+    let status = Status::fetch(client)?;
+    Ok((status.paused.is_some() || status.clocks_disagree).then(|| status.state()))
+}
+
 impl Selection {
     /// Sends only the arguments in use, since earlier releases have only `ids`.
     fn send(&self, field: &str, flag: Option<&str>) -> Result<u32, CliError> {
@@ -206,14 +221,8 @@ impl Selection {
 }
 
 impl Status {
-    fn fetch(server: &ServerArgs) -> Result<Status, CliError> {
-        server.client()?.admin_query(STATUS, &["clocksDisagree"])
-    }
-
-    fn mention_pause(self) {
-        if self.paused.is_some() || self.clocks_disagree {
-            output::print_info(self.state());
-        }
+    fn fetch(client: &Client) -> Result<Status, CliError> {
+        client.admin_query(STATUS, &["clocksDisagree"])
     }
 
     fn state(&self) -> &'static str {

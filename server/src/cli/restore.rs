@@ -12,6 +12,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use vivarium_backup::archive::LogReader;
 use vivarium_backup::{
     Contents, Error as BackupError, Header, Location, recovery_point, restore_archive, restore_file,
@@ -19,6 +20,11 @@ use vivarium_backup::{
 use vivarium_consensus::{Error, Node};
 use vivarium_schema::counted;
 use vivarium_schema::database::MAIN_NAME;
+use vivarium_storage::Version;
+use vivarium_storage::runtime::Runtime;
+
+/// A database trusts a step of its clock of a day, and stores the time once an hour.
+const CONFIRMED_AGE_MAX: Duration = Duration::from_secs(23 * 60 * 60);
 
 /// Restore a backup into a new data folder, or one database or chosen collections into a running cluster.
 #[derive(Args)]
@@ -66,6 +72,7 @@ impl Restore {
             contents.summary()
         ));
         describe_jobs(&contents);
+        warn_of_age(&contents);
         self.erasures.warn_of_later_ones();
         describe_access(&contents, &self.data);
         Ok(())
@@ -92,6 +99,7 @@ impl Restore {
         let state = restore.send(unpacked, &self.collections.encryption)?;
         if !self.quiet {
             restore.describe(&state, &contents);
+            warn_of_age(&contents);
             if state.lacks_source {
                 self.erasures.warn_of_later_ones();
             }
@@ -193,6 +201,17 @@ fn describe_jobs(contents: &Contents) {
              nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served:\n{}",
             String::from_iter(contents.with_functions.iter().map(command))
         ));
+    }
+}
+
+/// Explains that the time since an old state counts as a jump of the clock.
+fn warn_of_age(contents: &Contents) {
+    let age = Duration::from_micros(Runtime::system().now_micros().saturating_sub(contents.version.0));
+    if age > CONFIRMED_AGE_MAX && contents.version > Version(0) {
+        output::print_info(
+            "\nThis state is about a day old or older, which counts as a jump of the clock. In a database with jobs, \
+             schedules or\nexpiring data, they wait until you confirm the time there:\n\n    vivarium expiry confirm-clock",
+        );
     }
 }
 
