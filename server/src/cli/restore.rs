@@ -96,17 +96,17 @@ impl Restore {
         let _temporary = self.use_temporary_folder()?;
         let contents = self.create_folder(backup, &identities)?;
         let unpacked = Unpacked { folder: &self.data, contents: &contents, erasures: erasures.as_ref() };
-        let state = restore.send(unpacked, &self.collections.encryption)?;
+        let sent = restore.send(unpacked, &self.collections.encryption)?;
         if !self.quiet {
-            restore.describe(&state, &contents);
+            restore.describe(&sent, &contents);
             warn_of_age(&contents);
-            if state.lacks_source {
+            if sent.state.lacks_source {
                 self.erasures.warn_of_later_ones();
             }
         }
         // --quiet hides no warning of unencrypted fields.
-        if !self.quiet || !state.origin.unencrypted_fields.is_empty() {
-            restore.warn(&state);
+        if !self.quiet || !sent.state.origin.unencrypted_fields.is_empty() {
+            restore.warn(&sent.state);
         }
         Ok(())
     }

@@ -55,6 +55,13 @@ pub(super) struct Unpacked<'a> {
     pub erasures: Option<&'a LaterErasures>,
 }
 
+/// A copy that is whole.
+pub(super) struct Sent {
+    pub state: UploadState,
+    /// What the backup has of the source, and the copy lacks.
+    omissions: Vec<String>,
+}
+
 impl DatabaseArgs {
     /// Checks the key and the new name with the server, so that a long restore of the backup is not in vain.
     pub(super) fn prepare(&self, name: &str, client: Client) -> Result<DatabaseRestore, CliError> {
@@ -73,28 +80,32 @@ impl DatabaseArgs {
 }
 
 impl DatabaseRestore {
-    /// Sends the database, and returns the state of the whole copy.
-    pub(super) fn send(&self, backup: Unpacked<'_>, encryption: &EncryptionFlags) -> Result<UploadState, CliError> {
+    /// Sends the database.
+    pub(super) fn send(&self, backup: Unpacked<'_>, encryption: &EncryptionFlags) -> Result<Sent, CliError> {
         let failed = |error: vivarium_consensus::Error| crate::serve::folder_failure(backup.folder, &error);
         let runtime = runtime()?;
         let master_keys = super::encryption::master_keys(encryption, backup.folder)?;
         let node = runtime.block_on(Node::open(offline_settings(backup.folder)?.node())).map_err(failed)?;
         node.set_master_keys(master_keys);
-        let state = self.send_from(&runtime, &node, backup);
+        let sent = self.send_from(&runtime, &node, backup);
         runtime.block_on(node.close()).map_err(failed)?;
-        state
+        sent
     }
 
     /// Says what the copy has, and what it needs to replace its source.
-    pub(super) fn describe(&self, state: &UploadState, backup: &Contents) {
+    pub(super) fn describe(&self, Sent { state, omissions }: &Sent, backup: &Contents) {
         let name = &self.name;
+        let queue = if state.takes_queue { "has the jobs and requests of that moment, and is" } else { "is" };
         output::print_info(&format!(
             "Restored {} as of {} into the new database {name}. Its endpoint is /db/{name}/graphql.\n\
              It has the passwords and blocks of that moment, and no API key or session.\n\
-             Its queue is paused until `vivarium jobs resume --database {name}`.",
+             Its queue {queue} paused until `vivarium jobs resume --database {name}`.",
             state.origin.source,
             recovery_point::timestamp(backup.version)
         ));
+        if !omissions.is_empty() {
+            output::print_info(&format!("It does not have:\n  - {}", omissions.join("\n  - ")));
+        }
     }
 
     /// Says how the copy is guarded differently from its source.
@@ -102,7 +113,7 @@ impl DatabaseRestore {
         warn_of_guards(&self.name, &origin.source, origin.is_closed, &origin.unencrypted_fields);
     }
 
-    fn send_from(&self, runtime: &Runtime, node: &Node, backup: Unpacked<'_>) -> Result<UploadState, CliError> {
+    fn send_from(&self, runtime: &Runtime, node: &Node, backup: Unpacked<'_>) -> Result<Sent, CliError> {
         let _context = runtime.enter();
         let databases = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
         let info = self.select(&databases, backup.contents)?;
@@ -119,12 +130,17 @@ impl DatabaseRestore {
         }
         let first = runtime.block_on(source.first_step(&self.name, backup.contents.version, self.quota));
         let begun = self.take(&first.map_err(unreadable)?)?;
+        if begun.takes_queue {
+            source.include_queue();
+        }
+        let omissions = runtime.block_on(source.omissions()).map_err(unreadable)?;
+
         let mut display = ProgressDisplay::new();
         loop {
             let step = runtime.block_on(source.next_step(begun.copy)).map_err(unreadable)?;
             let state = self.take(&step)?;
             if let UploadStep::Finish { .. } = step {
-                return Ok(UploadState { lacks_source: begun.lacks_source, ..state });
+                return Ok(Sent { state: UploadState { origin: state.origin, ..begun }, omissions });
             }
             display.show(format!("Sent {}", counted(source.rows(), "row")));
         }

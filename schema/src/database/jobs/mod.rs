@@ -23,6 +23,7 @@ pub(crate) mod row;
 mod schedule;
 mod selection;
 mod stranded;
+pub(crate) mod transfer;
 mod unfinished;
 
 use super::Database;

@@ -178,7 +178,7 @@ impl Job {
         self.put(transaction, database, Place::failed(now_micros, id));
     }
 
-    fn put(&self, transaction: &mut Transaction, database: DatabaseId, place: Place) -> Place {
+    pub(super) fn put(&self, transaction: &mut Transaction, database: DatabaseId, place: Place) -> Place {
         let place = Place { digest: self.digest, ..place };
         meta::put_confidential(transaction, place.key(database), self);
         if let Some(digest) = self.digest {

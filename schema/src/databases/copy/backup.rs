@@ -3,9 +3,11 @@
 //! Invariant: it holds one page at a time, and nothing else writes to its node.
 
 use super::moment::is_declared;
+use super::omissions::{self, Queue};
 use super::upload::{Identity, Row, Section, UploadPage, UploadQuota, UploadRequest, UploadStep};
 use crate::auth::account::Account;
 use crate::commit::{self, OpenTransaction};
+use crate::database::jobs::transfer;
 use crate::database::registry::{self, DatabaseInfo};
 use crate::database::schema_change::copied;
 use crate::view::Horizons;
@@ -26,6 +28,7 @@ pub struct BackupDatabase {
     node: Node,
     info: DatabaseInfo,
     catalog: Catalog,
+    queue: Queue,
     /// The index of the section that is being read, and the rest of it once it is begun.
     section: usize,
     cursor: Option<RangeCursor>,
@@ -54,7 +57,15 @@ impl BackupDatabase {
                 return refusal("had an unfinished undrop or restore");
             }
             copied::check_readable(&transaction, info.id, &catalog, newest)?;
-            Ok(BackupDatabase { node: node.clone(), info: info.clone(), catalog, section: 0, cursor: None, rows: 0 })
+            Ok(BackupDatabase {
+                node: node.clone(),
+                info: info.clone(),
+                catalog,
+                queue: Queue::LeftOut,
+                section: 0,
+                cursor: None,
+                rows: 0,
+            })
         })
     }
 
@@ -96,6 +107,22 @@ impl BackupDatabase {
         })
     }
 
+    /// Adds its jobs and requests to the pages, if the answer to the first step asks for them.
+    pub fn include_queue(&mut self) {
+        self.queue = Queue::Sent;
+    }
+
+    /// What it has and its pages lack, as noun phrases.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn omissions(&self) -> BoxFuture<'_, Result<Vec<String>, TransactionError>> {
+        Box::pin(async move {
+            let mut transaction = read(&self.node).await?;
+            Ok(omissions::list(&mut transaction, self.info.id, &self.catalog, self.queue).await?)
+        })
+    }
+
     /// The number of rows in its pages so far.
     pub fn rows(&self) -> u64 {
         self.rows
@@ -108,7 +135,8 @@ impl BackupDatabase {
     pub fn next_step(&mut self, copy: DatabaseId) -> BoxFuture<'_, Result<UploadStep, TransactionError>> {
         Box::pin(async move {
             let mut transaction = read(&self.node).await?;
-            let sections = Section::all(&self.catalog);
+            let mut sections = Section::all(&self.catalog);
+            sections.retain(|section| self.queue == Queue::Sent || !matches!(section, Section::Queue(_)));
             while let Some(&section) = sections.get(self.section) {
                 let prefix = section.prefix(self.info.id);
                 let cursor = self.cursor.get_or_insert_with(|| {
@@ -122,7 +150,9 @@ impl BackupDatabase {
                 let mut rows = Vec::with_capacity(cells.len());
                 for (key, cell) in &cells {
                     let rest = &key[prefix.len()..];
-                    let value = if !section.has_accounts() {
+                    let value = if let Section::Queue(_) = section {
+                        transfer::export(&transaction, &self.catalog.logic, &Key::from(&**key))?
+                    } else if !section.has_accounts() {
                         Some(cell.value.to_vec())
                     } else if is_declared(&self.catalog, rest) {
                         Account::copied_cell(&transaction, &Key::from(&**key))?

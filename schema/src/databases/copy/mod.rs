@@ -9,6 +9,7 @@ mod finish;
 mod guard;
 pub(crate) mod job;
 mod moment;
+mod omissions;
 mod pace;
 mod receive;
 mod records;

@@ -10,6 +10,7 @@ use super::records::Batch;
 use super::upload::{Identity, Row, Section, UploadPage, UploadQuota, UploadRequest, UploadState, UploadStep};
 use crate::auth::Scope;
 use crate::auth::time::HOUR;
+use crate::database::jobs::transfer;
 use crate::database::registry::{self, CopyOrigin, CopyState, DatabaseInfo};
 use crate::database::schema_change::copied;
 use crate::database::transact::Attempt;
@@ -171,7 +172,12 @@ impl UploadRequest {
             attempt.owner = source.id;
             attempt.audit("database.copy", &detail)?;
         }
-        Ok(UploadState { copy: info.id, lacks_source: source.is_none(), origin })
+        Ok(UploadState {
+            copy: info.id,
+            lacks_source: source.is_none(),
+            takes_queue: self.name == self.source.name,
+            origin,
+        })
     }
 
     /// Where the copy comes from, and how it is guarded.
@@ -245,7 +251,11 @@ impl Copier<'_> {
             // A quota counts no credentials and no sequences.
             let copied_bytes = self.job.copied_bytes + if page.space == Space::Meta { 0 } else { batch.bytes as u64 };
             let mut transaction = self.begin().await?;
-            if section.has_accounts() {
+            if let Section::Queue(_) = section {
+                for (_, key, value) in &batch.writes {
+                    transfer::import(&mut transaction, self.id, key, value).await?;
+                }
+            } else if section.has_accounts() {
                 batch.writes.into_iter().for_each(|(_, key, value)| transaction.put_confidential(key, value));
             } else {
                 batch.apply(&mut transaction)?;
@@ -291,7 +301,7 @@ impl Copier<'_> {
 /// `None` for a database that is dropped, or no copy.
 fn state_of(info: DatabaseInfo) -> Option<UploadState> {
     let origin = info.origin.filter(|_| info.dropped_at.is_none())?;
-    Some(UploadState { copy: info.id, lacks_source: false, origin })
+    Some(UploadState { copy: info.id, lacks_source: false, takes_queue: false, origin })
 }
 
 fn misfit() -> ApiError {

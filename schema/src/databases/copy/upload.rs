@@ -5,6 +5,7 @@
 use super::moment::copied_prefixes;
 use super::records::{Part, parts};
 use crate::auth::cells::CellKind;
+use crate::database::JobState;
 use crate::database::registry::{CopyOrigin, DatabaseInfo, MAIN, Quotas};
 use crate::database::schema_change::schema_version;
 use crate::reinstate::{from_base64, to_base64};
@@ -38,6 +39,9 @@ pub struct UploadState {
     pub copy: DatabaseId,
     /// Set in the answer to `Begin` if the cluster does not have the source, and so knows none of its erasures.
     pub lacks_source: bool,
+    /// Set in the answer to `Begin` if the copy takes the name of its source, and so its jobs and requests too.
+    #[serde(default)]
+    pub takes_queue: bool,
     /// How far the copy is, and how it is guarded.
     pub origin: CopyOrigin,
 }
@@ -110,6 +114,8 @@ pub(super) enum Section<'c> {
     /// The cells of a kind whose keys go on with these bytes.
     Metadata(MetaKind, &'static [u8]),
     Part(Part<'c>),
+    /// Only for a copy that replaces its source. Beside its source, it would do the same work a second time.
+    Queue(JobState),
 }
 
 impl Identity {
@@ -130,13 +136,14 @@ impl<'c> Section<'c> {
             sections.extend(copied_prefixes(*kind).iter().map(|prefix| Section::Metadata(*kind, prefix)));
         }
         sections.extend(parts(catalog).into_iter().map(Section::Part));
+        sections.extend([JobState::Waiting, JobState::Failed].map(Section::Queue));
         sections
     }
 
     pub fn space(self) -> Space {
         match self {
             Section::Pairs => Space::KeyValue,
-            Section::Metadata(..) => Space::Meta,
+            Section::Metadata(..) | Section::Queue(_) => Space::Meta,
             Section::Part(Part::Links { .. }) => Space::Index,
             Section::Part(Part::Records(_) | Part::Chunks(_)) => Space::Document,
         }
@@ -148,6 +155,7 @@ impl<'c> Section<'c> {
             Section::Pairs => database.0.to_be_bytes().into(),
             Section::Metadata(kind, prefix) => meta::key(kind, database, prefix),
             Section::Part(part) => part.range(database).start,
+            Section::Queue(state) => meta::key(MetaKind::Job, database, &[state as u8]),
         }
     }
 

@@ -130,6 +130,50 @@ fn a_backup_of_one_database_needs_no_name_and_only_a_cluster_admin_restores_it()
     assert!(instance.cli("audit --database shop").succeed().contains("past from a backup of shop"));
 }
 
+const REMINDERS: &str = r#"
+type Mutation { book: Int! @function(role: "public") cancel: Int! @function(role: "public") }
+type Row @collection @history(retain: "P90D") { id: ID! text: String! secret: String @encrypted }
+extend schema @schedule(run: "remind", every: "P1D")"#;
+const REMINDERS_MODULE: &str = r#"
+export function book(_, tx) {
+  tx.later("remind", "plain", "P3D");
+  tx.later("remind", "keyed", { key: "k", delay: "P4D" });
+  return 1;
+}
+export function cancel(_, tx) { tx.cancel("k"); return 1; }
+export function remind() {}"#;
+
+#[test]
+fn a_tenant_that_is_put_back_has_its_queue_and_a_copy_beside_it_counts_the_jobs() {
+    let dir = TestDir::new();
+    let server = serve(&dir, &[]);
+    let tenant = Tenant { server: &server, dir: &dir, with_backup: &|command| command };
+    dir.write("shop.graphql", REMINDERS);
+    dir.write("shop.js", REMINDERS_MODULE);
+    tenant.cli("database create shop").succeed();
+    tenant.cli("schema apply shop.graphql --functions shop.js --database shop").succeed();
+    tenant.ask("shop", "mutation { book }");
+    let jobs = |name: &str| tenant.cli(&format!("jobs list --database {name}")).json().as_array().unwrap().clone();
+    let before = jobs("shop");
+    tenant.cli("backup --out all.backup").succeed();
+
+    let restore = "restore all.backup --database shop --encryption-key-file keys";
+    let (_, said) = tenant.cli(&format!("{restore} --as past")).exit(0);
+    assert!(said.contains("- 2 waiting jobs\n") && said.contains("- the history of Row"), "{said}");
+    assert_eq!(jobs("past").len(), 1);
+
+    tenant.cli("database drop shop").succeed();
+    let (_, said) = tenant.cli(&format!("{restore} --as shop")).exit(0);
+    assert!(!said.contains("waiting job") && said.contains("- the history of Row"), "{said}");
+    // The schedule comes first, and is planned anew.
+    assert_eq!(jobs("shop")[1..], before[1..]);
+    assert!(tenant.cli("jobs --database shop").json()["paused"].is_string());
+    tenant.ask("shop", "mutation { cancel }");
+    assert_eq!(jobs("shop")[1..], before[1..2]);
+    assert!(server.stop().0.success());
+    cli(&dir, "check --data data --encryption-key-file keys").succeed();
+}
+
 #[test]
 #[ignore = "make long"]
 fn long_a_purged_tenant_comes_back_from_minio() {
