@@ -18,6 +18,8 @@ pub struct Erasures {
     pub origins: BTreeMap<DatabaseId, Version>,
     /// The names of the databases. `main` may be missing.
     pub names: BTreeMap<DatabaseId, String>,
+    /// An entry of each database in the registry, also of a purged one.
+    pub entries: BTreeMap<DatabaseId, DatabaseInfo>,
     /// The purged databases whose last erasures are unknown, because a log has a gap or damage before their purge.
     pub incomplete: BTreeSet<DatabaseId>,
     records: BTreeMap<ErasedRecord, Version>,
@@ -81,6 +83,13 @@ impl Erasures {
             }
         }
         self.read_log(newest, decryption)?;
+        // A tenant may have been replaced more than once, and only the logs have the replacements that were purged.
+        let is_later = |info: &DatabaseInfo| since.is_some_and(|since| Version(info.created_at) > since);
+        if self.entries.values().any(|info| info.is_replacement() && is_later(info)) {
+            for generation in later.iter().filter(|generation| *generation != newest) {
+                intact(self.read_log(generation, decryption))?;
+            }
+        }
         located.map(drop)
     }
 
@@ -137,7 +146,14 @@ impl Erasures {
         for commit in Commits::new(&mut log, decryption, LATEST) {
             let commit = commit.map_err(|fault| Error::unusable(&generation.log(), &fault))?;
             self.through = self.through.max(commit.version());
-            self.records.extend(commit.erased().into_iter().map(|record| (record, commit.version())));
+            commit.visit_metadata(&mut |key, value| {
+                if let Some(record) = ErasedRecord::of_marker(key) {
+                    // The logs are not read in their order, and a record may be erased more than once.
+                    let erased_at = self.records.entry(record).or_default();
+                    *erased_at = commit.version().max(*erased_at);
+                }
+                self.entries.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info)));
+            });
         }
         Ok(log.last_version())
     }
@@ -162,7 +178,8 @@ impl Erasures {
                             } else {
                                 state.databases.insert(info.id);
                             }
-                            self.names.insert(info.id, info.name);
+                            self.names.insert(info.id, info.name.clone());
+                            self.entries.insert(info.id, info);
                         }
                         self.records.extend(ErasedRecord::of_marker(key).map(|record| (record, version)));
                         note_origin(&mut origins, key, value);

@@ -20,7 +20,7 @@ use vivarium_consensus::Node;
 use vivarium_http::config::EncryptionFlags;
 use vivarium_schema::database::{DatabaseInfo, MAIN_NAME};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{BackupDatabase, Database, Databases, UploadQuota, UploadState, UploadStep, counted};
+use vivarium_schema::{BackupDatabase, Database, Databases, Session, UploadQuota, UploadState, UploadStep, counted};
 
 /// The codes after which a step is sent again.
 const TRANSIENT: [&str; 4] = ["UNAVAILABLE", "TRANSACTION_CONFLICT", "DEADLINE_EXCEEDED", "RATE_LIMITED"];
@@ -115,11 +115,16 @@ impl DatabaseRestore {
 
     fn send_from(&self, runtime: &Runtime, node: &Node, backup: Unpacked<'_>) -> Result<Sent, CliError> {
         let _context = runtime.enter();
-        let databases = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
-        let info = self.select(&databases, backup.contents)?;
+        let databases = Databases::new(node.clone(), Limits::default());
+        let entries = databases.list_local().map_err(unreadable)?;
+        let info = self.select(&entries, backup.contents)?;
         let mut source = runtime.block_on(BackupDatabase::open(node, info)).map_err(unreadable)?;
         let erased = backup.erasures.map_or(&[][..], |erasures| erasures.of(info.id));
         if !erased.is_empty() {
+            // A dropped database takes no write.
+            if info.dropped_at.is_some() {
+                runtime.block_on(databases.undrop_without_key(&Session::admin(), &info.name)).map_err(unreadable)?;
+            }
             runtime.block_on(Database::repeat_erasures(node.clone(), info.id, erased)).map_err(|error| {
                 let reason = error.into_failure().message;
                 let message = format!(

@@ -3,6 +3,7 @@
 //! The state is unpacked and erased in a temporary folder, and then copied. So the data folder never has their values.
 
 use super::backup::{offline_settings, runtime, warn};
+use super::restore_collections::unreadable;
 use crate::backup::{Identities, locate_for_restore};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -11,8 +12,9 @@ use std::path::{Path, PathBuf};
 use vivarium_backup::{Erasures, Location, copy_store, recovery_point};
 use vivarium_consensus::{Error, Node};
 use vivarium_http::config::EncryptionFlags;
-use vivarium_schema::database::MAIN_NAME;
-use vivarium_schema::{Database, GlobalId, TransactionError};
+use vivarium_schema::database::{DatabaseInfo, MAIN_NAME};
+use vivarium_schema::plan::Limits;
+use vivarium_schema::{Database, Databases, GlobalId, TransactionError};
 use vivarium_storage::{DatabaseId, Version};
 
 /// The options for later erasures.
@@ -72,6 +74,7 @@ impl ErasureArgs {
         if !self.without_erasures {
             warn_of_purged(&own, backup.path());
         }
+        let mut entries = std::mem::take(&mut own.entries);
         if let Some(path) = &self.erasures_from {
             let mut newer = Erasures::default();
             newer.read_since(locate_for_restore(path)?, Some(version), identities)?;
@@ -92,17 +95,35 @@ impl ErasureArgs {
             }));
             warn_of_purged(&newer, path);
             for (id, records) in newer.after(version).into_iter().filter(|(id, _)| is_same(id) != Some(false)) {
-                let all = later.entry(id).or_default();
-                all.extend(records);
-                all.sort_unstable();
-                all.dedup();
+                later.entry(id).or_default().extend(records);
             }
+            entries.extend(newer.entries);
         }
-        Ok((!later.is_empty() || own.is_any_replayed(backup, version)).then_some(LaterErasures(later)))
+        let is_needed = !later.is_empty() || own.is_any_replayed(backup, version);
+        Ok(is_needed.then(|| LaterErasures::of_tenants(&later, &entries)))
     }
 }
 
 impl LaterErasures {
+    /// Counts the erasures of each database also for those that it has replaced, or that have replaced it.
+    fn of_tenants(
+        own: &BTreeMap<DatabaseId, Vec<GlobalId>>,
+        entries: &BTreeMap<DatabaseId, DatabaseInfo>,
+    ) -> LaterErasures {
+        let mut all = own.clone();
+        for (id, records) in own {
+            let Some(erasing) = entries.get(id) else { continue };
+            for other in entries.values().filter(|other| other.is_same_tenant(erasing)) {
+                all.entry(other.id).or_default().extend(records);
+            }
+        }
+        for records in all.values_mut() {
+            records.sort_unstable();
+            records.dedup();
+        }
+        LaterErasures(all)
+    }
+
     /// The records of one database.
     pub(super) fn of(&self, database: DatabaseId) -> &[GlobalId] {
         self.0.get(&database).map_or(&[], Vec::as_slice)
@@ -115,7 +136,18 @@ impl LaterErasures {
             let node = Node::open(offline_settings(unpacked)?.node()).await.map_err(failed)?;
             node.set_master_keys(super::encryption::master_keys(encryption, data)?);
             let (store, mut count) = (node.store().map_err(failed)?, 0);
+            let entries = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
             for (id, records) in self.0.iter().filter(|(id, _)| store.snapshot().catalog_version(**id) > Version(0)) {
+                if let Some(dropped) = entries.iter().find(|info| info.id == *id && info.dropped_at.is_some()) {
+                    warn((!dropped.purging).then(|| {
+                        format!(
+                            "Warning: the dropped database {} may have records that were erased later. Purge it, or \
+                             erase them again if you undrop it.",
+                            dropped.name
+                        )
+                    }));
+                    continue;
+                }
                 let erased = Database::repeat_erasures(node.clone(), *id, records).await.map_err(refused)?;
                 warn(erased.iter().filter(|id| records.binary_search(id).is_err()).map(|id| {
                     format!("Warning: {id} is erased too. In the restored state, it belongs to an erased record.")

@@ -63,9 +63,19 @@ impl LoggedCommit {
 
     /// The records that it erases.
     pub fn erased(&self) -> Vec<ErasedRecord> {
+        let mut records = Vec::new();
+        self.visit_metadata(&mut |key, _| records.extend(ErasedRecord::of_marker(key)));
+        records
+    }
+
+    /// Calls `visit` with the key and the value of each cell that it puts into the meta space.
+    pub fn visit_metadata(&self, visit: &mut dyn FnMut(&[u8], &[u8])) {
         let Ok(Command::Commit(commit)) = Command::decode(&self.bytes) else { unreachable!("it is well-formed") };
-        let cells = commit.mutations.iter().filter(|write| write.space == Space::Meta && write.value.is_some());
-        cells.filter_map(|write| ErasedRecord::of_marker(&write.key)).collect()
+        for write in commit.mutations.iter().filter(|write| write.space == Space::Meta) {
+            if let Some(value) = write.value.as_deref() {
+                visit(&write.key, value);
+            }
+        }
     }
 
     /// The encoding.

@@ -94,6 +94,18 @@ impl DatabaseInfo {
         self.origin.as_ref().is_some_and(|origin| origin.is_closed)
     }
 
+    /// Whether it is a copy that has taken the name of its source.
+    pub fn is_replacement(&self) -> bool {
+        self.origin.as_ref().is_some_and(|it| it.source == self.name && !matches!(it.state, CopyState::Failed(_)))
+    }
+
+    /// Whether one of two databases has replaced the other under its name. An erasure in either counts for both.
+    pub fn is_same_tenant(&self, other: &DatabaseInfo) -> bool {
+        let (earlier, later) = if self.id < other.id { (self, other) } else { (other, self) };
+        let descends = later.origin.as_ref().is_some_and(|origin| origin.ancestors.contains(&earlier.id));
+        earlier.name == later.name && earlier.id != later.id && (later.is_replacement() || descends)
+    }
+
     pub(crate) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
         // On every write, because the backup of a single database has no counter.
         if last_id(transaction)? < self.id {

@@ -121,6 +121,7 @@ impl CopyRequest<'_> {
         info.save(transaction)?;
         let job = Job {
             source: source.id,
+            same_tenant: Vec::new(),
             version,
             is_chosen: self.options.at.is_some(),
             is_schema_only: self.options.is_schema_only,

@@ -1,7 +1,7 @@
 //! The end of a copy: it repeats what its source has erased since its moment, and then gets its catalog.
 
 use super::guard::{Contents, guard};
-use super::job::{Copier, Job, moment_lost, submit};
+use super::job::{Copier, moment_lost, submit};
 use crate::auth::audit::{self, Event};
 use crate::commit::OpenTransaction;
 use crate::database::Pause;
@@ -14,7 +14,7 @@ use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, erasure, meta};
 use vivarium_consensus::{Error, RangeCursor};
 use vivarium_storage::engine::{ErasedIndexes, ErasedRecord};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{DocumentBuilder, KeyRange, MetaKind, Space, key};
+use vivarium_storage::{DatabaseId, DocumentBuilder, KeyRange, MetaKind, Space, key};
 
 /// The markers of erased records in one read.
 const MARKERS_AT_ONCE: usize = 1_000;
@@ -28,13 +28,17 @@ impl Copier<'_> {
         if self.job.is_schema_only || mutant("copy-keeps-erased-records") {
             return self.publish(self.begin().await?, catalog).await;
         }
-        let count = &meta::key(MetaKind::ErasureCount, self.job.source, &[]);
         for _ in 1..ERASURE_ROUNDS_MAX {
             let known = self.read().await?.version();
             self.repeat_erasures(catalog).await?;
             let mut transaction = self.begin().await?;
-            transaction.depend_on(Space::Meta, count);
-            if transaction.peek(count)?.is_none_or(|cell| cell.version <= known) {
+            let mut has_all = true;
+            for database in self.erasing_databases() {
+                let count = &meta::key(MetaKind::ErasureCount, database, &[]);
+                transaction.depend_on(Space::Meta, count);
+                has_all &= transaction.peek(count)?.is_none_or(|cell| cell.version <= known);
+            }
+            if has_all {
                 match self.publish(transaction, catalog).await {
                     Err(TransactionError::Consensus(Error::Conflict)) => {}
                     published => return published,
@@ -74,7 +78,14 @@ impl Copier<'_> {
     }
 
     async fn repeat_erasures(&self, catalog: &Catalog) -> Result<(), TransactionError> {
-        let records = self.erased_since(catalog).await?;
+        let mut records = Vec::new();
+        for database in self.erasing_databases() {
+            records.extend(self.erased_since(database, catalog).await?);
+        }
+        if !self.job.same_tenant.is_empty() {
+            records.sort_unstable();
+            records.dedup();
+        }
         // The refusal itself would quote values.
         let lost = || moment_lost("A record that was erased since its moment cannot be erased in that state.").into();
         let erased = erase_in_batches(&records, &|batch| Box::pin(self.erase(catalog, batch))).await;
@@ -93,17 +104,22 @@ impl Copier<'_> {
         }
     }
 
-    /// The records that the source has erased since the copy's moment, and the copy has not. Ascending.
-    async fn erased_since(&self, catalog: &Catalog) -> Result<Vec<GlobalId>, TransactionError> {
-        let Job { source, upload, .. } = &self.job;
+    /// The databases whose erasures the copy repeats.
+    fn erasing_databases(&self) -> Vec<DatabaseId> {
+        [&[self.job.source][..], &self.job.same_tenant].concat()
+    }
+
+    /// The records that `source` has erased since the copy's moment, and the copy has not. Ascending.
+    async fn erased_since(&self, source: DatabaseId, catalog: &Catalog) -> Result<Vec<GlobalId>, TransactionError> {
+        let upload = &self.job.upload;
         // The log of a backup may end before the moment that it was restored to.
         let version = &upload.map_or(self.job.version, |upload| upload.newest_write.min(self.job.version));
         let mut records = Vec::new();
         let mut snapshot = self.read().await?;
         for collection in &catalog.collections {
-            let range = KeyRange::prefix(&ErasedIndexes::key(*source, collection.id));
+            let range = KeyRange::prefix(&ErasedIndexes::key(source, collection.id));
             let mut cursor = RangeCursor::new(Space::Meta, range).recording_rows();
-            while erasure::has_erased_since(&snapshot, (*source, collection.id), *version)? {
+            while erasure::has_erased_since(&snapshot, (source, collection.id), *version)? {
                 let Some(rows) = cursor.next(&mut snapshot, MARKERS_AT_ONCE).await? else { break };
                 let later = rows.iter().filter(|(_, marker)| marker.version > *version);
                 for record in later.filter_map(|(key, _)| ErasedRecord::of_marker(key)) {

@@ -28,6 +28,9 @@ const RESTARTS_MAX: u32 = 3;
 pub struct Job {
     /// A copy from a backup is its own source if the cluster does not have that database.
     pub(super) source: DatabaseId,
+    /// The databases that have replaced the source of a backup, or that it has replaced. Their erasures count too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) same_tenant: Vec<DatabaseId>,
     /// The moment of the records. Unless the caller has chosen it, it moves on in [`Stage::Moment`].
     pub(super) version: Version,
     pub(super) is_chosen: bool,

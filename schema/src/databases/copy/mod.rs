@@ -26,6 +26,7 @@ use crate::meta::Marker;
 use crate::{Database, Session, TransactionError};
 use job::{Copier, Job, Stage};
 use pace::Pace;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Node, ReadSet};
 use vivarium_storage::runtime::{BoxFuture, buggify_setting, sometimes};
@@ -67,7 +68,8 @@ impl Databases {
         })
     }
 
-    /// The databases that may have records of `source`: its copies and theirs, also unfinished and dropped ones.
+    /// The databases that may have records of `source`: those that it has replaced or that have replaced it, and the
+    /// copies of all of these and theirs, also unfinished and dropped ones.
     ///
     /// # Errors
     /// The caller is no admin of `source`; node errors.
@@ -79,8 +81,24 @@ impl Databases {
         Box::pin(async move {
             let attempt = source.begin_admin_read(session, Scope::Database).await?;
             let directory = self.hosted.at_least(Marker::Registry.version(&attempt.transaction))?;
-            let descends = |info: &DatabaseInfo| info.origin.iter().any(|it| it.ancestors.contains(&source.id()));
-            Ok(directory.entries.values().filter(|info| !info.purging && descends(info)).cloned().collect())
+            let mut related = BTreeSet::from([source.id()]);
+            if let Some(own) = directory.entries.get(&source.id()) {
+                // What it has replaced may be purged, and is then known only by its name.
+                let is_copy_of_earlier = |info: &DatabaseInfo| {
+                    own.is_replacement()
+                        && info.origin.iter().any(|it| it.source == own.name && !it.ancestors.is_empty())
+                };
+                let kin =
+                    directory.entries.values().filter(|info| info.is_same_tenant(own) || is_copy_of_earlier(info));
+                related.extend(kin.map(|info| info.id));
+            }
+
+            let may_have_records = |info: &&DatabaseInfo| {
+                let mut ancestors = info.origin.iter().flat_map(|origin| &origin.ancestors);
+                related.contains(&info.id) || ancestors.any(|id| related.contains(id))
+            };
+            let others = directory.entries.values().filter(|info| !info.purging && info.id != source.id());
+            Ok(others.filter(may_have_records).cloned().collect())
         })
     }
 

@@ -19,7 +19,7 @@ use crate::{ApiError, Catalog, Code, Session, TransactionError, feature_level, m
 use std::time::Duration;
 use vivarium_consensus::{Consistency, FeatureLevel, Transaction};
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{Cell, Document, DocumentId, Key, Space, Version};
+use vivarium_storage::{Cell, DatabaseId, Document, DocumentId, Key, Space, Version};
 
 /// After so long without a step, the client counts as gone. A client gives up a step after a minute.
 const SILENCE_MICROS_MAX: u64 = HOUR;
@@ -142,6 +142,7 @@ impl UploadRequest {
         if let UploadQuota::Given(bytes) = self.quota {
             quotas.bytes = bytes;
         }
+        let same_tenant = self.same_tenant(hosted, transaction, source.as_ref())?;
         let mut info = hosted.new_entry(transaction, &self.name, quotas)?;
         check_quota(&info, self.bytes)?;
         let origin = self.origin(hosted, transaction, source.as_ref()).await?;
@@ -153,6 +154,7 @@ impl UploadRequest {
         }
         let job = Job {
             source: source.as_ref().map_or(info.id, |source| source.id),
+            same_tenant,
             version: self.version,
             is_chosen: true,
             is_schema_only: false,
@@ -178,6 +180,18 @@ impl UploadRequest {
             takes_queue: self.name == self.source.name,
             origin,
         })
+    }
+
+    /// The other databases that have been the source's tenant. Without the source, the replacements under its name.
+    fn same_tenant(
+        &self,
+        hosted: &Hosted,
+        transaction: &mut Transaction,
+        source: Option<&DatabaseInfo>,
+    ) -> Result<Vec<DatabaseId>, TransactionError> {
+        let mut named = hosted.named(transaction, &self.source.name)?;
+        named.retain(|info| source.map_or(info.is_replacement(), |source| source.is_same_tenant(info)));
+        Ok(named.iter().filter(|info| info.is_whole()).map(|info| info.id).collect())
     }
 
     /// Where the copy comes from, and how it is guarded.

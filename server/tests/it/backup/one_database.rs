@@ -130,6 +130,49 @@ fn a_backup_of_one_database_needs_no_name_and_only_a_cluster_admin_restores_it()
     assert!(instance.cli("audit --database shop").succeed().contains("past from a backup of shop"));
 }
 
+#[test]
+fn an_erasure_follows_a_tenant_that_was_put_back() {
+    let dir = TestDir::new();
+    let server = serve(&dir, &[]);
+    let mut follower = Follower::start(&dir, &server.url, "");
+    follower.await_message("Appending");
+    let tenant = Tenant { server: &server, dir: &dir, with_backup: &|command| command };
+    dir.write("shop.graphql", "type Row @collection { id: ID! name: String! }");
+    tenant.cli("database create shop").succeed();
+    tenant.cli("schema apply shop.graphql --database shop").succeed();
+    let rows = r#"mutation { createRows(data: [{ name: "erased" }, { name: "kept" }]) { rows { id } } }"#;
+    let id = tenant.ask("shop", rows)["createRows"]["rows"][0]["id"].take();
+    let (names, only_kept) = ("{ rows { nodes { name } } }", json!({ "rows": { "nodes": [{ "name": "kept" }] } }));
+    let served = put(&server, "served");
+    tenant.cli("backup --out all.backup").succeed();
+    tenant.cli("database create trial --from shop").succeed();
+    tenant.cli("database drop shop").succeed();
+    let dropped = put(&server, "dropped");
+    tenant.cli("restore all.backup --database shop --as shop").succeed();
+    let erase = format!("erase Row {} --database shop", id.as_str().unwrap());
+    tenant.cli(&erase).fail(0, "may have these records too: shop (dropped), trial.");
+    await_coverage(&dir, put(&server, "erased"), &[]);
+
+    // Only the cluster knows the erasure.
+    tenant.cli("restore all.backup --database shop --as from-file").succeed();
+    assert_eq!(tenant.ask("from-file", names), only_kept);
+
+    // Only the backup knows it.
+    tenant.cli(&format!("restore copy --at {dropped} --data while-dropped")).fail(0, "the dropped database shop may");
+    let other = super::continuous::restore(&dir, &format!("copy --at {served}"));
+    let elsewhere = Tenant { server: &other.server, ..tenant };
+    assert_eq!(elsewhere.ask("shop", names), only_kept);
+    elsewhere.cli("database drop shop").succeed();
+    elsewhere.cli("database purge shop").succeed();
+    elsewhere.cli(&format!("restore copy --at {dropped} --database shop --as past")).succeed();
+    assert_eq!(elsewhere.ask("past", names), only_kept);
+
+    tenant.cli("database purge shop").succeed();
+    tenant.cli(&erase).fail(0, "may have these records too: trial, from-file.");
+    tenant.cli("restore all.backup --database shop --as after-purge").succeed();
+    assert_eq!(tenant.ask("after-purge", names), only_kept);
+}
+
 const REMINDERS: &str = r#"
 type Mutation { book: Int! @function(role: "public") cancel: Int! @function(role: "public") }
 type Row @collection @history(retain: "P90D") { id: ID! text: String! secret: String @encrypted }
