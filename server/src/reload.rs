@@ -45,11 +45,12 @@ fn reload(source: &ReloadSource, service: &HttpService, store_key: Option<&Store
     match (store_key, next_key) {
         (Some(key), Some(next)) => key.replace(&next),
         (Some(_), None) => tracing::warn!("the backup keeps its key: another target or endpoint needs a restart"),
+        (None, _) if settings.backup.target.is_some() => tracing::warn!("no backup runs: [backup] needs a restart"),
         (None, _) => {}
     }
     filter.apply();
     tracing::info!(
-        "reloaded [functions], [auth], the log filter, [cluster.tls] and the key of [backup]; other settings need a restart"
+        "reloaded [functions], [auth], the log filter, [cluster.tls] and the key of any running backup; other settings need a restart"
     );
     Ok(())
 }
