@@ -62,6 +62,11 @@ pub fn generations(dir: impl Into<Location>) -> Result<Vec<Generation>> {
 
 /// A warning for each snapshot whose log is missing, which the folder's periods do not include.
 pub fn missing_logs(dir: impl Into<Location>) -> Result<Vec<String>> {
+    missing_logs_unless(dir, |_| false)
+}
+
+/// As [`missing_logs`], without the generations whose moments are known to be in others.
+pub fn missing_logs_unless(dir: impl Into<Location>, is_covered: impl Fn(&Generation) -> bool) -> Result<Vec<String>> {
     let warning = |generation: Generation| {
         let (log, snapshot) = (generation.log(), generation.snapshot());
         format!(
@@ -74,7 +79,7 @@ pub fn missing_logs(dir: impl Into<Location>) -> Result<Vec<String>> {
     let dir: Location = dir.into();
     match Generation::without_log(&dir) {
         Err(error) if !error.is_of_store() && Generation::named(&dir)?.is_some() => Ok(Vec::new()),
-        listed => Ok(listed?.into_iter().map(warning).collect()),
+        listed => Ok(listed?.into_iter().filter(|generation| !is_covered(generation)).map(warning).collect()),
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use std::collections::BTreeSet;
 use vivarium_backup::archive::{Commits, Fork, Generation, Span};
 use vivarium_backup::recovery_point::{
-    LATEST, check_pair, cut_warning, generations, missing_logs, open_log, timestamp, unusable_log,
+    LATEST, check_pair, cut_warning, generations, missing_logs, missing_logs_unless, open_log, timestamp, unusable_log,
 };
 use vivarium_backup::{Contents, Location};
 use vivarium_storage::Version;
@@ -73,8 +73,7 @@ impl Coverage {
     /// # Errors
     /// When no generation is usable, or a failure says nothing about the backup's files.
     pub fn verify(dir: &Location, identities: &Identities) -> Result<Coverage, CliError> {
-        warn(missing_logs(dir)?);
-        let all = generations(dir)?;
+        let all = generations(dir).inspect_err(|_| warn(missing_logs(dir).unwrap_or_default()))?;
         // A log that cannot be opened is reported in its turn.
         let start = |next: &Generation| open_log(next).ok().map(|log| log.start.version);
         let mut generations = Vec::new();
@@ -88,6 +87,16 @@ impl Coverage {
                 Err(error) => return Err(error),
             }
         }
+        // A backup that is killed just after a snapshot goes on with the earlier log.
+        let is_bridged = |lacking: &Generation| {
+            generations.iter().zip(generations.iter().skip(1)).any(
+                |(Verified { span: earlier, .. }, Verified { span: later, .. })| {
+                    (&earlier.generation..&later.generation).contains(&lacking)
+                        && earlier.last.end.version >= later.start.version
+                },
+            )
+        };
+        warn(missing_logs_unless(dir, is_bridged)?);
         if generations.is_empty() {
             let first = unusable.swap_remove(0);
             return Err(CliError::new(first.exit, first.problem));

@@ -181,6 +181,20 @@ fn every_command_reports_a_missing_log() {
 }
 
 #[test]
+fn verify_misses_no_log_between_generations_that_adjoin() {
+    let Instance { server, dir } = &Instance::open();
+    put(server, "saved");
+    Follower::start(dir, &server.url, "").await_message("Appending");
+    // What a kill just after a snapshot leaves.
+    fs::copy(dir.path("copy/000001.backup"), dir.path("copy/000002.backup")).unwrap();
+    assert!(cli(dir, "backup verify copy").exit(0).1.contains("000002.log IS MISSING"));
+    Follower::start(dir, &server.url, "--snapshot-every 1s")
+        .await_message("Appending later commits to copy/000003.log");
+    let (_, said) = cli(dir, "backup verify copy").exit(0);
+    assert!(!said.contains("000002.log IS MISSING"), "{said}");
+}
+
+#[test]
 fn the_log_is_held_for_a_stopped_backup_and_a_gap_is_reported() {
     let (dir, address) = (TestDir::new(), free_address());
     let config = dir.write("config.toml", "[storage]\nsegment_bytes = 1048576\nlog_segments_kept = 1\n");
