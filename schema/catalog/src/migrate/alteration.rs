@@ -26,6 +26,17 @@ pub fn is_altered(old: (&Catalog, &Field), new: (&Catalog, &Field), value: Value
     }
 }
 
+/// The time that a value of the old field becomes in the new one; `None` if it becomes none.
+pub fn converted_time(old: (&Catalog, &Field), new: (&Catalog, &Field), value: ValueRef<'_>) -> Option<i64> {
+    if value.is_null() {
+        return None;
+    }
+    match convert::value(old, new, value) {
+        Ok(Value::DateTime(time)) => Some(time),
+        _ => None,
+    }
+}
+
 /// A value in a document of its own, from which a [`ValueRef`] can be read.
 struct Encoded(Vec<u8>);
 

@@ -7,7 +7,7 @@ mod sealing;
 mod upgrades;
 mod violation;
 
-pub use alteration::is_altered;
+pub use alteration::{converted_time, is_altered};
 pub use document::{DocumentMigrator, LostValues, Migration, record_name};
 pub use sealing::declared_fields;
 pub use upgrades::{Upgrade, Upgrades};

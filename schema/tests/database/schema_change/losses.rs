@@ -41,6 +41,17 @@ async fn records_may_expire_by_a_time_that_was_computed_from_others() {
 }
 
 #[tokio::test]
+async fn records_expire_by_a_converted_time_only_if_it_has_passed() {
+    let expiring = r#"type Seat @collection @ttl(field: "until") { id: ID! until: DateTime }"#;
+    for (until, is_refused) in [("2020-01-01T00:00:00Z", true), ("2200-01-01T00:00:00Z", false)] {
+        let host = Host::open("type Seat @collection { id: ID! until: String }").await;
+        mutate(&host.main, &format!(r#"createSeat(data: {{ until: "{until}" }})"#)).await;
+        let refused = losses(&host.main, expiring).await;
+        assert_eq!(!refused.is_empty(), is_refused, "{refused:?}");
+    }
+}
+
+#[tokio::test]
 async fn values_that_become_a_reference_and_back_are_no_loss() {
     let sdl = |field: &str| {
         format!(

@@ -8,11 +8,10 @@ use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, Schedule, TypeId};
 use crate::database::schema_change::backfill::deadline;
 use crate::database::{Size, size};
-use crate::migrate::{LostValues, is_altered};
+use crate::migrate::{LostValues, converted_time, is_altered};
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_catalog::reinstate;
 use vivarium_consensus::{Consistency, Node, RangeCursor, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -74,6 +73,8 @@ pub(super) enum Effect {
     ConcernsAll(CollectionId),
     /// Records expire this many microseconds after the field's time.
     Expires(CollectionId, FieldId, i64),
+    /// Like `Expires`, for a time that is converted from the values of another type.
+    ExpiresConverted(Retyping, i64),
     /// The difference exists only if a stored value is rounded.
     Rounds(Rounding),
     /// The difference exists only if the conversion alters a stored value.
@@ -177,6 +178,7 @@ impl DataCounter<'_> {
             Effect::None
             | Effect::Rounds(_)
             | Effect::Alters(_)
+            | Effect::ExpiresConverted(..)
             | Effect::LosesValues(..)
             | Effect::LosesRecords(_)
             | Effect::LosesVersions
@@ -264,6 +266,7 @@ impl DataCounter<'_> {
             // Such a difference is breaking where those records begin to expire.
             Effect::ConcernsNulls(id, field) => self.has_any(previous, (id, field), |value| value.is_null()).await,
             Effect::Expires(id, field, delay) => self.has_any(previous, (id, field), self.is_due(delay)).await,
+            Effect::ExpiresConverted(retyping, delay) => self.has_due_once_converted(previous, retyping, delay).await,
         }
     }
 
@@ -334,10 +337,21 @@ impl DataCounter<'_> {
     }
 
     /// Whether any record has a value that its conversion would alter.
-    async fn has_altered(&self, previous: &Catalog, Retyping { owner, from, to }: Retyping) -> Result<bool> {
-        let (_, old) = reinstate::field_of(previous, (owner, from)).expect("a conversion is from a previous field");
-        let (_, new) = reinstate::field_of(self.next, (owner, to)).expect("a conversion is to a next field");
-        self.has_anywhere(previous, owner, from, |value| is_altered((previous, old), (self.next, new), value)).await
+    async fn has_altered(&self, previous: &Catalog, retyping: Retyping) -> Result<bool> {
+        let (old, new) = retyping.fields(previous, self.next);
+        let passes = |value: ValueRef<'_>| is_altered((previous, old), (self.next, new), value);
+        self.has_anywhere(previous, retyping.owner, retyping.from, passes).await
+    }
+
+    /// Whether any record has a value that is converted to a time at least `delay` ago.
+    async fn has_due_once_converted(&self, previous: &Catalog, retyping: Retyping, delay: i64) -> Result<bool> {
+        let (old, new) = retyping.fields(previous, self.next);
+        let is_due = self.is_due(delay);
+        let passes = |value: ValueRef<'_>| {
+            converted_time((previous, old), (self.next, new), value)
+                .is_some_and(|time| is_due(ValueRef::DateTime(time)))
+        };
+        self.has_anywhere(previous, retyping.owner, retyping.from, passes).await
     }
 
     async fn size(&mut self, id: CollectionId) -> Result<Size> {

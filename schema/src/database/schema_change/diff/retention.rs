@@ -1,8 +1,9 @@
 //! Changes of `@history` and `@ttl`. Those that make data disappear sooner are breaking.
 
 use super::effect::Effect;
+use super::rounding::Retyping;
 use super::{Differ, Owner, Safety};
-use crate::catalog::{Catalog, Collection, OnDelete, Scalar, foreign_keys};
+use crate::catalog::{self, Catalog, Collection, Field, OnDelete, Scalar, foreign_keys};
 use crate::scalar;
 use vivarium_storage::{CollectionId, ValueRef};
 
@@ -39,11 +40,10 @@ impl Differ<'_> {
             Some(old_delay) if old_delay == delay => {}
             Some(old_delay) if old_delay < delay => self.add(&collection.name, Safety::Safe, sentence),
             _ => {
-                // Existing records have no time in a new field, unless the change gives them one.
-                let is_converted = self.next.conversions.iter().any(|conversion| conversion.fills(known.id, field));
-                let is_empty = !field.required && field.computed.is_none() && !is_converted;
-                let unknown = if is_empty { Effect::None } else { Effect::LosesRecords(known.id) };
-                let effect = old.map_or(unknown, |old| Effect::Expires(known.id, old.id, delay));
+                let effect = match old {
+                    Some(old) => Effect::Expires(known.id, old.id, delay),
+                    None => self.expiry_by_new_field(before, known.id, field, delay),
+                };
                 let sentence = sentence + " Records past that time are deleted immediately.";
                 self.add_with(&collection.name, Safety::Breaking, sentence, effect);
             }
@@ -55,6 +55,19 @@ impl Differ<'_> {
             );
             self.add_with(&collection.name, Safety::Breaking, sentence, Effect::ConcernsNulls(known.id, old.id));
         }
+    }
+
+    /// Existing records have no time in a new field, unless the change gives them one.
+    fn expiry_by_new_field(&self, before: Owner<'_>, id: CollectionId, field: &Field, delay: i64) -> Effect {
+        if field.required || field.computed.is_some() {
+            return Effect::LosesRecords(id);
+        }
+        if let Some(old) = self.converted(before, field).filter(|old| old.computed.is_none()) {
+            let retyping = Retyping { owner: catalog::Owner::Collection(id), from: old.id, to: field.id };
+            return Effect::ExpiresConverted(retyping, delay);
+        }
+        let is_filled = self.next.conversions.iter().any(|conversion| conversion.fills(id, field));
+        if is_filled { Effect::LosesRecords(id) } else { Effect::None }
     }
 
     /// Records that begin to expire because a record that they refer to does.

@@ -25,6 +25,15 @@ pub(super) struct Retyping {
     pub(super) to: FieldId,
 }
 
+impl Retyping {
+    /// The old field and the new one.
+    pub(super) fn fields<'c>(self, previous: &'c Catalog, next: &'c Catalog) -> (&'c Field, &'c Field) {
+        let (_, old) = field_of(previous, (self.owner, self.from)).expect("it converts a previous field");
+        let (_, new) = field_of(next, (self.owner, self.to)).expect("it converts to a next field");
+        (old, new)
+    }
+}
+
 impl Differ<'_> {
     /// Compares a field with the one whose values it takes over.
     pub(super) fn rounding(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
