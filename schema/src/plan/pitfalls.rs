@@ -5,7 +5,7 @@
 use super::Limits;
 use super::aggregate::AggregateSlot;
 use super::template::Template;
-use super::tree::{ListSlot, Plan, Root, Slot, WritePlan};
+use super::tree::{ListSlot, PageInfoUse, Plan, Root, Slot, WritePlan};
 use super::variables::Variables;
 use crate::catalog::Catalog;
 use crate::catalog::limits::BUCKET_PAGE_DEFAULT;
@@ -138,10 +138,23 @@ impl Search<'_> {
         list.filter.iter().try_for_each(|filter| self.condition(filter))?;
         list.order.iter().try_for_each(|order| self.order(order))?;
         let has_size = self.has_value(list.first.as_ref()) || self.has_value(list.last.as_ref());
-        if has_size || list.has_page_info || !list.outputs.records {
+        if has_size || !list.outputs.records {
             return Ok(());
         }
-        self.unsized_list(at, &list.name, self.request.limits.page_default, " or last, or select pageInfo")
+
+        let size = self.request.limits.page_default;
+        match list.page_info {
+            PageInfoUse::None => self.unsized_list(at, &list.name, size, " or last, or select pageInfo")?,
+            // This is only a warning in a strict schema too, because `@strict` refuses nothing that it has once accepted.
+            PageInfoUse::StartOnly => {
+                let alternatives = " or last, or select hasNextPage";
+                self.found
+                    .unsized_lists
+                    .push((at, Pitfall::UnsizedList { name: list.name.to_string(), size, alternatives }));
+            }
+            PageInfoUse::Paging => {}
+        }
+        Ok(())
     }
 
     fn aggregate(&mut self, aggregate: &AggregateSlot) -> Result<(), ApiError> {

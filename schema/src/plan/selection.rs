@@ -207,7 +207,7 @@ impl<'d> Builder<'d> {
         self.within.pop();
         if let Slot::List(list) = &mut self.slots[slot] {
             list.outputs = outputs;
-            list.has_page_info = has_page_info(&fields);
+            list.page_info = page_info_use(&fields);
         }
         Ok(ConnectionPlan { slot, collection: collection.id, outputs, fields, views, aggregates })
     }
@@ -237,7 +237,7 @@ impl<'d> Builder<'d> {
             before: argument("before"),
             offset: argument("offset"),
             outputs: Outputs::default(),
-            has_page_info: false,
+            page_info: PageInfoUse::None,
             aggregates: Vec::new(),
             cached: Default::default(),
         }
@@ -422,8 +422,15 @@ pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) 
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
 }
 
-pub(super) fn has_page_info(fields: &[Selected<ConnectionField>]) -> bool {
-    fields.iter().any(|field| matches!(field.kind, ConnectionField::PageInfo(_)))
+pub(super) fn page_info_use(fields: &[Selected<ConnectionField>]) -> PageInfoUse {
+    let pages =
+        |field: &Selected<PageInfoField>| !matches!(field.kind, PageInfoField::Typename | PageInfoField::StartCursor);
+    let uses = fields.iter().map(|field| match &field.kind {
+        ConnectionField::PageInfo(selected) if selected.iter().any(pages) => PageInfoUse::Paging,
+        ConnectionField::PageInfo(_) => PageInfoUse::StartOnly,
+        _ => PageInfoUse::None,
+    });
+    uses.max().unwrap_or(PageInfoUse::None)
 }
 
 pub(super) fn push<T>(list: &mut Vec<T>, item: T) -> usize {

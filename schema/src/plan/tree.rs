@@ -188,9 +188,17 @@ pub(crate) struct ListSlot {
     /// The slots of its `aggregate` and `groups` fields, in the order of [`ConnectionPlan::aggregates`].
     pub(crate) aggregates: Vec<usize>,
     pub(crate) outputs: Outputs,
-    /// Whether `pageInfo` is selected.
-    pub(crate) has_page_info: bool,
+    pub(crate) page_info: PageInfoUse,
     pub(crate) cached: CachedSelect,
+}
+
+/// What a list selects of its `pageInfo`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PageInfoUse {
+    None,
+    /// Nothing that shows whether the list goes on, or continues it.
+    StartOnly,
+    Paging,
 }
 
 /// What the definition of a computed relation adds to the arguments of its list.

@@ -175,6 +175,16 @@ async fn a_list_without_a_size_warns_of_a_full_page_and_is_refused_without_any_r
 }
 
 #[tokio::test]
+async fn a_full_page_with_only_its_start_cursor_is_a_warning_in_both_modes() {
+    for switch in ["", STRICT] {
+        let response =
+            send(&board(switch).await, "{ cards { nodes { id } pageInfo { startCursor } } }", json!({})).await;
+        let warned = warnings(&response);
+        assert!(warned.concat().ends_with("give it first or last, or select hasNextPage."), "{warned:?}");
+    }
+}
+
+#[tokio::test]
 async fn turning_it_on_is_breaking_and_ends_the_subscriptions_that_it_refuses() {
     let Server { database: db, .. } = &board("").await;
     let mut lanes = subscribe(db, "lanes { nodes { name } }", "a").await;
