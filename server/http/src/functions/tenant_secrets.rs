@@ -2,7 +2,7 @@
 //!
 //! Invariant: the files decide which databases have a secret, so loading needs no list of the databases.
 
-use super::settings::{expanded, read_hook_secret, secret_text};
+use super::settings::{expanded, read_hook_secret};
 use super::{FunctionSettings, SecretFiles, invalid};
 use crate::config::SettingsError;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(super) fn is_per_database(files: &SecretFiles) -> bool {
     files.paths().iter().any(|path| path.to_string_lossy().contains(PLACEHOLDER))
 }
 
-/// Reads the secrets of the databases that `pattern` serves, by database name.
+/// Reads the secrets of the databases that `pattern` serves, by database name. An unusable file counts as missing.
 pub(super) fn read(
     pattern: &str,
     settings: &FunctionSettings,
@@ -30,12 +30,18 @@ pub(super) fn read(
         let is_readable = settings.readable_secrets.contains(name);
         for template in files.paths() {
             for (database, path) in find_files(template, &is_served).map_err(refused)? {
+                // The file of one tenant, or a stray one, must not stop the others.
+                let value = match read_hook_secret(&path) {
+                    Ok(value) if !is_readable || str::from_utf8(&value).is_ok() => value,
+                    unusable => {
+                        let reason = unusable.err().unwrap_or_else(|| format!("{} is not UTF-8", path.display()));
+                        tracing::warn!(database, secret = name, reason, "the file of a secret is ignored");
+                        continue;
+                    }
+                };
                 let secrets = databases.entry(database).or_default();
                 let secret = secrets.entry(name.clone()).or_insert(NamedSecret { values: Vec::new(), is_readable });
-                secret.values.push(read_hook_secret(&path).map_err(refused)?);
-                if is_readable {
-                    secret_text(secrets, name).map_err(refused)?;
-                }
+                secret.values.push(value);
             }
         }
     }

@@ -156,7 +156,10 @@ fn tenants_share_destinations_and_verify_only_with_secrets_of_their_own() {
     assert_eq!(data(&check("own"))["isSigned"], true);
     assert_eq!(check("shared").code(), "FUNCTION_FAILED");
     app.dir.write("t-b.secret", &secret("t-b"));
-    reload(&app, &config);
+    app.dir.write("t-stray.secret", "short");
+    app.signal("HUP");
+    app.await_log("t-stray.secret has fewer than");
+    app.await_log("vivarium::reload");
     assert!(call("t-b", "own", "t-b") && !call("t-b", "own", "t-a") && !call("t-a", "own", "t-b"));
     let line = reload(&app, &format!("{config}destinations.out.secrets = [\"own\"]"));
     assert!(line.contains("nothing was reloaded") && line.contains("share a destination"), "{line}");
