@@ -16,7 +16,8 @@ pub struct BackupStatus {
     pub restorable_until: Option<Version>,
     /// When the snapshot of the newest usable generation was stored.
     pub newest_snapshot: Option<Version>,
-    /// Whether a generation is kept that a gap, a fork or a missing object separates from that period.
+    /// Whether a generation is kept that a gap, a fork or a missing object separates from that period, or the
+    /// writer has found its folder emptied.
     pub has_gap: bool,
     /// Why each step has failed that has not succeeded since.
     pub failures: BTreeMap<Step, String>,

@@ -43,6 +43,8 @@ pub(super) struct Inspections {
     finished: Option<Inventory>,
     /// When the last one began that examined all of them.
     examined_micros: u64,
+    /// Whether the folder was found empty, and pruning has not yet reached the generation that began then.
+    was_emptied: bool,
     pub trust_time: Duration,
 }
 
@@ -115,7 +117,14 @@ impl Inspection {
 
 impl Default for Inspections {
     fn default() -> Inspections {
-        Inspections { running: None, began_micros: None, finished: None, examined_micros: 0, trust_time: TRUST_TIME }
+        Inspections {
+            running: None,
+            began_micros: None,
+            finished: None,
+            examined_micros: 0,
+            was_emptied: false,
+            trust_time: TRUST_TIME,
+        }
     }
 }
 
@@ -179,6 +188,7 @@ impl<E: Encryption> Follower<E> {
         if let Some(other) = findings.newest.as_ref().filter(|newest| Some(*newest) > own) {
             return Err(Error::other_writer(&other.log()));
         }
+        self.inspections.was_emptied |= findings.newest.is_none();
         self.note_pruning(findings.pruned);
         if let (Some(from), Some(kept_from)) = (&mut self.status.restorable_from, findings.kept_from) {
             *from = kept_from.max(*from);
@@ -209,6 +219,7 @@ impl<E: Encryption> Follower<E> {
     fn note_pruning(&mut self, pruned: Option<Result<Vec<Generation>>>) {
         match pruned {
             Some(Ok(deleted)) => {
+                self.inspections.was_emptied &= deleted.is_empty();
                 for generation in deleted {
                     self.inform(format!("Deleted {} and its snapshot.", generation.log().display()));
                 }
@@ -221,6 +232,8 @@ impl<E: Encryption> Follower<E> {
 
     fn note_inventory(&mut self, inventory: &Inventory) {
         let mut found = inventory.status();
+        // No generation is left that would show this gap.
+        found.has_gap |= self.inspections.was_emptied;
         let is_known = self.status.has_gap && self.status.restorable_from == found.restorable_from;
         if found.has_gap
             && !is_known

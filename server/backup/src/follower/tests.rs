@@ -391,6 +391,26 @@ async fn a_missing_object_is_reported_and_a_new_generation_begins() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_emptied_folder_is_a_gap_until_its_past_would_have_been_pruned() {
+    let source = Source::open(1).await;
+    let folder = MemoryStore::default().folder();
+    let clock = Runtime::seeded(2);
+    let mut follower = follow(&folder, 2, &clock);
+    source.commit().await;
+    assert!(!source.settle(&mut follower).await.unwrap().has_gap);
+
+    for name in ["000001.backup", "000001.log"] {
+        folder.join(name).delete().unwrap();
+    }
+    for (time, has_gap) in [(MINUTE, true), (2 * MINUTE, true), (2 * HOUR, true), (4 * HOUR, false)] {
+        clock.skew(time);
+        source.commit().await;
+        let status = source.settle(&mut follower).await.unwrap();
+        assert_eq!((status.has_gap, status.problem()), (has_gap, None), "{time}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failing_step_stays_in_the_status_until_it_succeeds() {
     let source = Source::open(1).await;
     for (refused, step) in [("PUT bucket/backups/000002.backup", Step::Snapshot), ("DELETE", Step::Prune)] {
