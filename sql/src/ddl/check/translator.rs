@@ -31,7 +31,10 @@ impl Translator<'_> {
                 Ok(if *op == Operator::And { all(parts) } else { object("or", Input::List(parts)) })
             }
             Expr::UnaryOp { op: UnaryOperator::Not, expr } => Ok(object("not", self.predicate(expr, depth)?)),
-            test if self.schema.compares_date_with_time(self.table, test) => Err(unsupported()),
+            test if self.schema.compares_date_with_time(self.table, test) => {
+                Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, "a check cannot compare a date with a time of day")
+                    .with_hint("Compare it with a date."))
+            }
             test => match self.filter(test) {
                 Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED => self.formula(test),
                 filter => filter,
