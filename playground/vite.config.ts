@@ -3,7 +3,9 @@
 import { defineConfig } from 'vitest/config';
 
 const EDITOR = /codemirror|lezer|marijn|style-mod|crelt|w3c-keyname|cm6-graphql|language-service|vscode-lang/;
-const LATE_GRAMMAR = /lang-sql|lang-javascript|@lezer\/javascript/;
+const SQL_GRAMMAR = /lang-sql/;
+const JAVASCRIPT_GRAMMAR = /lang-javascript|@lezer\/javascript/;
+const MANUAL = '^/playground/((manual|search)\\.json|llms\\.txt|[\\w/-]+\\.md$)';
 const server = process.env.VIVARIUM_URL ?? 'http://127.0.0.1:4000';
 const proxy = { target: server, changeOrigin: true };
 
@@ -31,14 +33,22 @@ export default defineConfig({
             { name: 'shell', tags: ['$initial'], priority: 3 },
             { name: 'Query', test: /src\/pages\/query\/Query\.tsx/ },
             { name: 'graphql', test: /node_modules\/graphql\//, priority: 2 },
-            // The grammars of SQL and JavaScript come with their pages.
-            { name: 'codemirror', test: id => EDITOR.test(id) && !LATE_GRAMMAR.test(id), priority: 1 },
+            {
+              name: 'codemirror',
+              test: id => EDITOR.test(id) && !SQL_GRAMMAR.test(id) && !JAVASCRIPT_GRAMMAR.test(id),
+              priority: 1,
+            },
+            // These grammars come with the pages that need them.
+            { name: 'sql-grammar', test: SQL_GRAMMAR },
+            { name: 'javascript-grammar', test: JAVASCRIPT_GRAMMAR },
           ],
         },
       },
     },
   },
-  server: { proxy: { '/graphql': proxy, '/schema.graphql': proxy, '^/(admin|auth|db|health)/': proxy } },
+  server: {
+    proxy: { '/graphql': proxy, '/schema.graphql': proxy, '^/(admin|auth|db|health)/': proxy, [MANUAL]: proxy },
+  },
   test: {
     include: ['test/unit/**/*.test.ts'],
     environment: 'node',

@@ -109,9 +109,9 @@ def stage_binary(package: Path, binary: Path, simulator: Path, notices: Path, ve
     )
 
 
-def stage_command(package: Path, binary_package: str, version: str) -> None:
+def stage_command(package: Path, binary: Path, binary_package: str, version: str) -> None:
     copy_sources(HERE / "cli", package)
-    output(sys.executable, "-B", ROOT / "docs/check.py", "--export", package / "docs")
+    output(binary, "docs", "--out", package / "docs")
     update_manifest(package, version=version, optionalDependencies={binary_package: version})
 
 
@@ -168,7 +168,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="vivarium-") as work:
         packages = [Path(work, name) for name in ["binary", "command", "client", "creator"]]
         stage_binary(packages[0], binary, simulator, options.notices, version)
-        stage_command(packages[1], manifest_of(packages[0])["name"], version)
+        stage_command(packages[1], binary, manifest_of(packages[0])["name"], version)
         stage_client(packages[2])
         stage_creator(packages[3], binary, version)
         # In the order in which they can be published.

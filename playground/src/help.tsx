@@ -1,6 +1,7 @@
 //! All keys, from the one table of them, and what the page is made of.
 
 import { MAIN, pathOf } from './api/connection';
+import { href } from './router';
 import { SHORTCUTS, type Shortcut, shown } from './shortcuts';
 import { health, sdl } from './state/server';
 import { session } from './state/session';
@@ -39,6 +40,13 @@ export function Help({ onClose }: { onClose(): void }) {
           );
         })}
         <h3>About</h3>
+        <p class="muted">
+          <a href={href('manual')} onClick={onClose}>
+            Read the manual
+          </a>{' '}
+          of this version here, or run <code>vivarium docs</code>. Language models start at{' '}
+          <a href={pathOf('/playground/llms.txt', MAIN)}>llms.txt</a>.
+        </p>
         <p class="muted">
           Vivarium {health.value?.status?.release}. This page contacts only this server. What you write stays in this
           browser. <a href={LICENCES}>Licences</a> ·{' '}

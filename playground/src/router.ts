@@ -28,6 +28,9 @@ export const href = (page: string, rest = '', parameters?: Record<string, string
   return `#/${page}${rest ? `/${encodeURIComponent(rest)}` : ''}${search ? `?${search}` : ''}`;
 };
 
+/** `address` is a page of the manual, a section such as `guide/access#rules`, or an error code. */
+export const manualHref = (address: string): string => `#/manual/${address}`;
+
 export const go = (page: string, rest = '', parameters?: Record<string, string>): void => {
   location.hash = href(page, rest, parameters);
 };

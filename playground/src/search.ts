@@ -3,7 +3,7 @@
 import type { Command } from './ui/commands';
 
 const SHOWN_MAX = 50;
-const COST = { exact: -1, word: 20, keyword: 40, inside: 60, scattered: 100 };
+const COST = { exact: -1, word: 20, keyword: 40, inside: 60, minor: 70, scattered: 100 };
 
 export const keyOf = ({ name, detail }: Command): string => `${name}\n${detail}`;
 
@@ -11,13 +11,19 @@ export const keyOf = ({ name, detail }: Command): string => `${name}\n${detail}`
 export function matching(all: readonly Command[], text: string): Command[] {
   const wanted = text.toLowerCase().trim();
   const unique = [...new Map(all.map(command => [keyOf(command), command])).values()];
-  if (!wanted) return unique.slice(0, SHOWN_MAX);
+  if (!wanted) return unique.filter(command => !command.isMinor).slice(0, SHOWN_MAX);
   const found = unique
-    .map(command => ({ command, cost: distance(command, wanted) }))
+    .map(command => ({ command, cost: costOf(command, wanted) }))
     .filter(({ cost }) => cost < Number.POSITIVE_INFINITY)
     .sort((a, b) => a.cost - b.cost);
   const near = found.filter(({ cost }) => cost < COST.scattered);
   return (near.length > 0 ? near : found).slice(0, SHOWN_MAX).map(({ command }) => command);
+}
+
+function costOf(command: Command, wanted: string): number {
+  const cost = distance(command, wanted);
+  if (!command.isMinor) return cost;
+  return cost <= COST.keyword ? COST.minor + cost / COST.keyword : Number.POSITIVE_INFINITY;
 }
 
 function distance({ name, detail = '', keywords = '' }: Command, wanted: string): number {

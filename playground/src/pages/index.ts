@@ -10,6 +10,8 @@ export interface Page {
   icon: string;
   /** The role that opens it. An admin of the cluster has them all; an admin of one database is no monitor. */
   needs?: 'admin' | 'monitor' | 'admin or monitor' | 'cluster admin';
+  /** It needs no session, so it also opens while the server refuses the caller. */
+  isPublic?: boolean;
   /** It stays in the navigation of a phone. */
   isPrimary?: boolean;
   /** What time travel does to it. By default nothing. */
@@ -148,6 +150,17 @@ export const GROUPS: Page[][] = [
       keywords: 'quotas drop undrop purge delete tenants',
       load: () => import('./databases/Databases'),
       commands: () => import('./databases/database-commands').then(module => module.commands()),
+    },
+  ],
+  [
+    {
+      id: 'manual',
+      name: 'Manual',
+      isPublic: true,
+      icon: 'M10 5.5C8.5 4 5.5 3.8 3 4.5v11c2.5-.7 5.5-.5 7 1 1.5-1.5 4.5-1.7 7-1v-11c-2.5-.7-5.5-.5-7 1zM10 5.5v11',
+      keywords: 'documentation guide reference tutorial',
+      load: () => import('./manual/Manual'),
+      commands: () => import('./manual/manual-commands').then(module => module.commands()),
     },
   ],
 ];

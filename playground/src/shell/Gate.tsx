@@ -24,6 +24,7 @@ const NEEDS = {
 };
 
 export function Gate({ page, children }: { page: Page; children: ComponentChildren }) {
+  if (page.isPublic) return <>{children}</>;
   if (refusal.value) return <Refused status={refusal.value.status} message={refusal.value.message} />;
   // Sessions need a leader. The state of the cluster does not, and is needed most when there is none.
   if (!session.value && trouble.value && page.needs?.endsWith('monitor')) return <>{children}</>;
@@ -90,7 +91,7 @@ function SignInButton() {
 
 /** On the pages that work without a credential. */
 export function AnonymousBanner({ page }: { page: Page }) {
-  if (!session.value || session.value.admin || credential() || page.needs) return null;
+  if (!session.value || session.value.admin || credential() || page.needs || page.isPublic) return null;
   return (
     <p class="note">
       <span class="grow">

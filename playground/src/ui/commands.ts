@@ -11,6 +11,8 @@ export interface Command {
   keywords?: string;
   /** A path of 20 by 20. */
   icon?: string;
+  /** It is one of very many, so only whole beginnings of words find it, and it comes after the others. */
+  isMinor?: boolean;
   act(): void;
 }
 

@@ -38,6 +38,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Serve vivarium/schema.graphql, with Vite beside it", "dev -- vite"),
         ("Delete the development data, and seed it again", "dev --reset"),
     ]),
+    ("docs", [
+        ("Find the sections on a task", "docs search restore a backup"),
+        ("Print a page", "docs guide/access"),
+    ]),
     ("cluster", [
         ("Show the nodes and their roles", "cluster status"),
         ("Create the first node of a cluster", "cluster init --data ./node-1 --cluster-listen 127.0.0.1:4100"),

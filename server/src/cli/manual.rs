@@ -12,7 +12,7 @@ pub struct Completion {
     shell: Shell,
 }
 
-/// Print the manual page, or write a page for each command.
+/// Print the man page, or write a man page for each command.
 #[derive(Args)]
 pub struct Manual {
     /// Write a page for each command into this folder

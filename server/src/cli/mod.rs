@@ -11,6 +11,7 @@ mod database;
 mod database_copy;
 mod demo;
 pub mod dev;
+mod docs;
 mod each_database;
 mod encryption;
 mod environment;
@@ -67,6 +68,7 @@ struct Cli {
 const AFTER_HELP: &str = "\
 Start with `vivarium demo`, or with `vivarium init FOLDER` for an app of your own.
 For a summary of a command, run `vivarium COMMAND -h`. With --help, it lists every option.
+For the manual, run `vivarium docs`, or `vivarium docs search WORDS`.
 
 Exit codes:
   0  success
@@ -89,6 +91,8 @@ enum Command {
     Init(init::Init),
     /// Develop an app: serve the folder vivarium/, and run the app's own command beside it
     Dev(dev::Dev),
+    /// Read and search the manual of this version
+    Docs(docs::Docs),
     /// Create, inspect and change a cluster
     #[command(subcommand)]
     Cluster(cluster::Cluster),
@@ -153,7 +157,7 @@ enum Command {
     Sim(sim::Sim),
     /// Print a shell completion script
     Completion(manual::Completion),
-    /// Print the manual page, or write a page for each command
+    /// Print the man page, or write a man page for each command
     Man(manual::Manual),
 }
 
@@ -181,6 +185,7 @@ pub fn run() -> ExitCode {
         Command::Demo(demo) => demo.run(),
         Command::Init(init) => init.run(),
         Command::Dev(dev) => dev.run(),
+        Command::Docs(docs) => docs.run(),
         Command::Cluster(cluster) => cluster.run(),
         Command::Schema(schema) => schema.run(),
         Command::Database(database) => database.run(),

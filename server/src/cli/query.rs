@@ -1,10 +1,12 @@
 //! `vivarium query`: runs an operation and prints its answer.
 
+use super::docs;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::Path;
 use vivarium_schema::percent_encode;
@@ -48,6 +50,8 @@ struct ResponseError {
     message: String,
     #[serde(default)]
     locations: Vec<Location>,
+    #[serde(default)]
+    extensions: Value,
 }
 
 #[derive(Deserialize)]
@@ -64,6 +68,12 @@ impl Response {
             None => error.message.clone(),
         };
         self.errors.iter().map(line).collect()
+    }
+
+    /// A line for each distinct error code, which names its page in the manual.
+    pub(super) fn pointers(&self) -> Vec<String> {
+        let codes = BTreeSet::from_iter(self.errors.iter().filter_map(|error| error.extensions["code"].as_str()));
+        codes.into_iter().filter_map(docs::pointer).collect()
     }
 }
 
@@ -102,6 +112,7 @@ impl Query {
                 "No key was sent, so the request had the role public. Set VIVARIUM_KEY or pass --key-file FILE.".into(),
             );
         }
+        lines.extend(read.pointers());
         Err(CliError::new(Exit::Refused, lines.join("\n")))
     }
 }

@@ -16,6 +16,7 @@ mod compaction;
 mod crash;
 mod derived;
 mod dev;
+mod docs;
 mod encryption;
 mod files;
 mod folders;

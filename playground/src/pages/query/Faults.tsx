@@ -1,6 +1,7 @@
 //! The errors of an operation, with links to their places in the text and in the result.
 
 import type { GraphQLFault } from '../../api/errors';
+import { manualHref } from '../../router';
 import { Stack } from '../../ui/Stack';
 
 interface FaultsProps {
@@ -30,6 +31,7 @@ export function Faults({ faults, onPlace, onPath }: FaultsProps) {
                 {path.join('.')}
               </button>
             )}
+            {fault.extensions?.code && <a href={manualHref(fault.extensions.code)}>Read about this error</a>}
             <Stack frames={fault.extensions?.stack} />
           </li>
         );

@@ -1,4 +1,4 @@
-//! Serves the embedded playground under a same-origin content security policy.
+//! Serves the embedded playground and the manual under a same-origin content security policy.
 //!
 //! The HTML carries a fresh nonce. Assets are compressed once and tagged by their hash.
 
@@ -9,6 +9,8 @@ use poem::{Request, Response};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
+use url::form_urlencoded;
+use vivarium_manual::Manual;
 use vivarium_playground::{Asset, NONCE};
 use vivarium_schema::hex;
 
@@ -27,6 +29,9 @@ const FRAME_POLICY: &str = "sandbox allow-scripts; default-src 'none'; script-sr
 /// Where the page's files are, as its build writes it into the HTML. They name each other by relative addresses.
 const BASE: &str = "/playground/";
 
+const JSON: &str = "application/json";
+const TEXT: &str = "text/plain; charset=utf-8";
+
 /// The HTML for `/`, `/graphql` and client-side routes below `/playground/`. Its nonce is fresh: knowing it allows
 /// injecting styles.
 pub fn home(service: &HttpService) -> Response {
@@ -43,14 +48,40 @@ pub fn home(service: &HttpService) -> Response {
     response
 }
 
-/// Serves `path` below `/playground/`: an asset, the HTML for a client-side route, or `None`.
+/// Serves `path` below `/playground/`: an asset, a file of the manual, the HTML for a client-side route, or `None`.
 pub fn below(service: &HttpService, path: &str, request: &Request) -> Option<Response> {
     match vivarium_playground::get(path) {
         Some(_) if path == "index.html" => Some(home(service)),
         Some(asset) => Some(file(path, asset, request)),
-        None if path.rsplit('/').next().is_some_and(|last| last.contains('.')) => None,
+        None if path.rsplit('/').next().is_some_and(|last| last.contains('.')) => manual(path, request),
         None => Some(home(service)),
     }
+}
+
+/// The manual's table of contents, a search, `llms.txt` or a page.
+fn manual(path: &str, request: &Request) -> Option<Response> {
+    static CONTENTS: OnceLock<String> = OnceLock::new();
+    let asset = match path {
+        "search.json" => return Some(search(request)),
+        "manual.json" => {
+            Asset { bytes: CONTENTS.get_or_init(|| Manual::get().contents_json()).as_bytes(), media_type: JSON }
+        }
+        _ => {
+            let (_, text) = Manual::get().files().find(|(known, _)| *known == path)?;
+            Asset { bytes: text.as_bytes(), media_type: TEXT }
+        }
+    };
+    Some(file(path, asset, request))
+}
+
+fn search(request: &Request) -> Response {
+    let mut parameters = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
+    let words = parameters.find(|(name, _)| name == "q").map(|(_, words)| words).unwrap_or_default();
+
+    let mut response = Response::builder().status(StatusCode::OK).body(Manual::get().search_json(&words));
+    protect(response.headers_mut(), JSON);
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    response
 }
 
 fn file(path: &str, asset: Asset, request: &Request) -> Response {

@@ -112,7 +112,7 @@ fn run_operations(client: &Client, file: &Path) -> Result<(), CliError> {
             serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
         let errors = Vec::from_iter(response.error_lines().iter().map(|line| format!("{}: {line}", file.display())));
         if !errors.is_empty() {
-            return Err(CliError::new(Exit::Refused, errors.join("\n")));
+            return Err(CliError::new(Exit::Refused, [errors, response.pointers()].concat().join("\n")));
         }
     }
     Ok(())

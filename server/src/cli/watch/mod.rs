@@ -98,7 +98,9 @@ impl Watch {
             if failure.exit != Exit::Unreachable || never_started {
                 let position =
                     progress.version.map(|version| format!("\nThe output is complete up to version {version}."));
-                return Err(CliError::new(failure.exit, failure.message + &position.unwrap_or_default()));
+                let pointer = failure.code.as_deref().and_then(super::docs::pointer).map(|line| format!("\n{line}"));
+                let message = failure.message + &pointer.unwrap_or_default() + &position.unwrap_or_default();
+                return Err(CliError::new(failure.exit, message));
             }
             if progress.failures == 1 {
                 output::print_info(&format!("{failure} Reconnecting."));

@@ -1,0 +1,1 @@
+import{Sn as e}from"./app.js";import{t}from"./contents.js";var n=(t,n,r)=>({name:t,detail:n,isMinor:!0,act:()=>location.assign(e(r))});async function r(){let{pages:e}=await t(),r=e.map(e=>n(e.title,`Manual · ${e.group}`,e.name)),i=e.flatMap(e=>e.sections.map(({title:t,anchor:r})=>n(t,`Manual · ${e.title}`,`${e.name}#${r}`)));return[...r,...i]}export{r as commands};
