@@ -2,7 +2,6 @@
 """Tests the manual: runs its examples against a real server, and checks its links and its length.
 
 Usage: docs/check.py BINARY
-       docs/check.py --export FOLDER    writes the users' pages and their llms.txt, for the npm package
 
 Each page has its own working folder. Its requests go to the server that it started last, or else to its own
 `vivarium demo`. Its code blocks run in order, according to the words after the fence:
@@ -67,17 +66,6 @@ GUIDE_WORDS_MAX = 1_500
 # The guides that the author of an app reads first.
 FIRST_GUIDES = ["schema", "queries", "writes", "access", "authentication", "functions", "browser-apps"]
 FIRST_GUIDES_WORDS_MAX = 10_000
-LLMS_HEAD = """# Vivarium
-
-> A GraphQL-first database. You declare collections, relations and access rules in a schema, and it serves a typed
-> GraphQL API over them, with transactions, live queries and accounts.
-
-In a project that has it from npm, the command is `npx vivarium`, also where a page says `cargo run --`.
-
-## First steps
-
-- [Tutorial](tutorial.md): a schema, queries and writes in ten minutes
-"""
 
 
 class CheckError(Exception):
@@ -332,44 +320,6 @@ def check_lengths() -> None:
         raise CheckError(f"the guides {FIRST_GUIDES} have {total} words, and must stay under {FIRST_GUIDES_WORDS_MAX}")
 
 
-def llms_line(link: str, path: str) -> str:
-    """A page's line in llms.txt, which names the sections of the page."""
-    sections = re.findall(r"^## (.*)", FENCE.sub("", (DOCS / path).read_text()), re.MULTILINE)
-    return f"- {link}: {'; '.join(sections)}\n" if sections else f"- {link}\n"
-
-
-def export(folder: Path) -> None:
-    """Writes llms.txt from the lists of the index, and the pages that it lists. Links to other files become text."""
-    llms = LLMS_HEAD
-    for title, section in re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", (DOCS / "README.md").read_text(), re.MULTILINE):
-        items = re.findall(r"^- (\[[^]]*\]\(((?:guide|operating|reference)/[^)]*)\))$", section, re.MULTILINE)
-        if items:
-            llms += f"\n## {title}\n\n" + "".join(llms_line(link, path) for link, path in items)
-    pages = {DOCS / path for path in re.findall(r"^- \[[^]]*\]\(([^)#]*)", llms, re.MULTILINE)}
-
-    def unlinked(page: Path, found: re.Match[str]) -> str:
-        return found[0] if not found["path"] or (page.parent / found["path"]).resolve() in pages else found["text"]
-
-    # Code comes first in the pattern, so that it stays as it is.
-    code_or_link = r"(?ms:^ *```.*?^ *```$)|`[^`\n]*`|!?\[(?P<text>[^]]*)\]\((?![a-z]+:)(?P<path>[^)#\s]*)[^)\s]*\)"
-    for page in pages:
-        copy = folder / page.relative_to(DOCS)
-        copy.parent.mkdir(parents=True, exist_ok=True)
-        copy.write_text(re.sub(code_or_link, partial(unlinked, page), page.read_text()))
-    (folder / "llms.txt").write_text(llms)
-
-
-def check_export() -> None:
-    with ExitStack() as cleanup:
-        folder = temporary_folder(cleanup)
-        export(folder)
-        parts = ("guide", "operating", "reference")
-        wanted = [page for part in parts for page in repository_files(f"docs/{part}/*.md")]
-        refuse("not exported", [page.name for page in wanted if not (folder / page.relative_to(DOCS)).exists()])
-        found = ((page, *link) for page in folder.rglob("*.*") for link in links(page))
-        refuse("broken", [f"{page.name} -> {path}" for page, path, anchor in found if not resolves(path, anchor)])
-
-
 def describe(source: Path, path: Path, anchor: str) -> str:
     return f"{source.relative_to(ROOT)} -> {os.path.relpath(path, ROOT)}#{anchor}".removesuffix("#")
 
@@ -392,13 +342,9 @@ def checks(binary: Path) -> Iterator[tuple[str, Callable[[], None]]]:
     yield "pages cited in source files", check_citations
     yield "the index", check_index
     yield "the lengths of the guides", check_lengths
-    yield "the export", check_export
 
 
 def main() -> int:
-    if len(sys.argv) == 3 and sys.argv[1] == "--export":
-        export(Path(sys.argv[2]))
-        return 0
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     passed = failed = 0

@@ -111,7 +111,8 @@ test('the function enforces its limit', async () => {
 });
 
 test('the examples of AGENTS.md work', async () => {
-  const [type, commands] = codeBlocks(read('AGENTS.md'));
+  const [docs, type, commands] = codeBlocks(read('AGENTS.md'));
+  assert.match(await inApp(docs.text).ends(), /^guide\/files.*^# Access rules.*^FORBIDDEN$/ms);
   writeFileSync(join(app, SCHEMA), read(SCHEMA) + type.text);
   await until('the types of the saved schema', () => read('vivarium/graphql.ts').includes('createNote'));
   assert.match(await inApp(commands.text).ends(), /Water the fern.*Note +user/s);
