@@ -8,7 +8,7 @@
 
 #![expect(unsafe_code, reason = "an allocator, and the mappings of its arena")]
 
-use crate::engine::Stack;
+use crate::brake::Brake;
 use crate::extents::Extents;
 use crate::reserve::{LARGE_BYTES, Reserve};
 use crate::{Host, lock};
@@ -39,8 +39,8 @@ struct State {
     granted: usize,
     /// Present once the heap is stopped.
     reserve: Option<Reserve>,
-    /// `None` while the engine is set up.
-    stack: Option<Stack>,
+    /// `None` while the engine is set up or freed.
+    brake: Option<Brake>,
     arena: Arena,
     /// The live blocks of the process's allocator, each at the index that its header has.
     outside: Vec<*mut Header>,
@@ -82,7 +82,7 @@ impl Heap {
     pub(crate) fn new(host: Arc<dyn Host>) -> Heap {
         let granted = HEAP_STEP_BYTES;
         let outside = Vec::new();
-        let state = State { host, bytes: 0, granted, reserve: None, stack: None, arena: Arena::None, outside };
+        let state = State { host, bytes: 0, granted, reserve: None, brake: None, arena: Arena::None, outside };
         Heap(Arc::new(Mutex::new(state)))
     }
 
@@ -96,9 +96,9 @@ impl Heap {
         Ok(heap)
     }
 
-    /// Takes the stack of the runtime that allocates from this heap.
-    pub(crate) fn connect(&self, stack: Stack) {
-        lock(&self.0).stack = Some(stack);
+    /// Sets the brake of the engine that allocates from this heap.
+    pub(crate) fn set_brake(&self, brake: Option<Brake>) {
+        lock(&self.0).brake = brake;
     }
 
     /// Stops the heap for an interrupt that ends the call.
@@ -219,14 +219,17 @@ impl State {
     }
 
     fn take_from_reserve(&mut self, more: usize) -> bool {
+        if let Some(brake) = &self.brake {
+            brake.request_interrupt();
+        }
         let live_bytes = self.bytes;
         self.stop().take(live_bytes, more)
     }
 
     /// Forbids calls, and opens the reserve unless it is open.
     fn stop(&mut self) -> &mut Reserve {
-        if let Some(stack) = &self.stack {
-            stack.forbid_calls();
+        if let Some(brake) = &self.brake {
+            brake.forbid_calls();
         }
         self.reserve.get_or_insert(Reserve::above(self.bytes))
     }

@@ -3,6 +3,7 @@
 //! Invariant: only JSON text crosses between an engine and its [`Host`]. An engine has no clock, entropy, file or
 //! socket of its own, so a call is a function of its module and of the host's answers.
 
+mod brake;
 mod engine;
 mod extents;
 mod globals;

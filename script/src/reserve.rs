@@ -1,13 +1,13 @@
 //! The memory on which an engine ends after its host has refused.
 //!
 //! QuickJS does not survive every failed allocation: a built-in may free an object that it has only half built. So the
-//! built-in that meets a refusal still gets its blocks, and no other can begin, because calls are forbidden. Only
-//! instructions without calls run until the next interrupt, which ends the call.
+//! built-in that meets a refusal still gets its blocks, and no other can begin, because calls are forbidden. The
+//! next call or turn of a loop then meets an interrupt, which ends the function.
 
 /// The least size of a large block. It is more than an error with its stack trace takes.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// An interrupt comes within 10,000 loop turns, each of which can keep over a kilobyte of this. A stopped engine keeps its
-/// core until it ends, so few reserves are in use at a time.
+/// What the running built-in may still take. A stopped engine keeps its core until it ends, so few reserves are in use
+/// at a time.
 const RESERVE_BYTES: usize = 16 << 20;
 /// The large blocks together. A function that is bound to the most arguments takes one of 1 MiB.
 const LARGE_BLOCKS_BYTES: usize = 4 << 20;

@@ -91,21 +91,21 @@ fn the_limit_may_fall_anywhere_in_the_loading_of_a_module() {
 }
 
 #[test]
-fn code_that_catches_every_error_ends_within_the_reserve() {
+fn a_loop_that_catches_every_error_ends_with_its_turn() {
     let wide = format!("[all{}]", ", {}".repeat(200));
     let loops = [
-        "const all = []; for (;;) try { all.push(Math.max.bind(null, 1)); } catch {}".to_owned(),
-        "let all; for (;;) try { all = { all, bound: Math.max.bind(null, 1) }; } catch (error) { all = [all, error]; }"
+        "all = []; for (;;) try { all.push(Math.max.bind(null, 1)); } catch {}".to_owned(),
+        "for (;;) try { all = { all, bound: Math.max.bind(null, 1) }; } catch (error) { all = [all, error]; }"
             .to_owned(),
-        // It calls nothing, and uses the reserve up before the interrupt.
-        format!("let all; for (;;) try {{ all = {wide}; }} catch {{}}"),
+        // It calls nothing, and would use the reserve up before a regular interrupt.
+        format!("for (;;) try {{ all = {wide}; }} catch {{}}"),
     ];
     for body in loops {
         let table = Arc::<Table>::default();
-        let module = compile(&format!("export function f() {{ {body} }}")).unwrap();
+        let module = compile(&format!("let all; export function f() {{ {body} }}")).unwrap();
         let mut instance = Instance::new(&module, &(table.clone() as Arc<dyn Host>), HEAP_BYTES_MAX).unwrap();
         assert!(matches!(instance.start("f", "{}"), Step::Threw(_)), "{body}");
         assert!(table.has_refused.load(Relaxed), "{body}");
-        assert!(instance.bytes() < HEAP_BYTES_MAX + (18 << 20), "{body}: {}", instance.bytes());
+        assert!(instance.bytes() < HEAP_BYTES_MAX + (1 << 20), "{body}: {}", instance.bytes());
     }
 }
