@@ -208,6 +208,18 @@ fn validation_is_bounded_by_what_a_document_expands_to() {
 }
 
 #[test]
+fn a_document_that_expands_within_the_limit_on_memory_is_answered() {
+    run_alone(async {
+        let server = Server::with(SCHEMA, Limits::default()).await;
+        // A plan has at most 10,000 fields, but validation also compares those that are skipped.
+        let skipped = aliases(15, "folders @skip(if: true) { nodes { ...F } }");
+        let fragment = "name ".repeat(4_000);
+        let query = format!("{{ folders {{ totalCount }} {skipped} }} fragment F on Folder {{ {fragment} }}");
+        assert_eq!(server.data(&query, json!({})).await, json!({ "folders": { "totalCount": 0 } }));
+    });
+}
+
+#[test]
 fn operations_that_are_validated_one_by_one_obey_the_same_rules() {
     run_alone(async {
         let server = open().await;

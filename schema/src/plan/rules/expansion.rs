@@ -12,8 +12,6 @@ use apollo_compiler::{ExecutableDocument, Name, Node, Schema};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_storage::meter::{self, Holding};
 
-/// Each field of a response counts at most three times, unless it has an abstract parent, and a plan has 10,000 fields.
-pub(super) const FIELDS_MAX: usize = 100_000;
 /// The library hashes each field that it expands, with all that the field contains. This much takes about a second.
 const HASHED_BYTES_MAX: usize = 2 << 30;
 /// Hashing one name, value or selection takes as long as hashing so many bytes of a text.
@@ -36,7 +34,6 @@ pub(super) struct Expansion<'d> {
     seen: BTreeSet<(Pass, Vec<usize>)>,
     /// The results of [`Expansion::field_bytes`], by the address of the field.
     sizes: BTreeMap<usize, usize>,
-    pub(super) fields: usize,
     pub(super) hashed_bytes: usize,
     pub(super) memory_bytes: usize,
 }
@@ -67,7 +64,6 @@ impl<'d> Expansion<'d> {
             limits,
             seen: BTreeSet::new(),
             sizes: BTreeMap::new(),
-            fields: 0,
             hashed_bytes: 0,
             memory_bytes: 0,
         };
@@ -132,7 +128,6 @@ impl<'d> Expansion<'d> {
                 }
             }
         }
-        self.fields += fields.len();
         self.memory_bytes += fields.len() * FIELD_BYTES;
         fields
     }
@@ -145,9 +140,8 @@ impl<'d> Expansion<'d> {
                 Pass::Types if first.ty() != other.ty() => self.memory_bytes += ERROR_BYTES,
                 Pass::Types => {}
                 Pass::Arguments => {
-                    let bytes = arguments_bytes(&other.arguments);
+                    let bytes = NODE_BYTES + arguments_bytes(&other.arguments);
                     meter::charge(bytes);
-                    self.fields += 1;
                     self.hashed_bytes += bytes;
                     // The error has a copy of both values.
                     if first.name != other.name || !same_arguments(first, other) {
@@ -165,9 +159,6 @@ impl<'d> Expansion<'d> {
             let message = format!("The document expands to {what}: spread its fragments in fewer places.");
             Err(ApiError::new(Code::QueryTooComplex, message).with("limit", limit))
         };
-        if self.fields > FIELDS_MAX {
-            return exceeded(format!("more than {FIELDS_MAX} fields that must be compared"), FIELDS_MAX);
-        }
         if self.hashed_bytes > HASHED_BYTES_MAX {
             return exceeded(format!("more than {HASHED_BYTES_MAX} bytes of names and values"), HASHED_BYTES_MAX);
         }

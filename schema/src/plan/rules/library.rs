@@ -3,7 +3,7 @@
 //! The library validates a fragment again for each operation that spreads it, and keeps every error that it finds. So
 //! the operations of a large document are validated one by one, and the first that is invalid ends the validation.
 
-use super::expansion::{Expansion, FIELDS_MAX};
+use super::expansion::Expansion;
 use crate::ApiError;
 use crate::plan::Limits;
 use apollo_compiler::ast::Document;
@@ -57,19 +57,16 @@ pub(in crate::plan) fn validate(
 
 /// Checks the limits on the expansion of each operation. Returns whether all can be validated together.
 fn measure(schema: &Schema, limits: &Limits, text: &str, document: &ExecutableDocument) -> Result<bool, ApiError> {
-    let mut fields = 0;
     let mut hashed_bytes = 0;
     let mut memory_bytes = 0;
     for operation in document.operations.iter() {
         let expansion = Expansion::of(schema, document, operation, limits)?;
-        fields += expansion.fields;
         hashed_bytes += expansion.hashed_bytes;
         memory_bytes += expansion.memory_bytes;
     }
 
     let count = document.operations.len();
     let is_small = count * text.len() <= TOGETHER_BYTES_MAX
-        && fields <= FIELDS_MAX
         && hashed_bytes <= TOGETHER_HASHED_BYTES_MAX
         && memory_bytes <= meter::UNCOUNTED_BYTES;
     Ok(count <= 1 || is_small)
