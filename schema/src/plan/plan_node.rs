@@ -1,8 +1,8 @@
 //! A node of an explained plan, and its forms: lines of text for people, JSON for the playground (docs/reference/http.md).
 
 use crate::query::read::analysis::ActualStats;
-use serde_json::{Map, Value, json};
-use std::fmt::{self, Formatter};
+use crate::scalar::write_string;
+use std::fmt::{self, Display, Formatter};
 
 /// One step of a plan, with its children.
 #[derive(Debug, Default)]
@@ -47,27 +47,52 @@ impl PlanNode {
         self.children.iter().try_for_each(|child| child.lines(out, depth + 1))
     }
 
-    /// The JSON of `extensions.plan`. Unknown values are omitted.
-    pub(crate) fn json(&self) -> Value {
-        let mut node = Map::new();
-        node.insert("op".to_owned(), json!(self.op));
-        node.insert("detail".to_owned(), json!(self.detail));
-        let mut optional = |name: &str, value: Option<Value>| {
-            if let Some(value) = value {
-                node.insert(name.to_owned(), value);
-            }
-        };
-        optional("index", self.index.as_ref().map(|index| json!(index)));
-        optional("warning", self.warning.as_ref().map(|warning| json!(warning)));
-        // Integers suffice: plans are only compared and displayed.
-        let whole = |number: f64| json!(number.ceil().clamp(0.0, 9e15) as u64);
-        optional("estimatedRows", self.estimate.map(|estimate| whole(estimate.rows)));
-        optional("estimatedCost", self.estimate.map(|estimate| whole(estimate.cost)));
-        optional("actualRows", self.actual.map(|actual| json!(actual.rows)));
-        optional("batches", self.actual.map(|actual| json!(actual.batches)));
-        optional("micros", self.actual.map(|actual| json!(actual.micros)));
-        let children: Vec<Value> = self.children.iter().map(PlanNode::json).collect();
-        node.insert("children".to_owned(), Value::Array(children));
-        Value::Object(node)
+    /// The JSON of `extensions.plan`. It is written as text, because a tree of values takes ten times as much.
+    pub(crate) fn json(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        self.write_json(&mut out);
+        out
     }
+
+    /// Unknown values are omitted.
+    fn write_json(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(b"{\"op\":");
+        write_string(self.op, out);
+        write_text("detail", &self.detail, out);
+        if let Some(index) = &self.index {
+            write_text("index", index, out);
+        }
+        if let Some(warning) = &self.warning {
+            write_text("warning", warning, out);
+        }
+        if let Some(Estimate { rows, cost }) = self.estimate {
+            // Integers suffice: plans are only compared and displayed.
+            let whole = |number: f64| number.ceil().clamp(0.0, 9e15) as u64;
+            write_number("estimatedRows", whole(rows), out);
+            write_number("estimatedCost", whole(cost), out);
+        }
+        if let Some(ActualStats { rows, micros, batches }) = self.actual {
+            write_number("actualRows", rows, out);
+            write_number("batches", batches, out);
+            write_number("micros", micros, out);
+        }
+
+        out.extend_from_slice(b",\"children\":[");
+        for (at, child) in self.children.iter().enumerate() {
+            if at > 0 {
+                out.push(b',');
+            }
+            child.write_json(out);
+        }
+        out.extend_from_slice(b"]}");
+    }
+}
+
+fn write_text(name: &str, text: &str, out: &mut Vec<u8>) {
+    out.extend_from_slice(format!(",\"{name}\":").as_bytes());
+    write_string(text, out);
+}
+
+fn write_number(name: &str, number: impl Display, out: &mut Vec<u8>) {
+    out.extend_from_slice(format!(",\"{name}\":{number}").as_bytes());
 }

@@ -20,8 +20,8 @@ const PAST_DEADLINE: &str = "The operation exceeded its deadline";
 pub(in crate::database) struct Extensions {
     pub(in crate::database) cost: Option<u64>,
     pub(in crate::database) warnings: Vec<String>,
-    /// The plan that `x-explain` requested.
-    pub(in crate::database) plan: Option<Value>,
+    /// The plan that `x-explain` requested, as JSON.
+    pub(in crate::database) plan: Option<Vec<u8>>,
     /// What a mutation with `@preview` would write, as JSON.
     pub(in crate::database) preview: Option<String>,
     /// Of a message of a change stream. It is written only together with the version.
@@ -171,7 +171,7 @@ fn write_extensions(
     if let Some(plan) = &extensions.plan {
         out.extend_from_slice(comma);
         out.extend_from_slice(b"\"plan\":");
-        out.extend_from_slice(plan.to_string().as_bytes());
+        out.extend_from_slice(plan);
     }
     out.push(b'}');
 }
