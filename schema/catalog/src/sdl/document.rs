@@ -12,6 +12,7 @@ use apollo_compiler::ast::{
     UnionTypeDefinition,
 };
 use apollo_compiler::diagnostic::ToCliReport;
+use apollo_compiler::validation::WithErrors;
 use apollo_compiler::{Name, Node};
 use std::collections::BTreeMap;
 
@@ -19,6 +20,10 @@ use std::collections::BTreeMap;
 pub(super) const SDL_BYTES_MAX: usize = 1 << 20;
 /// Deeper nesting than any default value needs, and far below the stack limit.
 const RECURSION_MAX: usize = 64;
+/// The parser keeps hundreds of bytes for each syntax error, and any token can be one. So it gets so many more at a time.
+const STEP_TOKENS: usize = 1 << 16;
+/// The syntax errors that are examined.
+const SYNTAX_ERRORS_MAX: usize = 1_000;
 /// Keeps the generated API within what clients can load.
 pub(super) const TYPES_MAX: usize = 1_000;
 /// Keeps documents and input types readable; ids would allow 65,535.
@@ -101,7 +106,7 @@ impl Object<'_> {
 /// Parses the text.
 ///
 /// # Errors
-/// All syntax errors.
+/// The syntax errors, or the first of very many.
 pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
     if sdl.len() > SDL_BYTES_MAX {
         let message = format!("The schema has {} bytes; the limit is {SDL_BYTES_MAX}. Split the database.", sdl.len());
@@ -114,13 +119,13 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
     if blank {
         return Ok(ast::Document::new());
     }
-    ast::Document::parser().recursion_limit(RECURSION_MAX).parse_ast(sdl, "schema.graphql").map_err(|failed| {
+    parse_in_steps(sdl).map_err(|failed| {
         if let Some(error) = advice::of_language(sdl) {
             return vec![error];
         }
         let mut report = Report::new(&failed.partial.sources);
         let mut lines = std::collections::BTreeSet::new();
-        for diagnostic in failed.errors.iter() {
+        for diagnostic in failed.errors.iter().take(SYNTAX_ERRORS_MAX) {
             // Further errors on the same line are mostly consequences of the first.
             let line = diagnostic.line_column_range().map(|range| range.start.line);
             if lines.insert(line) {
@@ -134,6 +139,20 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
         }
         report.stop_on_errors().expect_err("a document that does not parse has an error")
     })
+}
+
+/// Parses ever longer beginnings of the text, until one is the whole text or has enough errors.
+fn parse_in_steps(sdl: &str) -> Result<ast::Document, Box<WithErrors<ast::Document>>> {
+    let mut tokens_max = STEP_TOKENS;
+    loop {
+        let mut parser = ast::Document::parser().recursion_limit(RECURSION_MAX).token_limit(tokens_max);
+        match parser.parse_ast(sdl, "schema.graphql") {
+            Err(failed) if parser.tokens_reached() > tokens_max && failed.errors.len() <= SYNTAX_ERRORS_MAX => {
+                tokens_max += STEP_TOKENS;
+            }
+            parsed => return parsed.map_err(Box::new),
+        }
+    }
 }
 
 /// The parser's message, without its own names for tokens.
@@ -441,4 +460,32 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
         }
     };
     report.add(at, rule, message);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each of its lines has two tokens.
+    fn long_enum(lines: usize) -> String {
+        format!("enum Letter {{\n{}}}\n", "A\n".repeat(lines))
+    }
+
+    #[test]
+    fn a_text_of_several_steps_is_read_to_its_end() {
+        for lines in [STEP_TOKENS / 2 - 5, STEP_TOKENS / 2 - 4, STEP_TOKENS] {
+            let long = long_enum(lines);
+            assert_eq!(parse(&long).unwrap().definitions.len(), 1);
+            let errors = parse(&format!(")\n{long})")).unwrap_err();
+            assert_eq!(Vec::from_iter(errors.iter().map(|error| error.line as usize)), [1, lines + 4]);
+        }
+    }
+
+    #[test]
+    fn a_text_full_of_errors_is_read_only_for_one_step() {
+        let text = ")\n".repeat(SDL_BYTES_MAX / 2);
+        assert!(parse_in_steps(&text).unwrap_err().errors.len() <= STEP_TOKENS);
+        let errors = parse(&text).unwrap_err();
+        assert_eq!((errors.len(), errors[0].line), (SYNTAX_ERRORS_MAX, 1));
+    }
 }
