@@ -18,6 +18,11 @@ use vivarium_storage::DatabaseId;
 const OPERATIONS_MAX: usize = 512;
 /// The most databases tracked. On overflow, the eighth with the least total time is evicted.
 const DATABASES_MAX: usize = 1_024;
+/// The memory of all databases together. On overflow, the database that holds most loses its cheapest operations.
+const BYTES_MAX: usize = 64 << 20;
+/// What an operation takes beside its texts, and what an entry of the cache of texts takes, in half-empty nodes of a tree.
+const OPERATION_BYTES: usize = 1 << 10;
+const SHAPE_BYTES: usize = 48;
 /// The size of the cache from raw to normalized documents.
 const TEXTS_MAX: usize = 4_096;
 /// Longer documents are truncated.
@@ -37,6 +42,8 @@ struct Entries {
     operations: BTreeMap<u64, OperationStats>,
     /// From the hash of a text and a name to that of their shape.
     shapes: BTreeMap<u64, u64>,
+    /// The memory of `operations`.
+    operation_bytes: usize,
 }
 
 /// One execution.
@@ -102,6 +109,11 @@ impl QueryStats {
             }
         }
         databases.entry(call.database).or_default().insert(text, shape, operation).add(call);
+        while databases.values().map(Entries::bytes).sum::<usize>() > BYTES_MAX {
+            let largest = databases.values_mut().max_by_key(|entries| entries.bytes()).expect("one holds the bytes");
+            largest.shapes.clear();
+            largest.evict_cheapest();
+        }
     }
 
     /// A database's operations that took the most time, the costliest first.
@@ -141,9 +153,25 @@ impl Entries {
         }
         self.shapes.insert(text, shape);
         if self.operations.len() >= OPERATIONS_MAX && !self.operations.contains_key(&shape) {
-            evict_cheapest(&mut self.operations);
+            self.evict_cheapest();
         }
-        self.operations.entry(shape).or_insert(new)
+        self.operations.entry(shape).or_insert_with(|| {
+            self.operation_bytes += new.bytes();
+            new
+        })
+    }
+
+    fn bytes(&self) -> usize {
+        self.operation_bytes + self.shapes.len() * SHAPE_BYTES
+    }
+
+    /// Evicts the eighth of the operations that has the least total time.
+    fn evict_cheapest(&mut self) {
+        let mut costs = Vec::from_iter(self.operations.iter().map(|(shape, operation)| (operation.total, *shape)));
+        costs.sort_unstable();
+        for (_, shape) in &costs[..costs.len().div_ceil(8)] {
+            self.operation_bytes -= self.operations.remove(shape).map_or(0, |evicted| evicted.bytes());
+        }
     }
 }
 
@@ -166,6 +194,10 @@ impl OperationStats {
         }
     }
 
+    fn bytes(&self) -> usize {
+        OPERATION_BYTES + self.document.capacity() + self.name.as_ref().map_or(0, String::capacity)
+    }
+
     fn add(&mut self, call: &Execution<'_>) {
         self.calls += 1;
         self.failures += u64::from(call.failed);
@@ -185,15 +217,6 @@ fn hash(document: &str, name: Option<&str>) -> u64 {
     let mut hasher = DefaultHasher::new();
     (document, name).hash(&mut hasher);
     hasher.finish()
-}
-
-fn evict_cheapest(operations: &mut BTreeMap<u64, OperationStats>) {
-    let mut costs: Vec<(Duration, u64)> =
-        operations.iter().map(|(shape, operation)| (operation.total, *shape)).collect();
-    costs.sort_unstable();
-    for (_, shape) in costs.iter().take(OPERATIONS_MAX / 8) {
-        operations.remove(shape);
-    }
 }
 
 #[cfg(test)]
@@ -270,6 +293,25 @@ mod tests {
         let first: Vec<_> = found.iter().take(2).map(|found| (found.document.as_str(), found.calls)).collect();
         assert_eq!(first, [("{ often }", 3 * TEXTS_MAX as u64), ("{ slow }", 1)]);
         assert!(operations.lock()[&MAIN].shapes.len() <= TEXTS_MAX);
+    }
+
+    #[test]
+    fn all_databases_together_stay_within_the_limit() {
+        let operations = QueryStats::default();
+        operations.record(&call("{ rare }", 1));
+        let long = "a".repeat(DOCUMENT_BYTES_MAX);
+        for database in (2..18).map(DatabaseId) {
+            let mut databases = operations.lock();
+            let entries = databases.entry(database).or_default();
+            for shape in 0..OPERATIONS_MAX as u64 {
+                entries.insert(shape, shape, OperationStats::new(long.clone(), &call("", 1)));
+            }
+        }
+        operations.record(&call("{ other }", 1));
+
+        let held_bytes = operations.count() * (DOCUMENT_BYTES_MAX + OPERATION_BYTES);
+        assert!((BYTES_MAX * 9 / 10..=BYTES_MAX).contains(&held_bytes), "{held_bytes}");
+        assert_eq!(operations.costliest(MAIN, 10).len(), 2);
     }
 
     #[test]
