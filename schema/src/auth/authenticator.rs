@@ -20,15 +20,13 @@ use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{Key, Space};
 
-/// Cached credentials per database, of under 1 KiB each.
-const CACHED_MAX: usize = 16_384;
-/// A JWT counts as this many, because it holds its claims.
-const JWT_WEIGHT: u64 = 4;
+/// The memory of the cached credentials of one database, in KiB. A credential takes under one, beside its JWT.
+const CACHED_KIB_MAX: usize = 16 << 10;
 
 /// Authenticates the callers of one database.
 pub(crate) struct Authenticator {
     pub activity: ActivityQueue,
-    cache: BoundedCache<Digest, Arc<Credential>, CredentialWeighter>,
+    cache: BoundedCache<Digest, CachedCredential, CredentialWeighter>,
     runtime: Runtime,
     admin: Arc<Principal>,
     public: Arc<Principal>,
@@ -45,11 +43,17 @@ enum Bearer<'a> {
 type Caller = (Arc<Principal>, bool);
 
 #[derive(Clone)]
+struct CachedCredential {
+    credential: Arc<Credential>,
+    kib: u64,
+}
+
+#[derive(Clone)]
 struct CredentialWeighter;
 
-impl Weighter<Digest, Arc<Credential>> for CredentialWeighter {
-    fn weight(&self, _: &Digest, credential: &Arc<Credential>) -> u64 {
-        if credential.principal.claims.is_some() { JWT_WEIGHT } else { 1 }
+impl Weighter<Digest, CachedCredential> for CredentialWeighter {
+    fn weight(&self, _: &Digest, cached: &CachedCredential) -> u64 {
+        cached.kib
     }
 }
 
@@ -57,7 +61,7 @@ impl Authenticator {
     pub(crate) fn new(runtime: Runtime) -> Authenticator {
         Authenticator {
             activity: ActivityQueue::default(),
-            cache: bounded_cache(CACHED_MAX, CredentialWeighter),
+            cache: bounded_cache(CACHED_KIB_MAX, CredentialWeighter),
             runtime,
             admin: Arc::new(admin_principal()),
             public: Arc::default(),
@@ -138,7 +142,7 @@ impl Authenticator {
             Bearer::Jwt(jwt) => (jwt.digest, Some(jwt)),
         };
         let credential = match self.cache.get(&digest) {
-            Some(cached) if verifier.still_holds(&cached, jwt).await? => cached,
+            Some(cached) if verifier.still_holds(&cached.credential, jwt).await? => cached.credential,
             _ => {
                 let verified = Arc::new(match bearer {
                     Bearer::Token(token) => match token.kind {
@@ -148,7 +152,8 @@ impl Authenticator {
                     },
                     Bearer::Jwt(jwt) => Box::pin(verifier.jwt(jwt)).await?,
                 });
-                self.cache.insert(digest, verified.clone());
+                let kib = 1 + jwt.map_or(0, |jwt| jwt.bytes().div_ceil(1 << 10)) as u64;
+                self.cache.insert(digest, CachedCredential { credential: verified.clone(), kib });
                 verified
             }
         };

@@ -4,6 +4,7 @@ use super::{Digest, Token};
 use crate::access::{ADMIN, Claims, Principal};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use vivarium_storage::meter;
 
 /// The identity that a request claims. [`crate::Database::authenticate`] checks it.
 #[derive(Clone, Debug)]
@@ -40,6 +41,14 @@ pub struct Jwt {
     pub issued_at: Option<u64>,
     /// `exp` plus the clock tolerance, in microseconds.
     pub expires_at: u64,
+}
+
+impl Jwt {
+    /// Its memory, by the allocator's count of a copy.
+    pub fn bytes(&self) -> usize {
+        let (_, bytes) = meter::weigh(|| (self.subject.clone(), self.roles.clone(), Claims::clone(&self.claims)));
+        size_of::<Jwt>() + bytes
+    }
 }
 
 /// Where a request without a credential comes from.

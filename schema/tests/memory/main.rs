@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 mod backstop;
+mod credentials;
 mod documents;
 mod laws;
 mod peak;

@@ -172,7 +172,8 @@ fn check_claims(
     let roles = roles.into_iter().filter(|role| ![ADMIN, MONITOR].contains(role)).map(str::to_owned).collect();
     // Rules compare `$jwt.sub` with stored subjects.
     claims.insert("sub".to_owned(), subject.as_str().into());
-    Ok(Jwt { digest, subject, roles, claims: Arc::new(claims), issued_at, expires_at })
+    // A copy has no spare capacity, so it takes what `Jwt::bytes` counts.
+    Ok(Jwt { digest, subject, roles, claims: Arc::new(claims.clone()), issued_at, expires_at })
 }
 
 /// The roles in a claim: a text, a list, a scope, or the names of an object's members that are not null or false.

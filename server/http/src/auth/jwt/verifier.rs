@@ -24,8 +24,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 const SIGN_IN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long keys stay in use while their source is unreadable.
 const KEY_AGE_MAX: Duration = Duration::from_secs(60 * 60);
-/// The total length of cached tokens. Their parsed claims take a small multiple of it.
-const CACHE_BYTES_MAX: u64 = 8 << 20;
+/// The memory of the cached tokens: about ten thousand of the usual size.
+const CACHE_BYTES_MAX: u64 = 32 << 20;
 const CACHE_TOKENS_EXPECTED: usize = 8192;
 
 /// Verifies the tokens of one issuer. Clones share keys and cache.
@@ -41,7 +41,7 @@ struct Shared {
     keys: ArcSwapOption<LoadedKeys>,
     /// When the last read began. Locked for the duration of a read.
     attempted: Arc<Mutex<Option<Instant>>>,
-    cache: Cache<Digest, CachedToken, TokenLength>,
+    cache: Cache<Digest, CachedToken, TokenBytes>,
 }
 
 #[derive(Clone)]
@@ -63,9 +63,9 @@ struct CachedToken {
 }
 
 #[derive(Clone)]
-struct TokenLength;
+struct TokenBytes;
 
-impl Weighter<Digest, CachedToken> for TokenLength {
+impl Weighter<Digest, CachedToken> for TokenBytes {
     fn weight(&self, _: &Digest, token: &CachedToken) -> u64 {
         token.bytes as u64
     }
@@ -85,7 +85,7 @@ impl Verifier {
             lead: ClockLead::default(),
             keys: ArcSwapOption::empty(),
             attempted: Arc::default(),
-            cache: Cache::with_weighter(CACHE_TOKENS_EXPECTED, CACHE_BYTES_MAX, TokenLength),
+            cache: Cache::with_weighter(CACHE_TOKENS_EXPECTED, CACHE_BYTES_MAX, TokenBytes),
         };
         if matches!(shared.source, KeySource::File(_)) {
             shared.load()?;
@@ -143,7 +143,7 @@ impl Verifier {
         verified.issued_at = verified.issued_at.map(|issued_at| self.0.lead.local_time(issued_at, now_micros));
         let verified = Arc::new(verified);
         let cached =
-            CachedToken { verified: verified.clone(), database: database.into(), generation, bytes: token.len() };
+            CachedToken { verified: verified.clone(), database: database.into(), generation, bytes: verified.bytes() };
         self.0.cache.insert(verified.digest, cached);
         Ok(verified)
     }
