@@ -22,6 +22,8 @@ use vivarium_storage::runtime::{BoxFuture, mutant};
 /// A client that prefers it is told after this time that its action is running. Its later writes wait for that long.
 const ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 const RESPOND_ASYNC: &str = "respond-async";
+/// Every request is searched for it, and a text would be parsed each time.
+static PREFER: HeaderName = HeaderName::from_static("prefer");
 
 /// What ends the task of an action early.
 struct Watch {
@@ -84,7 +86,7 @@ pub fn prefers_async(headers: &HeaderMap) -> bool {
 
 /// Whether the header `Prefer` has this token.
 pub fn prefers(headers: &HeaderMap, preference: &str) -> bool {
-    let values = headers.get_all("prefer").into_iter().filter_map(|value| value.to_str().ok());
+    let values = headers.get_all(&PREFER).into_iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).any(|each| each.trim().eq_ignore_ascii_case(preference))
 }
 
