@@ -8,7 +8,8 @@ An input that ends the node or exceeds a bound is a find. Mend its cause, and ad
 
 template   inputs in a short notation, and their parts
 mutations  the changes of a template
-doors      the schema, the ordinary requests, and how each kind is sent
+doors      the schema, the ordinary requests, and the request that each kind becomes
+clients    HTTP, WebSockets and the SQL port
 target     the node, the costs of a request, and their bounds
 search     which input is mutated next
 """

@@ -1,10 +1,12 @@
-"""The schema, the ordinary requests that the search starts from, and how each kind of request is sent."""
+"""The schema, the ordinary requests that the search starts from, and the request that each kind of input becomes."""
 
 import json
 import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from urllib.parse import quote
+
+from .clients import HttpRequest, Request, SocketRequest, SqlRequest
 
 MIB = 1 << 20
 LIMIT_BYTES = 8 * MIB
@@ -14,8 +16,6 @@ BODY_BYTES_MAX = LIMIT_BYTES // 32
 BOUND_BYTES = 8 * LIMIT_BYTES
 # Every node reads a record whose values take up to 128 MiB.
 IMPORT_BOUND_BYTES = 128 * MIB + BOUND_BYTES
-# The parser of SDL keeps every syntax error, and only the length of the text bounds those.
-SDL_BOUND_BYTES = 512 * BODY_BYTES_MAX
 
 SCHEMA = """
 type User @collection @account(login: "email")
@@ -40,16 +40,8 @@ RECORDS = [
     'mutation {createPosts(data: [«20×{number: 1§, title: "Post", body: "«30×tea a§ »", tags: ["a"]},»]) {__typename}}',
     'mutation { createPost(data: {number: 0, title: "Ax‹200000›", data: {list: [«500×§,»]}}) { __typename } }',
     "mutation { createProduct(data: {cents: 2000000000, lines: {create: [«300×{quantity: §},»]}}) { __typename } }",
+    'mutation { createNotes(data: [«50×{text: "n§", size: 1},»]) { __typename } }',
 ]
-
-
-@dataclass(frozen=True)
-class Request:
-    path: str
-    body: str | None
-    headers: dict[str, str] = field(default_factory=lambda: {"content-type": "application/json"})
-    # Only the first line of the response is read.
-    is_stream: bool = False
 
 
 @dataclass(frozen=True)
@@ -75,12 +67,20 @@ def _operation(text: str) -> str:
 
 
 def _graphql(text: str) -> Request:
-    return Request("/graphql", _operation(text))
+    return HttpRequest("/graphql", _operation(text))
 
 
 def _subscription(text: str) -> Request:
     headers = {"content-type": "application/json", "accept": "application/x-ndjson"}
-    return Request("/graphql", _operation(text), headers, is_stream=True)
+    return HttpRequest("/graphql", _operation(text), headers, is_stream=True)
+
+
+def _socket(text: str) -> Request:
+    return SocketRequest(_operation(text))
+
+
+def _explained(text: str) -> Request:
+    return HttpRequest("/graphql", _operation(text), {"content-type": "application/json", "x-explain": "analyze"})
 
 
 def _upload(text: str) -> Request:
@@ -90,28 +90,28 @@ def _upload(text: str) -> Request:
     parts = [('"operations"', operations), ('"map"', places), (f'"0"; filename={name}', "Water on Monday." * 1000)]
     body = "".join(f"--end\r\ncontent-disposition: form-data; name={head}\r\n\r\n{part}\r\n" for head, part in parts)
     headers = {"content-type": "multipart/form-data; boundary=end", "apollo-require-preflight": "true"}
-    return Request("/graphql", f"{body}--end--\r\n", headers)
+    return HttpRequest("/graphql", f"{body}--end--\r\n", headers)
 
 
 def _get(path: str) -> Callable[[str], Request]:
-    return lambda text: Request(f"{path}?{quote(text, safe='=&,')}", None)
+    return lambda text: HttpRequest(f"{path}?{quote(text, safe='=&,')}", None)
 
 
 def _post(path: str) -> Callable[[str], Request]:
-    return lambda text: Request(path, text)
+    return lambda text: HttpRequest(path, text)
 
 
 def _file(path: str) -> Callable[[str], Request]:
-    return lambda text: Request(path, text, {"content-type": "application/octet-stream"})
+    return lambda text: HttpRequest(path, text, {"content-type": "application/octet-stream"})
 
 
 def _sql(text: str) -> Request:
-    return Request("/admin/sql", json.dumps({"sql": text, "readOnly": True}))
+    return HttpRequest("/admin/sql", json.dumps({"sql": text, "readOnly": True}))
 
 
 def _sdl(text: str) -> Request:
     operation = "mutation ($sdl: String!) { applySchema(sdl: $sdl, dryRun: true) { __typename } }"
-    return Request("/admin/graphql", json.dumps({"query": operation, "variables": {"sdl": text}}))
+    return HttpRequest("/admin/graphql", json.dumps({"query": operation, "variables": {"sdl": text}}))
 
 
 DOORS = {
@@ -156,6 +156,25 @@ DOORS = {
         ['subscription Live¤ {folders(first: 5, where: {name: {in: ["a"]}}) {nodes {name, parent {name}}}}'],
         is_graphql=True,
     ),
+    "websocket": Door(
+        _socket,
+        [
+            (
+                "subscription Live¤($where: PostWhere) {posts(first: 5, where: $where) {edges {cursor, node {number}}}}"
+                '\n\n{"where": {"or": [{"number": {"in": [0, 11]}}]}}'
+            )
+        ],
+        is_graphql=True,
+    ),
+    "diagnostics": Door(
+        _explained,
+        [
+            'query Plan¤ {folders(where: {or: [{name: {eq: "a"}}]}) {nodes {parent {name}, children {totalCount}}}}',
+            'mutation Try¤ @preview {updateNotes(where: {size: {eq: 1}}, data: {text: {set: "a"}}) {affectedCount}}',
+        ],
+        is_graphql=True,
+        needs_key=True,
+    ),
     "upload": Door(
         _upload,
         [
@@ -189,6 +208,17 @@ DOORS = {
         ],
         needs_key=True,
     ),
+    "sql-port": Door(
+        SqlRequest,
+        [
+            (
+                "BEGIN; PREPARE p AS SELECT title, concat(body, $1) FROM posts WHERE number IN (0, 11); EXECUTE p('a'); "
+                "DECLARE c CURSOR FOR SELECT repeat(title, 2), n FROM posts, generate_series(1, 2) n ORDER BY 1; "
+                "FETCH 2 FROM c; SAVEPOINT s; INSERT INTO notes (text, size) VALUES ('a', 1), ('b', 2); ROLLBACK"
+            )
+        ],
+        needs_key=True,
+    ),
     "import-json": Door(
         _file("/admin/import/read?collection=Note&file=notes.jsonl"),
         ['{"text": "a", "tags": ["b"], "data": {"list": [[1, 2]]}}\n'],
@@ -215,6 +245,5 @@ DOORS = {
         ],
         needs_key=True,
         has_deadline=False,
-        bound_bytes=SDL_BOUND_BYTES,
     ),
 }

@@ -3,15 +3,18 @@
 import math
 import re
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from random import Random
 
-from .template import Item, Part, items, parse
+from .template import Item, Part, TooLong, expand, items, parse
 
 # The type of each field, by the names of its parent type and of the field.
 FieldTypes = Mapping[str, Mapping[str, str]]
 
 COUNT = re.compile(r"(?<=[«‹])\d+|(?<![\w«‹])\d{1,7}\b")
+# A count that cannot be raised by this factor is left alone.
+GROWTH_MIN = 1.4
 ROOT_TYPES = {"mutation": "Mutation", "subscription": "Subscription"}
 
 
@@ -91,12 +94,19 @@ class Mutator:
         return self._replace(number.start(), number.end(), str(scaled))
 
     def grow(self) -> str:
-        """Raises the count of a repetition or the length of a name."""
+        """Raises the count of a repetition or the length of a name, at most until the input fills its door."""
         counts = list(re.finditer(r"(?<=[«‹])\d+", self.template))
         if not counts:
             return self.mutate()
         count = self.random.choice(counts)
-        return self._replace(count.start(), count.end(), str(int(count[0]) * self.random.choice([2, 3, 5, 10])))
+        factor = float(self.random.choice([2, 3, 5, 10, 30]))
+        while factor > GROWTH_MIN:
+            grown = self._replace(count.start(), count.end(), str(math.ceil(int(count[0]) * factor)))
+            with suppress(TooLong):
+                expand(grown, 0, self.length_max)
+                return grown
+            factor /= GROWTH_MIN
+        return self.mutate()
 
     def drop(self) -> str:
         """Removes an item, which leaves room under the limits on a request's text."""

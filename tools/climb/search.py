@@ -26,8 +26,8 @@ TEMPLATE_LENGTH_MAX = 2_500
 GAIN_MIN = 1.05
 # How often the counts of a rising input are raised.
 RAISES = 3
-# A request counts as one unit of work, and as one more for so many bytes of its peak.
-WORK_BYTES = 2 << 20
+# A request counts as one unit of work, and as so many more if its peak is at the bound of its door.
+BOUND_WORK = 16
 
 
 @dataclass(frozen=True)
@@ -44,8 +44,6 @@ class Family:
     # By measure and outcome.
     best: dict[tuple[str, str], Measured] = field(default_factory=dict)
     work: float = 0
-    # One of its inputs has left too much behind. Others would only repeat that find.
-    has_leaked: bool = False
     # Copies of the input that has last raised its peak, whose counts are raised before anything else is tried.
     rising: list[Input] = field(default_factory=list)
 
@@ -78,6 +76,8 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
         family.offer(measured)
         yield measured
 
+    # The doors share their caches, so further inputs that leave too much behind would mostly repeat the first.
+    has_leaked = False
     while families:
         family = min(families, key=lambda family: family.work)
         given = _child(random, target, family)
@@ -86,16 +86,19 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
         except TooLong:
             continue
         cost = measured.cost
-        family.work += 1 + cost.peak_bytes / WORK_BYTES + 100 * (cost.outcome == "abandoned")
 
         improved = family.offer(measured)
+        # A family that climbs keeps its turn.
+        if "peak" not in improved:
+            family.work += 1 + BOUND_WORK * cost.peak_bytes / DOORS[given.door].bound_bytes
+        family.work += 100 * (cost.outcome == "abandoned")
         if "peak" in improved or "peak for its length" in improved:
             family.rising = [given] * RAISES
         if cost.violation:
             families.remove(family)
-        elif "kept" in improved and cost.kept_bytes > KEPT_BYTES_MIN and not family.has_leaked:
+        elif "kept" in improved and cost.kept_bytes > KEPT_BYTES_MIN and not has_leaked:
             measured = Measured(given, target.measure_growth(given))
-            family.has_leaked = bool(measured.cost.violation)
+            has_leaked = bool(measured.cost.violation)
         yield measured
 
 

@@ -10,10 +10,10 @@ from http.client import HTTPException
 from itertools import count
 from pathlib import Path
 
-from harness.graphql import connect
 from harness.process import Failure, cpu_clock, temporary_folder
 from harness.vivarium import WITH_KEY, Node
 
+from .clients import Request
 from .doors import (
     BODY_BYTES_MAX,
     BOUND_BYTES,
@@ -22,7 +22,6 @@ from .doors import (
     MIB,
     RECORDS,
     SCHEMA,
-    Request,
 )
 from .mutations import FieldTypes
 from .template import expand
@@ -167,17 +166,10 @@ class Target:
         return False
 
     def _exchange(self, request: Request, key: str) -> str:
-        headers = {**request.headers, "authorization": f"Bearer {key}"} if key else request.headers
         try:
-            with connect(self._node) as connection:
-                body = None if request.body is None else request.body.encode()
-                connection.request("GET" if body is None else "POST", request.path, body, headers)
-                response = connection.getresponse()
-                answer = response.readline() if request.is_stream else response.read()
+            return request.send(self._node, key)
         except (OSError, HTTPException):
             return "closed"
-        code = re.search(rb'"code": ?"(\w+)"', answer)
-        return f"{response.status} {code[1].decode()}" if code else str(response.status)
 
     def _read(self) -> Reading:
         self._probe.sendall(b"?")
