@@ -14,8 +14,8 @@ LIMIT_BYTES = 8 * MIB
 BODY_BYTES_MAX = LIMIT_BYTES // 32
 # No request may raise the node's memory by more, and all requests together may leave no more behind.
 BOUND_BYTES = 8 * LIMIT_BYTES
-# Every node reads a record whose values take up to 128 MiB.
-IMPORT_BOUND_BYTES = 128 * MIB + BOUND_BYTES
+# Every node reads a record whose tree takes up to 128 MiB, and converts that tree into another.
+IMPORT_BOUND_BYTES = 2 * 128 * MIB + BOUND_BYTES
 
 SCHEMA = """
 type User @collection @account(login: "email")

@@ -48,6 +48,11 @@ class Mutator:
             choices += [self.alias, self.alias, self.alias, self.spread]
         return self.random.choice(choices)()
 
+    def with_long_aliases(self) -> Iterator[str]:
+        """For each field, the template in which its alias takes half of the door."""
+        for selection in self.selections:
+            yield self._replace(selection.item.start, selection.name.start, f"ax‹{self.length_max // 2}›: ")
+
     def repeat(self) -> str:
         """Repeats an item, often with a number in one of its first names."""
         item = self._item()

@@ -44,7 +44,9 @@ class Family:
     # By measure and outcome.
     best: dict[tuple[str, str], Measured] = field(default_factory=dict)
     work: float = 0
-    # Copies of the input that has last raised its peak, whose counts are raised before anything else is tried.
+    # The templates that it sends first, which change each field of the ordinary request in turn.
+    opening: list[str] = field(default_factory=list)
+    # Copies of the input that has last raised a cost, whose counts are raised before anything else is tried.
     rising: list[Input] = field(default_factory=list)
 
     def offer(self, measured: Measured) -> list[str]:
@@ -74,6 +76,7 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
         measured = Measured(family.first, target.measure(family.first))
         assert measured.cost.outcome[0] == "2", f"an ordinary request is refused: {measured}"
         family.offer(measured)
+        family.opening = list(_mutator(random, target, family.first).with_long_aliases())
         yield measured
 
     # The doors share their caches, so further inputs that leave too much behind would mostly repeat the first.
@@ -88,31 +91,36 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
         cost = measured.cost
 
         improved = family.offer(measured)
+        is_kept = "kept" in improved and cost.kept_bytes > KEPT_BYTES_MIN / 4
         # A family that climbs keeps its turn.
         if "peak" not in improved:
             family.work += 1 + BOUND_WORK * cost.peak_bytes / DOORS[given.door].bound_bytes
         family.work += 100 * (cost.outcome == "abandoned")
-        if "peak" in improved or "peak for its length" in improved:
+        if "peak" in improved or "peak for its length" in improved or is_kept:
             family.rising = [given] * RAISES
         if cost.violation:
             families.remove(family)
-        elif "kept" in improved and cost.kept_bytes > KEPT_BYTES_MIN and not has_leaked:
+        elif is_kept and cost.kept_bytes > KEPT_BYTES_MIN and not has_leaked:
             measured = Measured(given, target.measure_growth(given))
             has_leaked = bool(measured.cost.violation)
         yield measured
 
 
 def _child(random: Random, target: Target, family: Family) -> Input:
-    door = DOORS[family.first.door]
-    field_types = target.field_types if door.is_graphql else None
+    door = family.first.door
+    if family.opening:
+        return Input(door, family.opening.pop())
     if family.rising:
-        return Input(
-            family.first.door, Mutator(random, family.rising.pop().template, door.length_max, field_types).grow()
-        )
+        return Input(door, _mutator(random, target, family.rising.pop()).grow())
 
-    template = family.parent(random).template
+    child = family.parent(random)
     for _ in range(random.choice([1, 1, 2, 3])):
-        changed = Mutator(random, template, door.length_max, field_types).mutate()
+        changed = _mutator(random, target, child).mutate()
         if len(changed) <= TEMPLATE_LENGTH_MAX:
-            template = changed
-    return Input(family.first.door, template)
+            child = Input(door, changed)
+    return child
+
+
+def _mutator(random: Random, target: Target, given: Input) -> Mutator:
+    door = DOORS[given.door]
+    return Mutator(random, given.template, door.length_max, target.field_types if door.is_graphql else None)
