@@ -4,7 +4,7 @@
 
 use super::SchemaError;
 use super::directive::{self, DirectiveUse, Directives, Location};
-use super::report::Report;
+use super::report::{ERRORS_MAX, Report};
 use crate::catalog::Scalar;
 use crate::convert::advice;
 use apollo_compiler::ast::{
@@ -22,8 +22,6 @@ pub(super) const SDL_BYTES_MAX: usize = 1 << 20;
 const RECURSION_MAX: usize = 64;
 /// The parser keeps hundreds of bytes for each syntax error, and any token can be one. So it gets so many more at a time.
 const STEP_TOKENS: usize = 1 << 16;
-/// The syntax errors that are examined.
-const SYNTAX_ERRORS_MAX: usize = 1_000;
 /// Keeps the generated API within what clients can load.
 pub(super) const TYPES_MAX: usize = 1_000;
 /// Keeps documents and input types readable; ids would allow 65,535.
@@ -125,7 +123,7 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
         }
         let mut report = Report::new(&failed.partial.sources);
         let mut lines = std::collections::BTreeSet::new();
-        for diagnostic in failed.errors.iter().take(SYNTAX_ERRORS_MAX) {
+        for diagnostic in failed.errors.iter().take(ERRORS_MAX) {
             // Further errors on the same line are mostly consequences of the first.
             let line = diagnostic.line_column_range().map(|range| range.start.line);
             if lines.insert(line) {
@@ -147,7 +145,7 @@ fn parse_in_steps(sdl: &str) -> Result<ast::Document, Box<WithErrors<ast::Docume
     loop {
         let mut parser = ast::Document::parser().recursion_limit(RECURSION_MAX).token_limit(tokens_max);
         match parser.parse_ast(sdl, "schema.graphql") {
-            Err(failed) if parser.tokens_reached() > tokens_max && failed.errors.len() <= SYNTAX_ERRORS_MAX => {
+            Err(failed) if parser.tokens_reached() > tokens_max && failed.errors.len() <= ERRORS_MAX => {
                 tokens_max += STEP_TOKENS;
             }
             parsed => return parsed.map_err(Box::new),
@@ -486,6 +484,6 @@ mod tests {
         let text = ")\n".repeat(SDL_BYTES_MAX / 2);
         assert!(parse_in_steps(&text).unwrap_err().errors.len() <= STEP_TOKENS);
         let errors = parse(&text).unwrap_err();
-        assert_eq!((errors.len(), errors[0].line), (SYNTAX_ERRORS_MAX, 1));
+        assert_eq!((errors.len(), errors[0].line), (ERRORS_MAX, 1));
     }
 }
