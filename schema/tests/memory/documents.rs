@@ -137,6 +137,32 @@ fn every_kind_of_field_counts_towards_the_size_of_the_response() {
 }
 
 #[test]
+fn a_chain_of_fragments_cannot_overflow_the_stack() {
+    run_alone(async {
+        let server = open().await;
+        let chain = |count: usize, end: &str| {
+            let opened = "...{".repeat(115);
+            let closed = "}".repeat(115);
+            let links = repeated(count, |at| format!("fragment F{at} on Query{{{opened}...F{}{closed}}}", at + 1));
+            format!("{links} fragment F{count} on Query {{ {end} }}")
+        };
+        let shallow = format!("{{ ...F0 }} {}", chain(2, "__typename"));
+        assert_eq!(bounded(&server, &shallow).await["data"]["__typename"], "Query");
+
+        // In this order, a walk that visits each fragment once stays shallow.
+        let backwards = repeated(36, |at| format!("...F{}", 35 - at));
+        for root in ["...F0", backwards.as_str()] {
+            let deep = format!("{{ {root} }} {}", chain(36, "__typename"));
+            assert_too_complex(&server, &deep, "500 levels of nesting").await;
+        }
+
+        let wide = "...{__typename}".repeat(600);
+        let cyclic = format!("{{ ...F0 }} {}", chain(1, &format!("{wide} ...F0")));
+        assert_eq!(bounded(&server, &cyclic).await["errors"][0]["message"], "`F0` fragment cannot reference itself.");
+    });
+}
+
+#[test]
 fn errors_count_with_their_paths() {
     run_alone(async {
         let server = open().await;

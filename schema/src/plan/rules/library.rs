@@ -45,6 +45,7 @@ pub(in crate::plan) fn validate(
 
     let built = ast.to_executable(schema);
     let document = built.as_ref().unwrap_or_else(|failed| &failed.partial);
+    super::nesting::check(document).map_err(Refusal::TooComplex)?;
     let is_one_piece = measure(schema, limits, text, document).map_err(Refusal::TooComplex)?;
     match built {
         Ok(document) if is_one_piece => document.validate(schema).map_err(invalid),

@@ -6,6 +6,7 @@ mod expansion;
 mod grammar;
 mod library;
 mod merging;
+mod nesting;
 mod values;
 
 use apollo_compiler::ast::{Definition, Document, Value};
