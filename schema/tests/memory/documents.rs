@@ -182,6 +182,27 @@ fn errors_count_with_their_paths() {
 }
 
 #[test]
+fn missing_required_fields_count_as_errors_before_validation() {
+    run_alone(async {
+        let fields = repeated(30, |at| format!("f{at}: Int!"));
+        let limits = Limits { memory_bytes_max: LIMIT_BYTES, ..Limits::default() };
+        let server = Server::with(&format!("type Form @collection {{ id: ID! {fields} }}"), limits).await;
+        let create = |data: &str| format!("createForms(data: {data}) {{ affectedCount }}");
+
+        let few = format!("mutation {{ ...F }} fragment F on Mutation {{ {} }}", create("[{} {}]"));
+        assert_eq!(bounded(&server, &few).await["errors"][0]["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED");
+
+        let empty = format!("[{}]", "{}".repeat(3_000));
+        for many in [
+            format!("mutation {{ {} }}", create(&empty)),
+            format!("mutation($data: [FormCreate!]! = {empty}) {{ {} }}", create("$data")),
+        ] {
+            assert_too_complex(&server, &many, "limits.memory_bytes_max").await;
+        }
+    });
+}
+
+#[test]
 fn the_errors_of_an_input_do_not_multiply_a_long_name() {
     run_alone(async {
         let server = open().await;

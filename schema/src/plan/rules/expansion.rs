@@ -4,6 +4,7 @@
 //! first, on a document that may be invalid, and only counts them.
 
 use super::merging::{Found, overlapping, same_arguments};
+use super::required::{missing_in_field, missing_in_value};
 use crate::plan::Limits;
 use crate::{ApiError, Code};
 use apollo_compiler::ast::Argument;
@@ -67,6 +68,11 @@ impl<'d> Expansion<'d> {
             hashed_bytes: 0,
             memory_bytes: 0,
         };
+        for variable in &operation.variables {
+            if let Some(default) = &variable.default_value {
+                expansion.memory_bytes += missing_in_value(schema, &variable.ty, default) * ERROR_BYTES;
+            }
+        }
         for pass in [Pass::Types, Pass::Arguments] {
             expansion.merge(pass, VecDeque::from([&operation.selection_set]), 0)?;
         }
@@ -176,6 +182,8 @@ impl<'d> Expansion<'d> {
         }
         let own_bytes = field.response_name().len() + arguments_bytes(&field.arguments);
         meter::charge(own_bytes);
+        // The library validates the arguments of a field once for each operation, and so this counts them once.
+        self.memory_bytes += missing_in_field(self.schema, field) * ERROR_BYTES;
         let bytes = own_bytes + field.selection_set.as_ref().map_or(0, |below| self.set_bytes(below));
         let bytes = bytes + directives_bytes(&field.directives);
         self.sizes.insert(address(field), bytes);

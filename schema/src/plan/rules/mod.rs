@@ -7,6 +7,7 @@ mod grammar;
 mod library;
 mod merging;
 mod nesting;
+mod required;
 mod values;
 
 use apollo_compiler::ast::{Definition, Document, Value};
