@@ -102,6 +102,11 @@ pub fn visitor(context: &RequestContext<'_>) -> BodyOwner {
     BodyOwner::of_node(sender, context.address().to_string())
 }
 
+/// What a JSON text counts once it has arrived.
+pub fn parsed_bytes(text: &[u8]) -> usize {
+    untrusted_json::parsed_bytes(text).max(text.len() * WEIGHT)
+}
+
 /// The `Content-Length`, if there is one.
 ///
 /// # Errors
@@ -166,8 +171,7 @@ async fn read_large(
     let body = within(whole.into(), bytes_max)?;
     let since = began + began.elapsed().saturating_sub(waited + SLOW);
     // Only a slow body, or one of many small values, may have to wait again.
-    let bytes = untrusted_json::parsed_bytes(&body).max(body.len() * WEIGHT);
-    let weighed = timeout(allowance.timeout.saturating_sub(since.elapsed()), claim.grow(bytes));
+    let weighed = timeout(allowance.timeout.saturating_sub(since.elapsed()), claim.grow(parsed_bytes(&body)));
     weighed.await.map_err(|_| BodyError::NoMemory)?;
     context.body.get_or_init(|| CountedBody { claim: Arc::new(claim), bytes: body.len(), since });
     Ok(body)

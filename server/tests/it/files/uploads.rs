@@ -314,6 +314,25 @@ fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
 }
 
 #[test]
+fn dense_variables_of_an_upload_count_with_their_parsed_size() {
+    const LISTS: usize = 20_000;
+    // A parsed list of one value has room for four.
+    const LIST_BYTES_MIN: usize = 4 * size_of::<Value>();
+    let app = App::start_in(TestDir::new(), PROFILES, UNLIMITED);
+    let ada = sign_up(&app, "ada@example.com");
+    let file = Sample::picture();
+    let whole = form(SET_AVATAR, json!({ "unused": vec![[0]; LISTS] }), &file);
+    let (begun, rest) = whole.split_at(whole.len() - 20);
+
+    let mut stream = begin(&app, &ada, &whole);
+    stream.write_all(begun).unwrap();
+    until("the variables count", || (body_bytes(&app) > LISTS * LIST_BYTES_MIN).then_some(()));
+    stream.write_all(rest).unwrap();
+    let answer = data(&Reply::read(stream).unwrap());
+    assert_eq!(answer["updateUser"]["user"]["avatar"]["size"], file.bytes.len());
+}
+
+#[test]
 fn the_half_received_uploads_of_one_user_delay_no_other_user_and_all_end() {
     // The bodies of users have room for 512 KiB, which is less than one of these files.
     const ROOM_BYTES: usize = 512 << 10;

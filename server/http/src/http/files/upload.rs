@@ -102,7 +102,7 @@ pub async fn handle(
     let mut parts = Parts { multipart: arrival.parser(boundary), arrival, read_bytes: 0 };
 
     let text = parts.text("operations", text_bytes_max).await?;
-    parts.arrival.claim_parsed(text.len() * body::WEIGHT).await?;
+    parts.arrival.claim_parsed(body::parsed_bytes(&text)).await?;
     let mut operation = graphql::prepare(context, caller, request, Operation::from_body(&text)?)?;
     drop(text);
     let mut map = FileMap::new(operation.variables.as_deref(), &parts.text("map", FRAMING_BYTES_MAX).await?)?;
