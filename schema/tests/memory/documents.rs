@@ -195,6 +195,7 @@ fn missing_required_fields_count_as_errors_before_validation() {
         let empty = format!("[{}]", "{}".repeat(3_000));
         for many in [
             format!("mutation {{ {} }}", create(&empty)),
+            format!("mutation {{ {} }}", create(&format!("[{}]", "{}".repeat(1_000)))),
             format!("mutation($data: [FormCreate!]! = {empty}) {{ {} }}", create("$data")),
         ] {
             assert_too_complex(&server, &many, "limits.memory_bytes_max").await;

@@ -14,8 +14,9 @@ use std::collections::BTreeSet;
 use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 
-/// A text of this length without fragments is not worth measuring.
+/// A text of this length without fragments is not worth measuring, unless it has more objects, which may lack fields.
 const SHORT_BYTES: usize = 4 << 10;
+const SHORT_BRACES_MAX: usize = 32;
 /// Operations are validated together if their number times the length of the text is at most this.
 const TOGETHER_BYTES_MAX: usize = 64 << 10;
 /// Their expansions must also hash at most this much together.
@@ -39,7 +40,8 @@ pub(in crate::plan) fn validate(
     ast: &Document,
 ) -> Result<Valid<ExecutableDocument>, Refusal> {
     let invalid = |failed| Refusal::Invalid(Box::new(failed));
-    if text.len() <= SHORT_BYTES && !text.contains("...") || mutant("documents-are-not-measured") {
+    let is_short = text.len() <= SHORT_BYTES && text.matches('{').count() <= SHORT_BRACES_MAX;
+    if is_short && !text.contains("...") || mutant("documents-are-not-measured") {
         return ast.to_executable_validate(schema).map_err(invalid);
     }
 
