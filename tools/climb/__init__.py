@@ -1,6 +1,6 @@
 """A search for requests that cost a node more than its limits allow. It needs a debug build, and Linux.
 
-1. It sends ordinary requests through each door of a node that has small limits.
+1. It sends ordinary requests through each door of a node that has small limits, and takes each of their parts to its extreme.
 2. It keeps the inputs with the highest costs, by the count of the node's allocator.
 3. It mutates those: it repeats, lengthens, nests, aliases and spreads their parts. Then it goes back to step 2.
 

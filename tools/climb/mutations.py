@@ -15,6 +15,8 @@ FieldTypes = Mapping[str, Mapping[str, str]]
 COUNT = re.compile(r"(?<=[«‹])\d+|(?<![\w«‹])\d{1,7}\b")
 # A count that cannot be raised by this factor is left alone.
 GROWTH_MIN = 1.4
+# What a request may add around its input.
+ENVELOPE_LENGTH = 500
 ROOT_TYPES = {"mutation": "Mutation", "subscription": "Subscription"}
 
 
@@ -48,10 +50,18 @@ class Mutator:
             choices += [self.alias, self.alias, self.alias, self.spread]
         return self.random.choice(choices)()
 
-    def with_long_aliases(self) -> Iterator[str]:
-        """For each field, the template in which its alias takes half of the door."""
+    def extremes(self) -> Iterator[str]:
+        """Each field with an alias that takes half of the door, and each item outside a document repeated to fill it."""
         for selection in self.selections:
             yield self._replace(selection.item.start, selection.name.start, f"ax‹{self.length_max // 2}›: ")
+
+        # The limit on tokens would refuse a document that fills its door.
+        document_length = len(self.template.partition("\n\n")[0]) if self.selections else 0
+        for item in self._items():
+            if item.start >= document_length:
+                text = self.template[item.start : item.end] + item.separator
+                count = (self.length_max - 2 * len(self.template) - ENVELOPE_LENGTH) // len(text)
+                yield self._replace(item.start, item.start, f"«{count}×{text}»")
 
     def repeat(self) -> str:
         """Repeats an item, often with a number in one of its first names."""
@@ -169,7 +179,10 @@ class Mutator:
                 yield from self._selections(below, inner_type)
 
     def _item(self) -> Item:
-        return self.random.choice([item for group in [self.whole, *self.groups] for item in items(group)])
+        return self.random.choice(self._items())
+
+    def _items(self) -> list[Item]:
+        return [item for group in [self.whole, *self.groups] for item in items(group)]
 
     def _count(self, least: int, most: int) -> int:
         """Each order of magnitude is as likely as any other."""

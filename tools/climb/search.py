@@ -44,7 +44,7 @@ class Family:
     # By measure and outcome.
     best: dict[tuple[str, str], Measured] = field(default_factory=dict)
     work: float = 0
-    # The templates that it sends first, which change each field of the ordinary request in turn.
+    # The templates that it sends first, which take each part of the ordinary request to its extreme.
     opening: list[str] = field(default_factory=list)
     # Copies of the input that has last raised a cost, whose counts are raised before anything else is tried.
     rising: list[Input] = field(default_factory=list)
@@ -76,13 +76,14 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
         measured = Measured(family.first, target.measure(family.first))
         assert measured.cost.outcome[0] == "2", f"an ordinary request is refused: {measured}"
         family.offer(measured)
-        family.opening = list(_mutator(random, target, family.first).with_long_aliases())
+        family.opening = list(_mutator(random, target, family.first).extremes())
         yield measured
 
     # The doors share their caches, so further inputs that leave too much behind would mostly repeat the first.
     has_leaked = False
     while families:
         family = min(families, key=lambda family: family.work)
+        is_opening = bool(family.opening)
         given = _child(random, target, family)
         try:
             measured = Measured(given, target.measure(given))
@@ -92,10 +93,10 @@ def climb(target: Target, seed: int, doors: list[str]) -> Iterator[Measured]:
 
         improved = family.offer(measured)
         is_kept = "kept" in improved and cost.kept_bytes > KEPT_BYTES_MIN / 4
-        # A family that climbs keeps its turn.
-        if "peak" not in improved:
+        # A family keeps its turn through its opening, and while it climbs.
+        if not is_opening and "peak" not in improved:
             family.work += 1 + BOUND_WORK * cost.peak_bytes / DOORS[given.door].bound_bytes
-        family.work += 100 * (cost.outcome == "abandoned")
+            family.work += 100 * (cost.outcome == "abandoned")
         if "peak" in improved or "peak for its length" in improved or is_kept:
             family.rising = [given] * RAISES
         if cost.violation:
