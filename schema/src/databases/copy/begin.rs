@@ -114,7 +114,8 @@ impl CopyRequest<'_> {
             close(node, transaction, &mut origin).await?;
         }
         if !self.options.is_schema_only {
-            let contents = Contents { source: source.id, catalog: &catalog, is_past: self.options.at.is_some() };
+            let contents =
+                Contents { source: source.id, same_tenant: &[], catalog: &catalog, is_past: self.options.at.is_some() };
             guard(node, transaction, &mut origin, contents).await?;
         }
         info.origin = Some(origin);

@@ -59,7 +59,8 @@ impl Copier<'_> {
         if !job.is_schema_only {
             // The source may have got another schema while it was copied.
             let is_past = job.is_chosen || transaction.peek_catalog_version(job.source) > job.version;
-            guard(self.node, &mut transaction, origin, Contents { source: job.source, catalog, is_past }).await?;
+            let contents = Contents { source: job.source, same_tenant: &job.same_tenant, catalog, is_past };
+            guard(self.node, &mut transaction, origin, contents).await?;
         }
         origin.state = CopyState::Whole(job.version);
         // A new tenant has nothing of its source to send a second time. A closed copy is no tenant yet.

@@ -13,6 +13,8 @@ use vivarium_storage::runtime::mutant;
 /// The records that a copy gets.
 pub(super) struct Contents<'a> {
     pub source: DatabaseId,
+    /// The databases that have replaced the source, or that it has replaced. What they protect counts too.
+    pub same_tenant: &'a [DatabaseId],
     /// The catalog that the copy serves them under.
     pub catalog: &'a Catalog,
     /// Whether the records or the catalog may be older than those of the source.
@@ -31,9 +33,15 @@ pub(super) async fn guard(
 ) -> Result<(), TransactionError> {
     let mut closes = registry::get(transaction, contents.source)?.is_some_and(|source| source.is_closed());
     if contents.is_past && !mutant("copy-of-the-past-stays-open") {
-        let today = copied::served_catalog(transaction, contents.source).await?;
-        closes |= contents.catalog.has_rules() || today.has_rules();
-        origin.unencrypted_fields = unencrypted_fields(contents.catalog, &today);
+        closes |= contents.catalog.has_rules();
+        origin.unencrypted_fields.clear();
+        for database in [&[contents.source][..], contents.same_tenant].concat() {
+            let today = copied::served_catalog(transaction, database).await?;
+            closes |= today.has_rules();
+            let mut names = unencrypted_fields(contents.catalog, &today);
+            names.retain(|name| !origin.unencrypted_fields.contains(name));
+            origin.unencrypted_fields.extend(names);
+        }
     }
     if closes {
         close(node, transaction, origin).await?;

@@ -145,7 +145,7 @@ impl UploadRequest {
         let same_tenant = self.same_tenant(hosted, transaction, source.as_ref())?;
         let mut info = hosted.new_entry(transaction, &self.name, quotas)?;
         check_quota(&info, self.bytes)?;
-        let origin = self.origin(hosted, transaction, source.as_ref()).await?;
+        let origin = self.origin(hosted, transaction, source.as_ref(), &same_tenant).await?;
         info.origin = Some(origin.clone());
         info.save(transaction)?;
         copied::seal((node, info.id), transaction, None, &self.catalog).await?;
@@ -200,6 +200,7 @@ impl UploadRequest {
         hosted: &Hosted,
         transaction: &mut Transaction,
         source: Option<&DatabaseInfo>,
+        same_tenant: &[DatabaseId],
     ) -> Result<CopyOrigin, TransactionError> {
         let node = hosted.main.node();
         let mut origin = CopyOrigin {
@@ -214,13 +215,8 @@ impl UploadRequest {
         }
         if let Some(source) = source {
             origin.ancestors.push(source.id);
-            guard(
-                node,
-                transaction,
-                &mut origin,
-                Contents { source: source.id, catalog: &self.catalog, is_past: true },
-            )
-            .await?;
+            let contents = Contents { source: source.id, same_tenant, catalog: &self.catalog, is_past: true };
+            guard(node, transaction, &mut origin, contents).await?;
         }
         // Without the source, nothing tells which rules it had in the end.
         if source.is_none() || self.is_source_closed {

@@ -173,6 +173,29 @@ fn an_erasure_follows_a_tenant_that_was_put_back() {
     assert_eq!(tenant.ask("after-purge", names), only_kept);
 }
 
+#[test]
+fn a_copy_of_the_original_is_guarded_by_the_schema_of_the_tenant_that_was_put_back() {
+    let dir = TestDir::new();
+    let server = serve(&dir, &[]);
+    let tenant = Tenant { server: &server, dir: &dir, with_backup: &|command| command };
+    dir.write("open.graphql", "type Row @collection { id: ID! card: String }");
+    dir.write(
+        "guarded.graphql",
+        r#"type Row @collection @access(to: [READ], role: "staff") { id: ID! card: String @encrypted }"#,
+    );
+    tenant.cli("database create shop").succeed();
+    tenant.cli("schema apply open.graphql --database shop").succeed();
+    tenant.cli("backup --out all.backup").succeed();
+    tenant.cli("database drop shop").succeed();
+    let restore = "restore all.backup --database shop --encryption-key-file keys";
+    let (_, said) = tenant.cli(&format!("{restore} --as shop")).exit(0);
+    assert!(!said.contains("is closed") && !said.contains("in clear"), "{said}");
+
+    tenant.cli("schema apply guarded.graphql --force --database shop").succeed();
+    let (_, said) = tenant.cli(&format!("{restore} --as past")).exit(0);
+    assert!(said.contains("The copy is closed") && said.contains("encrypts today: Row.card."), "{said}");
+}
+
 const REMINDERS: &str = r#"
 type Mutation { book: Int! @function(role: "public") cancel: Int! @function(role: "public") }
 type Row @collection @history(retain: "P90D") { id: ID! text: String! secret: String @encrypted }
