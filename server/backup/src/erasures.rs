@@ -147,7 +147,7 @@ impl Erasures {
             let commit = commit.map_err(|fault| Error::unusable(&generation.log(), &fault))?;
             self.through = self.through.max(commit.version());
             commit.visit_metadata(&mut |key, value| {
-                if let Some(record) = ErasedRecord::of_marker(key) {
+                if let Some(record) = record_to_erase(key, value) {
                     // The logs are not read in their order, and a record may be erased more than once.
                     let erased_at = self.records.entry(record).or_default();
                     *erased_at = commit.version().max(*erased_at);
@@ -181,7 +181,7 @@ impl Erasures {
                             self.names.insert(info.id, info.name.clone());
                             self.entries.insert(info.id, info);
                         }
-                        self.records.extend(ErasedRecord::of_marker(key).map(|record| (record, version)));
+                        self.records.extend(record_to_erase(key, value).map(|record| (record, version)));
                         note_origin(&mut origins, key, value);
                     }
                 }
@@ -195,6 +195,11 @@ impl Erasures {
         }
         Ok(state)
     }
+}
+
+/// The record of a marker that a restore repeats; `None` for any other cell.
+fn record_to_erase(key: &[u8], value: &[u8]) -> Option<ErasedRecord> {
+    ErasedRecord::of_marker(key).filter(|_| value != ErasedRecord::INCIDENTAL)
 }
 
 /// Cells come in the order of their keys. The schemas of a copy do not begin with number 1.

@@ -83,13 +83,11 @@ impl Copier<'_> {
         for database in self.erasing_databases() {
             records.extend(self.erased_since(database, catalog).await?);
         }
-        if !self.job.same_tenant.is_empty() {
-            records.sort_unstable();
-            records.dedup();
-        }
+        records.sort_unstable();
+        records.dedup();
         // The refusal itself would quote values.
         let lost = || moment_lost("A record that was erased since its moment cannot be erased in that state.").into();
-        let erased = erase_in_batches(&records, &|batch| Box::pin(self.erase(catalog, batch))).await;
+        let erased = erase_in_batches(&records, &|batch| Box::pin(self.erase(catalog, batch, &records))).await;
         match erased {
             // A member that has just joined has not told its release yet.
             Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => {
@@ -122,7 +120,9 @@ impl Copier<'_> {
             let mut cursor = RangeCursor::new(Space::Meta, range).recording_rows();
             while erasure::has_erased_since(&snapshot, (source, collection.id), *version)? {
                 let Some(rows) = cursor.next(&mut snapshot, MARKERS_AT_ONCE).await? else { break };
-                let later = rows.iter().filter(|(_, marker)| marker.version > *version);
+                let later = rows
+                    .iter()
+                    .filter(|(_, marker)| marker.version > *version && marker.value[..] != *ErasedRecord::INCIDENTAL);
                 for record in later.filter_map(|(key, _)| ErasedRecord::of_marker(key)) {
                     // A backup is whole, so nothing in it refers to a record that it lacks.
                     let key = [key::document(self.id, collection.id, record.id)];
@@ -138,8 +138,13 @@ impl Copier<'_> {
         Ok(records)
     }
 
-    /// One commit, for records of one collection.
-    async fn erase(&self, catalog: &Catalog, records: &[GlobalId]) -> Result<Vec<GlobalId>, TransactionError> {
+    /// One commit, for records of one collection. They are a part of `repeated`, which is ascending.
+    async fn erase(
+        &self,
+        catalog: &Catalog,
+        records: &[GlobalId],
+        repeated: &[GlobalId],
+    ) -> Result<Vec<GlobalId>, TransactionError> {
         sometimes("a copy repeats an erasure of its source");
         let (collection, ids) = (records[0].collection, Vec::from_iter(records.iter().map(|record| record.document)));
         let keys = Vec::from_iter(ids.iter().map(|id| key::document(self.id, collection, *id)));
@@ -159,6 +164,12 @@ impl Copier<'_> {
         };
         let erased = writer.erase(collection, &ids, &self.job.actor).await?;
         writer.check_deferred().await?;
+
+        let incidental = Vec::from_iter(erased.iter().filter(|id| repeated.binary_search(id).is_err()));
+        for id in &incidental {
+            let record = ErasedRecord { database: self.id, collection: id.collection, id: id.document };
+            transaction.put(Space::Meta, record.marker(), ErasedRecord::INCIDENTAL.to_vec());
+        }
         submit(transaction).await?;
         Ok(erased)
     }

@@ -196,6 +196,42 @@ fn a_copy_of_the_original_is_guarded_by_the_schema_of_the_tenant_that_was_put_ba
     assert!(said.contains("The copy is closed") && said.contains("encrypts today: Row.card."), "{said}");
 }
 
+#[test]
+fn a_record_that_only_an_earlier_moment_loses_by_a_cascade_returns_with_a_later_one() {
+    let dir = TestDir::new();
+    let server = serve(&dir, &[]);
+    let tenant = Tenant { server: &server, dir: &dir, with_backup: &|command| command };
+    dir.write(
+        "shop.graphql",
+        "type Owner @collection { id: ID! name: String! @unique }
+         type Doc @collection { id: ID! name: String! @unique owner: Owner! @relation(onDelete: CASCADE) }",
+    );
+    tenant.cli("database create shop").succeed();
+    tenant.cli("schema apply shop.graphql --database shop").succeed();
+    let create =
+        r#"mutation { createDoc(data: { name: "d", owner: { create: { name: "ann" } } }) { doc { owner { id } } } }"#;
+    let ann = tenant.ask("shop", create)["createDoc"]["doc"]["owner"]["id"].take();
+    tenant.cli("backup --out monday.backup").succeed();
+    let transfer =
+        r#"mutation { updateDoc(by: { name: "d" }, data: { owner: { create: { name: "bob" } } }) { __typename } }"#;
+    tenant.ask("shop", transfer);
+    tenant.cli("backup --out tuesday.backup").succeed();
+    tenant.cli(&format!("erase Owner {} --database shop", ann.as_str().unwrap())).succeed();
+    let counts = "{ owners { totalCount } docs { totalCount } }";
+    let restore = "--database shop --as shop --encryption-key-file keys";
+
+    tenant.cli("database drop shop").succeed();
+    tenant.cli(&format!("restore monday.backup {restore}")).succeed();
+    assert_eq!(tenant.ask("shop", counts), json!({ "owners": { "totalCount": 0 }, "docs": { "totalCount": 0 } }));
+    tenant.cli("backup --out friday.backup").succeed();
+
+    tenant.cli("database drop shop").succeed();
+    tenant.cli(&format!("restore tuesday.backup --erasures-from friday.backup {restore}")).succeed();
+    assert_eq!(tenant.ask("shop", counts), json!({ "owners": { "totalCount": 1 }, "docs": { "totalCount": 1 } }));
+    assert!(server.stop().0.success());
+    cli(&dir, "check --data data --encryption-key-file keys").succeed();
+}
+
 const REMINDERS: &str = r#"
 type Mutation { book: Int! @function(role: "public") cancel: Int! @function(role: "public") }
 type Row @collection @history(retain: "P90D") { id: ID! text: String! secret: String @encrypted }

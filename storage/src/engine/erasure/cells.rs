@@ -9,7 +9,7 @@ pub const ERASURE_COUNT_PREFIX: u8 = MetaKind::ErasureCount as u8;
 /// The first byte of markers and of [`ErasedIndexes`]; the database follows.
 pub const ERASURE_PREFIX: u8 = MetaKind::Erasure as u8;
 
-/// The record that a marker names. The marker is empty: its version is that of the erasure.
+/// The record that a marker names. The marker's version is that of the erasure. It is empty, or [`Self::INCIDENTAL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErasedRecord {
     /// Its database.
@@ -34,6 +34,10 @@ pub enum EntryEnd {
 pub struct ErasedIndexes(pub BTreeSet<(IndexId, EntryEnd)>);
 
 impl ErasedRecord {
+    /// The value of a marker if nobody has erased its record: a copy has repeated an erasure, whose cascade reached
+    /// further in the copy's earlier state. No other database repeats such a marker.
+    pub const INCIDENTAL: &[u8] = &[1];
+
     /// The key of its marker.
     pub fn marker(self) -> Key {
         [&[ERASURE_PREFIX][..], &key::document(self.database, self.collection, self.id)].concat().into()
