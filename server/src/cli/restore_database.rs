@@ -7,7 +7,7 @@ use super::database_copy::warn_of_guards;
 use super::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use super::quantity::{self, Limit};
 use super::restore_collections::unreadable;
-use super::restore_erasures::LaterErasures;
+use super::restore_erasures::{LaterErasures, warn_of_cascades};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -125,26 +125,33 @@ impl DatabaseRestore {
             if info.dropped_at.is_some() {
                 runtime.block_on(databases.undrop_without_key(&Session::admin(), &info.name)).map_err(unreadable)?;
             }
-            runtime.block_on(Database::repeat_erasures(node.clone(), info.id, erased)).map_err(|error| {
+            let with_cascades = runtime.block_on(Database::repeat_erasures(node.clone(), info.id, erased)).map_err(|error| {
                 let reason = error.into_failure().message;
                 let message = format!(
                     "Nothing was restored: a later erasure cannot be repeated in that state. {reason} Restore another moment."
                 );
                 CliError::new(Exit::Refused, message)
             })?;
+            warn_of_cascades(erased, &with_cascades);
         }
         let first = runtime.block_on(source.first_step(&self.name, backup.contents.version, self.quota));
         let begun = self.take(&first.map_err(unreadable)?)?;
         if begun.takes_queue {
             source.include_queue();
         }
-        let omissions = runtime.block_on(source.omissions()).map_err(unreadable)?;
+        let mut omissions = runtime.block_on(source.omissions()).map_err(unreadable)?;
 
         let mut display = ProgressDisplay::new();
         loop {
             let step = runtime.block_on(source.next_step(begun.copy)).map_err(unreadable)?;
             let state = self.take(&step)?;
             if let UploadStep::Finish { .. } = step {
+                omissions.extend(state.origin.incidental_erasures.map(|count| {
+                    format!(
+                        "{} that belonged at that moment to records that were erased later",
+                        counted(count, "record")
+                    )
+                }));
                 return Ok(Sent { state: UploadState { origin: state.origin, ..begun }, omissions });
             }
             display.show(format!("Sent {}", counted(source.rows(), "row")));

@@ -7,7 +7,7 @@ use super::restore_collections::unreadable;
 use crate::backup::{Identities, locate_for_restore};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use vivarium_backup::{Erasures, Location, copy_store, recovery_point};
 use vivarium_consensus::{Error, Node};
@@ -149,9 +149,7 @@ impl LaterErasures {
                     continue;
                 }
                 let erased = Database::repeat_erasures(node.clone(), *id, records).await.map_err(refused)?;
-                warn(erased.iter().filter(|id| records.binary_search(id).is_err()).map(|id| {
-                    format!("Warning: {id} is erased too. In the restored state, it belongs to an erased record.")
-                }));
+                warn_of_cascades(records, &erased);
                 count += records.len();
             }
             copy_store(&offline_settings(data)?.node(), store).await?;
@@ -159,6 +157,15 @@ impl LaterErasures {
             Ok(count)
         })
     }
+}
+
+/// Names the records that were `erased` beyond the `repeated` ones, which are ascending.
+pub(super) fn warn_of_cascades(repeated: &[GlobalId], erased: &BTreeSet<GlobalId>) {
+    let incidental = erased.iter().filter(|id| repeated.binary_search(id).is_err());
+    warn(
+        incidental
+            .map(|id| format!("Warning: {id} is erased too. In the restored state, it belongs to an erased record.")),
+    );
 }
 
 fn warn_of_purged(erasures: &Erasures, backup: &Path) {

@@ -18,6 +18,9 @@ pub struct CopyOrigin {
     /// The fields, as `Type.field`, that it got in clear although its source encrypted them by then.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unencrypted_fields: Vec<String>,
+    /// The number of records that it has erased only because they belonged to an erased record at its moment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incidental_erasures: Option<usize>,
 }
 
 /// How far a copy is.

@@ -109,6 +109,7 @@ impl CopyRequest<'_> {
             state: CopyState::Unfinished,
             is_closed: false,
             unencrypted_fields: Vec::new(),
+            incidental_erasures: None,
         };
         if self.options.is_closed {
             close(node, transaction, &mut origin).await?;

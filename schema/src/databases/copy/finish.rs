@@ -170,6 +170,12 @@ impl Copier<'_> {
             let record = ErasedRecord { database: self.id, collection: id.collection, id: id.document };
             transaction.put(Space::Meta, record.marker(), ErasedRecord::INCIDENTAL.to_vec());
         }
+        if !incidental.is_empty() {
+            let mut info = self.entry(&mut transaction)?;
+            let origin = info.origin.as_mut().expect("only a copy has a job");
+            *origin.incidental_erasures.get_or_insert(0) += incidental.len();
+            info.save(&mut transaction)?;
+        }
         submit(transaction).await?;
         Ok(erased)
     }

@@ -209,6 +209,7 @@ impl UploadRequest {
             state: CopyState::Unfinished,
             is_closed: false,
             unencrypted_fields: Vec::new(),
+            incidental_erasures: None,
         };
         for ancestor in &self.ancestors {
             origin.ancestors.extend(hosted.find(transaction, ancestor).await?.map(|info| info.id));

@@ -221,9 +221,12 @@ fn a_record_that_only_an_earlier_moment_loses_by_a_cascade_returns_with_a_later_
     let restore = "--database shop --as shop --encryption-key-file keys";
 
     tenant.cli("database drop shop").succeed();
-    tenant.cli(&format!("restore monday.backup {restore}")).succeed();
+    tenant.cli(&format!("restore monday.backup {restore}")).fail(0, "- 1 record that belonged at that moment to");
     assert_eq!(tenant.ask("shop", counts), json!({ "owners": { "totalCount": 0 }, "docs": { "totalCount": 0 } }));
     tenant.cli("backup --out friday.backup").succeed();
+    let beside =
+        "restore monday.backup --erasures-from friday.backup --database shop --as past --encryption-key-file keys";
+    tenant.cli(beside).fail(0, "is erased too");
 
     tenant.cli("database drop shop").succeed();
     tenant.cli(&format!("restore tuesday.backup --erasures-from friday.backup {restore}")).succeed();
