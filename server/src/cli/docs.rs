@@ -1,7 +1,7 @@
 //! `vivarium docs`: prints and searches the manual that the binary carries.
 
 use crate::terminal::{CliError, Exit, output};
-use clap::Args;
+use clap::{Args, Subcommand};
 use std::path::{Path, PathBuf};
 use vivarium_manual::{ErrorCode, Manual, Page};
 use vivarium_schema::did_you_mean;
@@ -18,14 +18,26 @@ In an app, the command is `npx vivarium`, also where a page says `cargo run --`.
 
 /// Read and search the manual of this version.
 #[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Docs {
-    /// A page (guide/access), a section (guide/access#rules), an error code, or `search` and some words. Without any,
-    /// the pages are listed
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// A page (guide/access), a section (guide/access#rules), or an error code. Without any, the pages are listed
     #[arg(value_name = "WORDS")]
     words: Vec<String>,
     /// Write all pages as Markdown into this folder, with llms.txt as their index
     #[arg(long, value_name = "DIR", conflicts_with = "words")]
     out: Option<PathBuf>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Find the sections on a task or a name
+    Search {
+        /// The words to search for, which may be the name of an option, such as --force
+        #[arg(required = true, allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
 }
 
 impl Docs {
@@ -35,6 +47,9 @@ impl Docs {
     /// When an address names no page or no section, or when the output cannot be written.
     pub fn run(self) -> Result<(), CliError> {
         let manual = Manual::get();
+        if let Some(Command::Search { words }) = &self.command {
+            return output::data(&search(manual, &words.join(" ")));
+        }
         if let Some(folder) = &self.out {
             return write_files(manual, folder);
         }
@@ -42,7 +57,6 @@ impl Docs {
         let text = match &self.words[..] {
             [] => index(manual),
             [word] => look_up(manual, word)?,
-            [first, words @ ..] if first == "search" => search(manual, &words.join(" ")),
             words => search(manual, &words.join(" ")),
         };
         output::data(&text)

@@ -32,6 +32,16 @@ fn other_words_are_searched_for() {
 }
 
 #[test]
+fn a_search_takes_the_name_of_an_option_as_a_word() {
+    let hits = succeed(&["docs", "search", "--accept-access"]);
+    assert!(hits.contains("operating/undrop#access"), "{hits}");
+    assert_eq!(succeed(&["docs", "search", "undrop", "--cancel"]), succeed(&["docs", "search", "undrop", "cancel"]));
+
+    assert!(succeed(&["docs", "search", "--help"]).contains("Usage: vivarium docs search"));
+    assert!(fail(2, &["docs", "search"]).contains("<WORDS>"));
+}
+
+#[test]
 fn the_pages_that_an_apps_agents_md_names_exist() {
     let text = include_str!("../../template/app/AGENTS.md");
     let words = text.split(['`', ' ', '\n']);
