@@ -27,6 +27,8 @@ const QUEUES_MAX: usize = 1_000;
 pub(crate) enum Contender {
     /// An operation of this node.
     Local(u64),
+    /// A transaction of this node that keeps its row locks between its attempts, and takes its turn all the same.
+    Locking(u64),
     /// The operation at the front of another node's own queue.
     Remote(u64),
 }
@@ -226,14 +228,14 @@ impl Contender {
     /// Its node, unless that is this one.
     fn node(self) -> Option<u64> {
         match self {
-            Contender::Local(_) => None,
+            Contender::Local(_) | Contender::Locking(_) => None,
             Contender::Remote(node) => Some(node),
         }
     }
 
     fn hold_time(self) -> Duration {
         match self {
-            Contender::Local(_) => LOCAL_HOLD_TIME_MAX,
+            Contender::Local(_) | Contender::Locking(_) => LOCAL_HOLD_TIME_MAX,
             Contender::Remote(_) => REMOTE_HOLD_TIME_MAX,
         }
     }

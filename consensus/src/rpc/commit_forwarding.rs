@@ -90,7 +90,8 @@ impl LeaderClient {
         }
     }
 
-    /// As [`LeaderClient::await_retry`]. A holder of locks never waits in a retry queue, whose front may wait for it.
+    /// As [`LeaderClient::await_retry`]. A holder of locks does not wait in a retry queue, whose front may wait for it.
+    /// A [`Contender::Locking`] does for a short time, because it would never get past writers that do not pause.
     async fn take_turn(
         &self,
         contender: Option<Contender>,
@@ -105,6 +106,9 @@ impl LeaderClient {
             holder.note_conflict_in(&entries.range);
         }
         holder.take_if(|holder| holder.claim().tenure.is_none() && !rows.is_some_and(|rows| holder.has_row_in(rows)));
+        if matches!(contender, Some(Contender::Locking(_))) {
+            return self.await_retry(contender, conflict, mode, deadline.min(now() + CONFLICT_WAIT_MAX)).await;
+        }
         // A transaction that has met a new catalog may go on under it.
         if holder.is_some() || contender.is_none() && within(Space::Meta).is_some() {
             let _ = self.progress.wait_for_version(conflict.version, deadline.min(now() + CONFLICT_WAIT_MAX)).await;
@@ -210,7 +214,8 @@ impl LeaderClient {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
         // After a lost response, the outcome stays unknown until another response arrives.
         let mut lost = false;
-        let is_first = commit.claim.is_none() && commit.contender.is_some_and(|it| self.retry_queues.holds(it));
+        let takes_turns = commit.claim.is_none() || matches!(commit.contender, Some(Contender::Locking(_)));
+        let is_first = takes_turns && commit.contender.is_some_and(|it| self.retry_queues.holds(it));
         let mut queue_position = Some(if is_first { QueuePosition::Front } else { QueuePosition::NotQueued });
         loop {
             let tried = match self.location() {

@@ -193,9 +193,15 @@ pub struct RetryTicket {
     contender: Option<(Weak<RunningNode>, Contender)>,
     /// Holds a row that the last attempt has waited for.
     row: Option<Arc<RowLocks>>,
+    keeps_locks: bool,
 }
 
 impl RetryTicket {
+    /// Says, before its first attempt, that all its attempts share the row locks of one transaction.
+    pub fn keep_locks(&mut self) {
+        self.keeps_locks = true;
+    }
+
     /// Gives up the row that it keeps, so that an attempt which takes locks of its own does not wait for it.
     pub fn leave_row(&mut self) {
         self.row = None;
@@ -207,7 +213,10 @@ impl RetryTicket {
         match &self.contender {
             Some((there, contender)) if there.ptr_eq(&here) => *contender,
             _ => {
-                let contender = node.leader.retry_queues.contender();
+                let contender = match node.leader.retry_queues.contender() {
+                    Contender::Local(id) if self.keeps_locks => Contender::Locking(id),
+                    contender => contender,
+                };
                 (self.contender, self.row) = (Some((here, contender)), None);
                 contender
             }
