@@ -8,10 +8,11 @@ use crate::conflict_check::{LockRequest, ReadSet, deletion_mark};
 use crate::{Error, LockFailure, Result};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sometimes};
-use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Space};
 
 impl Transaction {
     /// Goes on at the snapshot of `newer`. The catalog of `database` may differ there: the caller has to compare them.
+    /// `further` are reads that the caller keeps outside the read set.
     ///
     /// # Errors
     /// `Conflict` if something else that it has read has changed; `Reopened`, `Unavailable`, `DeadlineExceeded`.
@@ -19,6 +20,7 @@ impl Transaction {
         &'f mut self,
         newer: &'f Transaction,
         database: DatabaseId,
+        further: ReadSet,
         deadline: Instant,
     ) -> BoxFuture<'f, Result<()>> {
         Box::pin(async move {
@@ -28,6 +30,7 @@ impl Transaction {
             assert!(self.recording && self.earlier.is_none(), "it has recorded its reads, and runs no statement");
             assert!(newer.version >= self.version, "a node's snapshots ascend");
             let mut read_set = self.read_set.clone();
+            read_set.absorb(further);
             read_set.forget(&[(Space::Meta, catalog_key(database))]);
             match self.validate_until(newer, read_set, deadline).await {
                 Err(Error::Conflict) if mutant("refresh-skips-validation") => {}
@@ -76,6 +79,14 @@ impl Transaction {
     /// Whether this node has a newer catalog of `database` than its snapshot.
     pub fn has_newer_catalog(&self, database: DatabaseId) -> bool {
         self.node.store.snapshot().catalog_version(database) != self.snapshot.catalog_version(database)
+    }
+
+    /// Whether this node's store has a commit after its snapshot that wrote a record of the collection. It also says so
+    /// once the changes since the snapshot are no longer kept.
+    pub fn has_newer_changes(&self, database: DatabaseId, collection: CollectionId) -> bool {
+        let newest = self.node.store.snapshot();
+        let changes = || newest.changes((database, collection), self.version, newest.version(), 1);
+        newest.version() > self.version && !changes().is_ok_and(|page| page.commits.is_empty())
     }
 
     /// A copy for a second attempt to commit, which shares the locks and has no savepoints.

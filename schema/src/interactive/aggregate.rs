@@ -46,7 +46,11 @@ impl Interactive {
             let Some(plan) = self.plan_groups(query)? else { return Ok(Grouped::Unsupported) };
             self.database.note_use(&plan.indexes());
             let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
-            match Reader::new(self.view(), deadline, memory_bytes_max).read(&plan).await {
+            let condition = self.condition(query.collection, &query.criteria);
+            let read = self.begin_filtered(condition.as_ref());
+            let selection = Reader::new(self.view(), deadline, memory_bytes_max).read(&plan).await;
+            self.end_filtered(read);
+            match selection {
                 Ok(mut selection) => Ok(Grouped::Groups(selection.aggregates.remove(0).aggregated.remove(0))),
                 Err(TransactionError::Failed(error)) if error.code == Code::QueryTooComplex => Ok(Grouped::TooMany),
                 Err(error) => Err(error),

@@ -2,11 +2,13 @@
 //!
 //! Invariant: their rows are the records that [`Interactive::scan`] would return.
 
+use super::filtered::Condition;
 use super::{Interactive, Query};
 use crate::TransactionError;
 use crate::filter::Criterion;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::view::{ColumnBatch, ColumnScan};
+use std::sync::Arc;
 use vivarium_storage::document::Column;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
@@ -30,7 +32,10 @@ pub struct ColumnQuery {
 }
 
 /// A scan of columns and its position. Its transaction must not write before it has ended.
-pub struct Columns(ColumnScan<'static>);
+pub struct Columns {
+    scan: ColumnScan<'static>,
+    condition: Option<Arc<Condition>>,
+}
 
 /// Some rows of columns.
 pub struct ColumnRows(ColumnBatch);
@@ -73,10 +78,14 @@ impl Interactive {
                 criteria if criteria.is_empty() => None,
                 criteria => Some(Criterion::All(criteria).compile(self.catalog(), offered)?),
             };
+            let condition = self.condition(collection, &query.criteria);
+            let read = self.begin_filtered(condition.as_ref());
             let mut view = self.view();
-            let scan = view.column_scan(collection, filter.as_ref(), &query.fields).await?;
-            let scan = if query.has_ids { scan.map(ColumnScan::with_ids) } else { scan };
-            Ok(scan.map(|scan| Columns(scan.into_owned())))
+            let scan = view.column_scan(collection, filter.as_ref(), &query.fields).await;
+            let scan = scan.map(|scan| scan.map(ColumnScan::into_owned));
+            self.end_filtered(read);
+            let scan = if query.has_ids { scan?.map(ColumnScan::with_ids) } else { scan? };
+            Ok(scan.map(|scan| Columns { scan, condition }))
         })
     }
 
@@ -89,13 +98,15 @@ impl Interactive {
         columns: &'f mut Columns,
     ) -> BoxFuture<'f, Result<Option<ColumnRows>, TransactionError>> {
         Box::pin(async move {
-            let mut view = self.view();
-            while let Some(batch) = columns.0.next(&mut view).await? {
-                if !batch.rows.is_empty() {
-                    return Ok(Some(ColumnRows(batch)));
+            loop {
+                let read = self.begin_filtered(columns.condition.as_ref());
+                let batch = columns.scan.next(&mut self.view()).await;
+                self.end_filtered(read);
+                match batch? {
+                    Some(batch) if batch.rows.is_empty() => {}
+                    batch => return Ok(batch.map(ColumnRows)),
                 }
             }
-            Ok(None)
         })
     }
 

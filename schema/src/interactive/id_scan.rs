@@ -2,6 +2,7 @@
 //!
 //! Invariant: a read passes only about as many records as it was asked for, unless an index or a rule selects them.
 
+use super::filtered::Condition;
 use super::{Interactive, Query};
 use crate::filter::{Criterion, Filter};
 use crate::query::planner::access_path::Access;
@@ -9,6 +10,7 @@ use crate::query::{Cursor, Outputs, Reader, SelectPlan, Window};
 use crate::view::Record;
 use crate::{Code, TransactionError};
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DocumentId, Version};
@@ -18,6 +20,7 @@ pub struct IdScan {
     plan: SelectPlan,
     /// The criteria, if no index serves them. In the plan they would make a read go on until it has enough matches.
     filter: Option<Filter>,
+    condition: Option<Arc<Condition>>,
 }
 
 /// The records at one end of a range of ids.
@@ -37,13 +40,15 @@ impl Interactive {
     /// the best path for the criteria cannot seek to an id.
     pub fn scan_ids(&self, query: &Query) -> Option<IdScan> {
         let plan = self.plan_by_ids(query)?;
+        let condition = self.condition(query.collection, &query.criteria);
         if query.criteria.is_empty() || !matches!(plan.access_path.access, Access::Documents { .. }) {
             self.database.note_use(&plan.indexes());
-            return Some(IdScan { plan, filter: None });
+            return Some(IdScan { plan, filter: None, condition });
         }
         let collection = self.catalog().collection(query.collection)?;
         let filter = Criterion::All(query.criteria.clone()).compile(self.catalog(), collection).ok()?;
-        Some(IdScan { plan: self.plan_by_ids(&Query { criteria: Vec::new(), ..query.clone() })?, filter: Some(filter) })
+        let plan = self.plan_by_ids(&Query { criteria: Vec::new(), ..query.clone() })?;
+        Some(IdScan { plan, filter: Some(filter), condition })
     }
 
     /// Passes at most `count` records of a range, from its low end if `direction` ascends.
@@ -58,11 +63,14 @@ impl Interactive {
         count: usize,
     ) -> BoxFuture<'f, Result<IdBatch, TransactionError>> {
         Box::pin(async move {
-            let IdScan { plan, filter } = scan;
+            let IdScan { plan, filter, condition } = scan;
             let after = u128::from_be_bytes(ids.start().0).checked_sub(1).map(cursor_at);
             let before = u128::from_be_bytes(ids.end().0).checked_add(1).map(cursor_at);
             plan.window = Window { backward: direction == Direction::Descending, count, offset: 0, after, before };
-            let mut records = self.read_window(plan).await?;
+            let read = self.begin_filtered(condition.as_ref());
+            let records = self.read_window(plan).await;
+            self.end_filtered(read);
+            let mut records = records?;
             let passed = records.len();
             let last = if plan.window.backward { records.first() } else { records.last() };
             let last = if passed < plan.window.count { None } else { last.map(|record| record.id) };

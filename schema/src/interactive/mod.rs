@@ -7,6 +7,7 @@ mod aggregate;
 mod columns;
 mod deferred;
 mod earlier;
+mod filtered;
 mod find;
 mod id_scan;
 mod link_locks;
@@ -53,7 +54,7 @@ use crate::view::View;
 use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use vivarium_consensus::{Error, ReadSet, Savepoint};
+use vivarium_consensus::{Error, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, FieldId, Key, Space, Version};
 
@@ -89,9 +90,13 @@ pub struct Interactive {
     checked: Savepoint,
     references: DeferredReferences,
     /// The reads before each open [`ReadMark`].
-    marked_reads: Vec<ReadSet>,
+    marked_reads: Vec<reads::Reads>,
+    /// The scans of the current piece of work whose reads are kept with their conditions, and not in the read set.
+    filtered: Vec<filtered::FilteredScan>,
+    /// See [`Interactive::begin_candidates`].
+    reads_candidates: bool,
     /// See [`Interactive::pass_over_reads`].
-    passed_over: ReadSet,
+    passed_over: reads::Reads,
     has_read_catalog: bool,
     /// The keys that [`Interactive::lock_new_keys`] has yet to lock.
     new_keys: Vec<(Space, Key)>,
@@ -158,7 +163,9 @@ impl Interactive {
                 checked: Savepoint::default(),
                 references: DeferredReferences::default(),
                 marked_reads: Vec::new(),
-                passed_over: ReadSet::default(),
+                filtered: Vec::new(),
+                reads_candidates: false,
+                passed_over: reads::Reads::default(),
                 has_read_catalog: false,
                 new_keys: Vec::new(),
                 ends_with_statement: false,
@@ -220,7 +227,7 @@ impl Interactive {
     pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             self.end_pieces();
-            self.passed_over = ReadSet::default();
+            self.passed_over = reads::Reads::default();
             self.transaction.forget_memo();
             self.transaction.check_locks()?;
             let recent = Consistency::Within(REVOCATION_LAG_MAX);
@@ -280,6 +287,7 @@ impl Interactive {
             self.gather_reads();
             self.refuse_dangling().await?;
             if !self.has_writes() {
+                self.drop_conditions();
                 self.transaction.confirm_locks(deadline).await?;
                 return Ok(self.transaction.version());
             }
@@ -289,6 +297,7 @@ impl Interactive {
             if attempts.is_none() && self.can_commit_copies() {
                 return self.commit_copies().await;
             }
+            self.drop_conditions();
             let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
             transaction.limit_reads(database.limits().read_limit(deadline));
             if let Some(change) = &change {

@@ -1,13 +1,15 @@
 //! What a transaction needs while its caller waits for a client: its size, and more time.
 
 use super::Interactive;
+use super::filtered::FilteredScan;
 use crate::view::remembered_bytes;
 use vivarium_storage::runtime::Instant;
 
 impl Interactive {
     /// The estimated memory of its writes, its undo log, its read set, its memo and its uncommitted schemas.
     pub fn memory_bytes(&self) -> usize {
-        let own = self.schema_bytes() + self.passed_over.memory_bytes();
+        let filtered: usize = self.filtered.iter().map(FilteredScan::memory_bytes).sum();
+        let own = self.schema_bytes() + self.passed_over.memory_bytes() + filtered;
         self.transaction.memory_bytes(self.checked) + remembered_bytes(&self.transaction) + own
     }
 

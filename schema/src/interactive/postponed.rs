@@ -79,6 +79,7 @@ impl Interactive {
     pub fn hold_writes(&mut self) -> BoxFuture<'_, Result<Option<HeldWrites>, SchemaRefusal>> {
         Box::pin(async move {
             self.end_pieces();
+            self.drop_conditions();
             let Some(change) = &self.change else { return Ok(None) };
             let aside = self.aside.get_or_insert_default();
             aside.own.absorb(self.transaction.take_reads());

@@ -2,12 +2,13 @@
 //!
 //! Invariant: reads that are set aside come back before anything is validated, also if the caller never ends its piece.
 
+use super::filtered::FilteredScan;
 use super::{Interactive, Mode};
 use crate::TransactionError;
 use crate::view::Record;
 use crate::write::referenced_documents;
 use std::collections::BTreeMap;
-use vivarium_consensus::ReadSet;
+use vivarium_consensus::{Consistency, ReadSet};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, key};
 
@@ -18,13 +19,39 @@ const KEYS_AT_ONCE: usize = 256;
 #[derive(Clone, Copy, Debug)]
 pub struct ReadMark(usize);
 
+/// The records and index entries that a piece of work has read.
+#[derive(Clone, Default)]
+pub(super) struct Reads {
+    /// Those that every change conflicts with.
+    exact: ReadSet,
+    scans: Vec<FilteredScan>,
+}
+
+impl Reads {
+    /// All of them, without the conditions of the scans.
+    pub(super) fn into_whole(mut self) -> ReadSet {
+        self.scans.into_iter().for_each(|scan| self.exact.absorb(scan.reads));
+        self.exact
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.exact.memory_bytes() + self.scans.iter().map(FilteredScan::memory_bytes).sum::<usize>()
+    }
+
+    fn absorb(&mut self, other: Reads) {
+        self.exact.absorb(other.exact);
+        self.scans.extend(other.scans);
+    }
+}
+
 impl Interactive {
     /// Begins a piece of work. `None` if its reads cannot be told apart: they are not recorded, or it changes the schema.
     pub fn mark_reads(&mut self) -> Option<ReadMark> {
         if self.mode == Mode::ReadOnly || self.change.is_some() {
             return None;
         }
-        self.marked_reads.push(self.transaction.take_record_reads());
+        let earlier = self.take_reads();
+        self.marked_reads.push(earlier);
         Some(ReadMark(self.marked_reads.len() - 1))
     }
 
@@ -33,7 +60,7 @@ impl Interactive {
         while self.marked_reads.len() > mark.0
             && let Some(earlier) = self.marked_reads.pop()
         {
-            self.transaction.give_back_reads(earlier);
+            self.give_back_reads(earlier);
         }
     }
 
@@ -49,6 +76,11 @@ impl Interactive {
         self.passed_over.absorb(reads);
     }
 
+    /// Whether it has passed over candidates since it was resumed.
+    pub fn has_passed_over(&self) -> bool {
+        self.passed_over.exact.count() > 0 || !self.passed_over.scans.is_empty()
+    }
+
     /// Whether another transaction has changed what a piece of work has read so far. The piece goes on.
     /// [`Interactive::refresh`] then moves to a snapshot with every acknowledged commit.
     ///
@@ -57,10 +89,22 @@ impl Interactive {
     pub fn is_outdated(&mut self, mark: ReadMark) -> BoxFuture<'_, Result<bool, TransactionError>> {
         Box::pin(async move {
             self.keep_reads(ReadMark(mark.0 + 1));
-            let mut reads = self.transaction.take_record_reads();
-            self.transaction.give_back_reads(reads.clone());
+            let mut reads = self.take_reads();
+            self.give_back_reads(reads.clone());
             reads.absorb(std::mem::take(&mut self.passed_over));
-            Ok(self.transaction.is_overwritten(reads, self.deadline).await?)
+            let is_overwritten = self.transaction.is_overwritten(reads.clone().into_whole(), self.deadline).await?;
+            if !is_overwritten || reads.scans.is_empty() {
+                return Ok(is_overwritten);
+            }
+
+            // This node has just caught up with the leader.
+            let (caller, newer) = self.database.authorize_at(&self.session, Consistency::Stale, self.deadline).await?;
+            if caller.schema.version != self.caller.schema.version {
+                return Ok(true);
+            }
+            let changed = self.take_changed_scans(&mut reads.scans, &newer).await;
+            reads.exact.absorb(changed);
+            Ok(self.transaction.is_overwritten(reads.exact, self.deadline).await?)
         })
     }
 
@@ -75,17 +119,21 @@ impl Interactive {
     ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             let mut reads = self.take_piece(mark);
+            // A condition would make it depend on all fields of the records that meet it.
+            for scan in reads.scans.extract_if(.., |scan| used.contains_key(&scan.collection())) {
+                reads.exact.absorb(scan.reads);
+            }
             let mut fetched = Vec::new();
             for (collection, fields) in used {
                 if self.view().shows_as_stored(*collection).await? {
                     fetched.push((
                         *collection,
                         fields,
-                        reads.take_documents(&key::documents(self.database.id(), *collection)),
+                        reads.exact.take_documents(&key::documents(self.database.id(), *collection)),
                     ));
                 }
             }
-            self.transaction.give_back_reads(reads);
+            self.give_back_reads(reads);
             for (collection, fields, keys) in fetched {
                 let mut ids: Vec<DocumentId> =
                     keys.iter().map(|key| key::document_id(key)).collect::<Result<_, _>>()?;
@@ -139,20 +187,31 @@ impl Interactive {
         self.keep_reads(ReadMark(0));
     }
 
-    /// Makes the read set whole, for a validation.
+    /// Makes the read set whole for a validation, apart from the scans that have conditions.
     pub(super) fn gather_reads(&mut self) {
         self.end_pieces();
         self.merge_migration_reads();
     }
 
     /// Ends a piece of work, and takes its reads. They stay if it has been ended before.
-    fn take_piece(&mut self, mark: ReadMark) -> ReadSet {
+    pub(super) fn take_piece(&mut self, mark: ReadMark) -> Reads {
         if self.marked_reads.len() <= mark.0 {
-            return ReadSet::default();
+            return Reads::default();
         }
         self.keep_reads(ReadMark(mark.0 + 1));
-        let reads = self.transaction.take_record_reads();
+        let reads = self.take_reads();
         self.keep_reads(mark);
         reads
+    }
+
+    fn take_reads(&mut self) -> Reads {
+        Reads { exact: self.transaction.take_record_reads(), scans: std::mem::take(&mut self.filtered) }
+    }
+
+    fn give_back_reads(&mut self, earlier: Reads) {
+        self.transaction.give_back_reads(earlier.exact);
+        for scan in std::mem::replace(&mut self.filtered, earlier.scans) {
+            self.add_scan(scan);
+        }
     }
 }

@@ -44,6 +44,7 @@ impl Interactive {
             if skipping.is_some() {
                 let locked = Vec::from_iter(held.iter().map(|at| asked[*at]));
                 self.view().records_for(AccessOperation::Update, collection, &locked).await?;
+                self.note_skipped(collection, &skipped(&asked, &held, how.1));
             }
             Ok(held.into_iter().map(|at| candidates[at]).collect())
         })
@@ -174,4 +175,11 @@ impl Interactive {
     fn can_repeat_statement(&self) -> bool {
         self.references.is_in_block && !self.marked_reads.is_empty()
     }
+}
+
+/// The records that a request has found locked by others. It stops at the last one that it wants.
+fn skipped(asked: &[DocumentId], held: &[usize], policy: LockPolicy) -> Vec<DocumentId> {
+    let has_enough = policy == LockPolicy::Skip(held.len());
+    let tried = if has_enough { held.last().map_or(0, |last| last + 1) } else { asked.len() };
+    (0..tried).filter(|at| held.binary_search(at).is_err()).map(|at| asked[at]).collect()
 }

@@ -1,6 +1,7 @@
 //! The reads of an interactive transaction: scans in batches, records by id, and links.
 
 use super::Interactive;
+use super::filtered::Condition;
 use crate::catalog::{Collection, FieldKind};
 use crate::database::request::prepared_operation::binder;
 use crate::filter::{Criterion, Operator};
@@ -15,6 +16,7 @@ use crate::search::distance::Origin;
 use crate::view::{IndexRef, PathAttempt, Record, Statistics};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
@@ -66,6 +68,7 @@ pub struct Scan {
     parts: VecDeque<Batches>,
     is_ordered: bool,
     left: usize,
+    condition: Option<Arc<Condition>>,
 }
 
 impl Scan {
@@ -140,13 +143,17 @@ impl Interactive {
             Some(nearest) => Some([planner.nearest(&query.criteria, nearest)?].into()),
             None => planner.ordered(&query.criteria, &query.order)?,
         };
+        let condition = if nearest.is_none() { self.condition(query.collection, &query.criteria) } else { None };
         let scan = match parts {
-            Some(parts) => {
-                Scan { parts, is_ordered: true, left: query.limit.map_or(usize::MAX, |limit| limit as usize) }
-            }
+            Some(parts) => Scan {
+                parts,
+                is_ordered: true,
+                left: query.limit.map_or(usize::MAX, |limit| limit as usize),
+                condition,
+            },
             None => {
                 let part = ScanPlanner { limit: None, ..planner }.part(&query.criteria, Vec::new())?;
-                Scan { parts: [part].into(), is_ordered: false, left: usize::MAX }
+                Scan { parts: [part].into(), is_ordered: false, left: usize::MAX, condition }
             }
         };
         if self.database.limits().refuse_scans {
@@ -213,23 +220,30 @@ impl Interactive {
     /// Those of [`Reader::read`].
     pub fn next<'f>(&'f mut self, scan: &'f mut Scan) -> BoxFuture<'f, Result<Vec<Record>, TransactionError>> {
         Box::pin(async move {
-            while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
-                let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
-                if part.is_new() {
-                    self.database.note_use(&part.plan.indexes());
-                }
-                match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
-                    None => drop(scan.parts.pop_front()),
-                    Some(records) if records.is_empty() => {}
-                    Some(mut records) => {
-                        records.truncate(scan.left);
-                        scan.left -= records.len();
-                        return Ok(records);
-                    }
+            let read = self.begin_filtered(scan.condition.as_ref());
+            let records = self.next_batch(scan).await;
+            self.end_filtered(read);
+            records
+        })
+    }
+
+    async fn next_batch(&mut self, scan: &mut Scan) -> Result<Vec<Record>, TransactionError> {
+        while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
+            let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
+            if part.is_new() {
+                self.database.note_use(&part.plan.indexes());
+            }
+            match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
+                None => drop(scan.parts.pop_front()),
+                Some(records) if records.is_empty() => {}
+                Some(mut records) => {
+                    records.truncate(scan.left);
+                    scan.left -= records.len();
+                    return Ok(records);
                 }
             }
-            Ok(Vec::new())
-        })
+        }
+        Ok(Vec::new())
     }
 
     /// Fetches records by ids that came from a reference or a write; `None` for an absent or hidden record.

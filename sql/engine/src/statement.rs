@@ -1,7 +1,10 @@
 //! The entry points: a query is prepared once and executed many times; a write binds its parts and evaluates them per
 //! row.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering::Relaxed},
+};
 
 use sqlparser::ast;
 
@@ -53,6 +56,12 @@ impl Query {
     /// Says which of its columns the caller reads. The others may then be null.
     pub fn narrow(&mut self, is_needed: impl Fn(usize) -> bool) {
         self.plan.narrow(is_needed);
+    }
+
+    /// The positions of its columns whose values may derive from marked columns of tables. It may name too many.
+    pub fn columns_derived_from(&self, is_marked: &dyn Fn(&crate::Table, usize) -> bool) -> BTreeSet<usize> {
+        let unmarked = self.plan.unmarked(is_marked);
+        (0..self.columns.len()).filter(|at| !unmarked.contains(at)).collect()
     }
 }
 

@@ -7,6 +7,7 @@ use super::numbering::Numbering;
 use super::schema::{Schema, Slot, check_name, is_required, one_or_list};
 use super::sequence::stop_counting;
 use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption};
+use sqlparser::tokenizer::Token;
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{capitalize, snake_case};
 use vivarium_schema::sdl::outline::{Directive, Item};
@@ -14,6 +15,8 @@ use vivarium_sql_engine::{self as engine, Error, Result, SqlState, identifier};
 
 /// The SDL's limit on fields, which includes the id and the inverse sides of relations.
 pub(super) const FIELDS_MAX: usize = 500;
+/// The option with which `CREATE TABLE AS` marks a column. The parser never gives it.
+pub(super) const ENCRYPTED: &str = "ENCRYPTED";
 
 impl Schema {
     /// Adds a column with its type, default and nullability. The caller adds its constraints.
@@ -208,6 +211,11 @@ impl Schema {
                 self.number(table, column, numbering)?;
                 // As in MySQL, it continues after the numbers that rows are given. A `@sequence` would not.
                 self.member(table, field).remove_directive("sequence");
+            }
+            ColumnOption::DialectSpecific(tokens) if tokens[..] == [Token::make_keyword(ENCRYPTED)] => {
+                self.member(table, field).directives.push(Directive::new("encrypted"));
+                self.notices
+                    .push(format!("column \"{column}\" is encrypted, because it may derive from encrypted values"));
             }
             ColumnOption::OnUpdate(value) if super::default::is_now(value) && self.is_timestamp(table, column) => {
                 drop_default(self.member(table, field));

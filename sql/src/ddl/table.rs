@@ -1,6 +1,7 @@
 //! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
 
 use super::Dropping;
+use super::column::ENCRYPTED;
 use super::column_type::enum_column_type;
 use super::namespace::{own_name, schema_argument};
 use super::numbering::Numbering;
@@ -9,6 +10,8 @@ use crate::tables::{Tables, names};
 use sqlparser::ast::{
     self, AlterTableOperation as Operation, CommentDef, CommentObject, DropBehavior, ObjectName, SqlOption,
 };
+use sqlparser::tokenizer::Token;
+use std::collections::BTreeSet;
 use vivarium_schema::Input;
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::catalog::snake_case;
@@ -302,10 +305,12 @@ impl Schema {
     }
 }
 
-/// The `CREATE TABLE` for the table of a `CREATE TABLE AS` whose query has these columns.
+/// The `CREATE TABLE` for the table of a `CREATE TABLE AS` whose query has these columns. Those at the positions
+/// `encrypted` get `@encrypted`.
 pub(crate) fn table_of_query(
     create: &ast::CreateTable,
     columns: &[engine::Column],
+    encrypted: &BTreeSet<usize>,
     tables: &Tables,
 ) -> Result<ast::Statement> {
     refuse_variants(create)?;
@@ -319,7 +324,10 @@ pub(crate) fn table_of_query(
     }
     let definition = |(at, column): (usize, &engine::Column)| {
         let name = create.columns.get(at).map_or_else(|| column.name.clone(), |given| identifier(&given.name));
-        format!("\"{}\" {}", name.replace('"', "\"\""), tables.type_name(column))
+        // `character` would stand for `character(1)`.
+        let has_no_length = column.ty == Type::Bpchar && column.modifier == engine::NO_MODIFIER;
+        let type_name = if has_no_length { "text".to_owned() } else { tables.type_name(column) };
+        format!("\"{}\" {type_name}", name.replace('"', "\"\""))
     };
     let definitions = Vec::from_iter(columns.iter().enumerate().map(definition));
     let mut statement = engine::parse(&format!("CREATE TABLE new ({})", definitions.join(", ")))?.swap_remove(0);
@@ -330,6 +338,10 @@ pub(crate) fn table_of_query(
             if let Some(data_type) = enum_column_type(column.ty, tables) {
                 definition.data_type = data_type;
             }
+        }
+        for at in encrypted {
+            let option = ast::ColumnOption::DialectSpecific(vec![Token::make_keyword(ENCRYPTED)]);
+            plain.columns[*at].options.push(ast::ColumnOptionDef { name: None, option });
         }
     }
     Ok(statement)

@@ -11,6 +11,7 @@ use vivarium_schema::TransactionError;
 use vivarium_schema::catalog::AccessOperation;
 use vivarium_schema::interactive::{Interactive, LockMark, LockMode, LockPolicy, Mode};
 use vivarium_sql_engine::{LockStrength, LockWait, Result, Row, RowLock};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// The rows that a lone query locks at a time, if it cannot lock them all.
@@ -75,8 +76,18 @@ impl TableSource {
         self.wait(async |open| open.narrow_reads(mark, used).await).map(|()| result)
     }
 
-    /// Reads candidates for `SKIP LOCKED`. The transaction depends only on those that it then locks.
+    /// Reads candidates for `SKIP LOCKED`. The transaction depends only on those that it then locks. A block that has
+    /// asked for `SERIALIZABLE` also depends on the absence of others.
     pub(super) fn reading_candidates<T>(&self, read: impl FnOnce() -> T) -> Result<T> {
+        let is_serializable =
+            self.context.settings().asks_for_serializable() && !mutant("skip-locked-forgets-its-scan");
+        if is_serializable && self.with(|open| Ok(open.references().is_in_block))? {
+            self.change(Interactive::begin_candidates);
+            let result = read();
+            self.change(Interactive::end_candidates);
+            return Ok(result);
+        }
+
         let mark = self.with(|open| Ok(open.mark_reads()))?;
         let result = read();
         mark.into_iter().for_each(|mark| self.change(|open| open.pass_over_reads(mark)));

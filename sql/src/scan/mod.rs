@@ -4,6 +4,7 @@
 
 mod batches;
 mod distance;
+mod encrypted;
 mod expression_keys;
 mod id_walk;
 mod keys;
@@ -31,7 +32,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use vivarium_schema::Catalog;
 use vivarium_schema::interactive::Interactive;
-use vivarium_sql_engine::{Error, Result, SqlState};
+use vivarium_sql_engine::{Binder, Error, Result, SqlState};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -124,6 +125,11 @@ impl Schema {
         found.ok_or_else(|| {
             Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", parts.join(".")))
         })
+    }
+
+    /// The tables that the parts of a statement read, as far as they are bound.
+    pub fn tables_of<'a>(&'a self, binder: &'a Binder<'_>) -> impl Iterator<Item = &'a Table> {
+        binder.tables().filter_map(|[schema, name]| self.tables.table_in(schema, name))
     }
 
     fn size(&self, collection: CollectionId, estimate: impl FnOnce() -> Option<u64>) -> Option<u64> {

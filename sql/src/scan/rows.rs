@@ -84,6 +84,9 @@ impl TableScan {
                 }
             })
         })?;
+        if !matches!(part, Part::Keys(index, values) if values.len() == records.len() * key_width(table, *index)) {
+            source.context.note_gap();
+        }
         if has_ended {
             self.parts.pop_front();
         }
@@ -120,6 +123,9 @@ impl TableSource {
             let Some((index, values)) = index.zip(values) else { return Ok(None) };
             self.wait(async |open| open.find(table.collection, index.id, &values).await)?
         };
+        if records.is_empty() {
+            self.context.note_gap();
+        }
         self.rows(table, lookup.columns, &records).map(Some)
     }
 
@@ -316,6 +322,11 @@ impl TableSource {
         }
         Ok(())
     }
+}
+
+/// The number of values in a key of an index.
+fn key_width(table: &Table, index: IndexId) -> usize {
+    table.stored_indexes.iter().find(|each| each.id == index).map_or(0, |each| each.columns.len())
 }
 
 /// The record of each id, given those of the ids that are present.

@@ -238,6 +238,7 @@ impl DataSource for TableSource {
         let found = self.schema.tables.table_in(&table.schema, &table.name).filter(|_| !self.context.limits_cost());
         let Some(table) = found else { return Ok(Summarized::Unsupported) };
         self.check_row_security(table)?;
+        self.context.note_gap();
         self.before_statement(|| self.summary(table, summary))
     }
 
@@ -249,6 +250,7 @@ impl DataSource for TableSource {
             .filter(|_| !self.context.limits_cost() && !table.skips_locked);
         let Some(table) = found else { return Ok(None) };
         self.check_row_security(table)?;
+        self.context.note_gap();
         self.before_statement(|| self.column_batches(table, scan, order))
     }
 

@@ -81,6 +81,8 @@ pub(super) struct Turn {
     pub is_writing: bool,
     /// See [`Context::note_miss`].
     pub has_missed: bool,
+    /// See [`Context::note_gap`].
+    pub has_gap: bool,
     /// The limit at which the text of a search was cut, until the client is warned.
     pub exceeded_limit: Option<String>,
 }
@@ -111,6 +113,7 @@ impl Turn {
             probe_at: None,
             is_writing: false,
             has_missed: false,
+            has_gap: false,
             exceeded_limit: None,
         }
     }

@@ -28,12 +28,12 @@ impl Session<'_> {
         self.declare_switched_triggers()?;
         let before = self.snapshot_to_run(Mode::ReadWrite)?;
         let plan = statement.plan(&before)?;
-        let Plan::NewTable(query) = &*plan else { unreachable!("the plan matches its statement") };
+        let Plan::NewTable(query, encrypted) = &*plan else { unreachable!("the plan matches its statement") };
         if statement.has_locking_clause() {
             return Err(Error::unsupported("FOR UPDATE or FOR SHARE in CREATE TABLE AS"));
         }
         let collection = CollectionId(before.schema.catalog.next_collection.max(1));
-        self.define(&ddl::table_of_query(create, &query.columns, &before.schema.tables)?)?;
+        self.define(&ddl::table_of_query(create, &query.columns, encrypted, &before.schema.tables)?)?;
         // `IF NOT EXISTS` may have skipped the statement.
         let is_created = self.snapshot(Mode::ReadWrite)?.schema.tables.of_collection(collection).is_some();
         if !is_created || create.with_data.as_ref().is_some_and(|clause| !clause.data) {

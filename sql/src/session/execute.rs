@@ -11,6 +11,7 @@ use crate::port::lock;
 use crate::port::message::{Formats, Severity};
 use crate::port::wire::SessionError;
 use crate::scan::TableSource;
+use crate::write::WriteStatement;
 use crate::{ddl, write};
 use sqlparser::ast;
 use std::rc::Rc;
@@ -106,6 +107,16 @@ impl Session<'_> {
         self.notify(Severity::Warning, &Error::new(SqlState::WARNING, message));
     }
 
+    fn warn_of_exposure(&mut self, write: &WriteStatement) {
+        for [table, column] in write.exposed_columns() {
+            let message = format!("column \"{column}\" of relation \"{table}\" may store encrypted values in clear");
+            let warning = Error::new(SqlState::WARNING, message)
+                .with_detail("The statement computes it from a table with encrypted columns.")
+                .with_hint("Give its field @encrypted in the schema before you copy such values.");
+            self.notify(Severity::Warning, &warning);
+        }
+    }
+
     /// Sends the tag of a statement that has ended.
     pub(super) fn complete(&mut self, outcome: &StatementResult, sent: usize) {
         self.warn_of_cut();
@@ -153,10 +164,15 @@ impl Session<'_> {
         write: impl Fn(&Self, &TableSource) -> Result<T>,
     ) -> Result<T, SessionError> {
         let source = self.snapshot_to_write()?;
-        if !self.may_miss_rows() {
+        if !self.has_older_snapshot() {
             return Ok(write(self, &source)?);
         }
-        self.repeat_until_current(source, Writing::AtAnyTime, |session, source| Ok(write(session, &source)?))
+        self.repeat_until_current(
+            source,
+            Writing::AtAnyTime,
+            |_, _| Ok(false),
+            |session, source| Ok(write(session, &source)?),
+        )
     }
 
     fn switch_triggers(&mut self, alter: &ast::AlterTable) -> Result<()> {
@@ -204,6 +220,12 @@ impl Session<'_> {
             _ => self.snapshot_to_run(Mode::ReadWrite)?,
         };
         let plan = statement.plan(&source)?;
+        match &*plan {
+            Plan::Write(write) => self.warn_of_exposure(write),
+            _ if statement.has_locking_clause() => {}
+            Plan::Explain { .. } => {}
+            _ => self.warn_of_old_rows(statement, &source)?,
+        }
         if self.locks_rows(statement, &plan) {
             let is_alone = is_first && self.is_last_statement() && !self.transaction.has_changes();
             return self.run_locking(statement, syntax, parameters, source, is_alone);
@@ -266,7 +288,7 @@ impl Session<'_> {
                 self.selected(statement, copy.query().columns[..].into(), execution.rows(copy.query())?, source)?
             }
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, execution.rows(copy.query())?)?,
-            (Plan::Declare(_) | Plan::NewTable(_), _) => unreachable!("the plan matches its statement"),
+            (Plan::Declare(_) | Plan::NewTable(..), _) => unreachable!("the plan matches its statement"),
         })
     }
 

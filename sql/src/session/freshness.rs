@@ -4,8 +4,11 @@
 //! Invariant: the client sees no output and no error of a speculation that has not committed. It is replayed at the
 //! newest snapshot instead.
 
+use super::statement::Statement;
 use super::transaction::Block;
 use super::{Context, Session};
+use crate::port::message::Severity;
+use crate::scan::TableSource;
 use crate::write::is_write;
 use sqlparser::ast;
 use std::sync::atomic::Ordering::Relaxed;
@@ -45,6 +48,34 @@ impl Session<'_> {
         if !self.transaction.has_snapshot() {
             self.transaction.consistency = Some(wanted).filter(|wanted| *wanted != Consistency::Strong);
         }
+        Ok(())
+    }
+
+    /// Warns a block once if a plain query reads a table again that others have changed. At PostgreSQL's default level,
+    /// the query would see their changes. Only this node's store is asked.
+    pub(super) fn warn_of_old_rows(&mut self, statement: &Statement, source: &TableSource) -> Result<()> {
+        if self.transaction.block != Block::Open || self.transaction.is_warned_of_old_rows {
+            return Ok(());
+        }
+        let collections = statement.collections();
+        let queried = &mut self.transaction.queried;
+        let again = Vec::from_iter(collections.into_iter().filter(|collection| !queried.insert(*collection)));
+        if again.is_empty() || !self.may_miss_rows() {
+            return Ok(());
+        }
+
+        // A caller must not learn of changes to rows that its rules hide.
+        let changed = source
+            .with(|open| Ok(again.into_iter().find(|each| !open.may_hide(*each) && open.has_newer_records(*each))))?;
+        let Some(table) = changed.and_then(|collection| source.schema.tables.of_collection(collection)) else {
+            return Ok(());
+        };
+        self.transaction.is_warned_of_old_rows = true;
+        let message = format!("table \"{}\" has changed since the transaction's snapshot", table.name);
+        let warning = Error::new(SqlState::WARNING, message)
+            .with_detail("All queries of a transaction read one snapshot, so this one does not see the changes.")
+            .with_hint("Use autocommit, or end the transaction before you query again.");
+        self.notify(Severity::Warning, &warning);
         Ok(())
     }
 

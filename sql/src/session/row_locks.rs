@@ -21,7 +21,7 @@ impl Session<'_> {
     pub(super) fn locks_rows(&self, statement: &Statement, plan: &Plan) -> bool {
         let is_in_block = self.transaction.block != Block::None;
         statement.has_locking_clause()
-            || matches!(plan, Plan::Write(write) if is_in_block && write.takes_turns() || self.may_miss_rows())
+            || matches!(plan, Plan::Write(write) if is_in_block && write.takes_turns() || self.has_older_snapshot())
     }
 
     /// `is_alone` says that it is the only statement of its transaction and writes nothing, so its locks end at once.
@@ -81,7 +81,9 @@ impl Session<'_> {
             Plan::Write(_) => Writing::AtAnyTime,
             _ => Writing::Never,
         };
-        self.repeat_until_current(source, writing, |session, source| {
+        let finds_nothing =
+            |session: &Self, source: &TableSource| session.matches_nothing_now(statement, parameters.clone(), source);
+        self.repeat_until_current(source, writing, finds_nothing, |session, source| {
             let plan = statement.plan(&source)?;
             let locks = source.with(|open| Ok(open.lock_mark()))?;
             let result = session.run_planned(statement, syntax, &plan, parameters.clone(), source.clone())?;

@@ -310,13 +310,23 @@ impl Settings {
         matches!(self.given("transaction_isolation"), Some("repeatable read" | "serializable"))
     }
 
+    /// Whether the transaction has asked for `SERIALIZABLE`, and so expects that of `SKIP LOCKED` too.
+    pub fn asks_for_serializable(&self) -> bool {
+        self.given("transaction_isolation") == Some("serializable")
+    }
+
     /// The modes of the current transaction, for the next one of a chain.
     pub(super) fn modes(&self) -> [TransactionMode; 2] {
         use TransactionAccessMode::{ReadOnly, ReadWrite};
-        use TransactionIsolationLevel::{ReadCommitted, Serializable};
+        use TransactionIsolationLevel::{ReadCommitted, RepeatableRead, Serializable};
+        let level = match self.given("transaction_isolation") {
+            Some("serializable") => Serializable,
+            Some("repeatable read") => RepeatableRead,
+            _ => ReadCommitted,
+        };
         [
             TransactionMode::AccessMode(if self.is_read_only() { ReadOnly } else { ReadWrite }),
-            TransactionMode::IsolationLevel(if self.asks_for_one_snapshot() { Serializable } else { ReadCommitted }),
+            TransactionMode::IsolationLevel(level),
         ]
     }
 
@@ -330,7 +340,10 @@ impl Settings {
                 TransactionMode::IsolationLevel(
                     TransactionIsolationLevel::ReadCommitted | TransactionIsolationLevel::ReadUncommitted,
                 ) => ("transaction_isolation", "read committed"),
-                TransactionMode::IsolationLevel(_) => ("transaction_isolation", "serializable"),
+                TransactionMode::IsolationLevel(TransactionIsolationLevel::Serializable) => {
+                    ("transaction_isolation", "serializable")
+                }
+                TransactionMode::IsolationLevel(_) => ("transaction_isolation", "repeatable read"),
             };
             match scope {
                 Scope::Session => self.set(default_of(name).expect("a mode has a default"), Some(value), scope)?,

@@ -11,8 +11,8 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
             Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to a concurrent change")
                 .with_detail(
                     "Another transaction has changed rows that this one has read and not kept locked with FOR UPDATE, \
-                     or a table that it has used. A condition without an index reads every row of its table. After \
-                     DDL of its own, a transaction cannot lock a row that has changed, and conflicts with all other \
+                     or a table that it has used. A condition that calls a function or joins tables may count as reading every \
+                     row. After DDL of its own, a transaction cannot lock a row that has changed, and conflicts with all other \
                      DDL in its database.",
                 )
                 .with_hint("The transaction has no effect: run it again.")

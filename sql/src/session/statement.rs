@@ -9,12 +9,13 @@ use crate::scan::{Schema, TableSource};
 use crate::write::{WriteStatement, is_write};
 use sqlparser::ast;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
 use vivarium_sql_engine::{
     Binder, Column, Error, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, SqlState, TEXT_BYTES_MAX, Type,
 };
+use vivarium_storage::CollectionId;
 
 /// The maximum number of named statements in a session. Drivers cache up to a few hundred.
 const PREPARED_MAX: usize = 1_000;
@@ -42,6 +43,8 @@ pub(super) struct Statement {
     described: Option<Rc<[Column]>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
     has_locking_clause: Cell<bool>,
+    /// The collections whose tables it reads.
+    collections: RefCell<Vec<CollectionId>>,
     ignores_plain_locks: bool,
     /// The memory of its tree, which it shares with the other statements of its text.
     trees: Option<Rc<Trees>>,
@@ -59,8 +62,8 @@ pub(super) enum Plan {
         analyze: bool,
     },
     Declare(Query),
-    /// The query of a `CREATE TABLE AS`.
-    NewTable(Query),
+    /// The query of a `CREATE TABLE AS`, and those of its columns that have to be encrypted.
+    NewTable(Query, BTreeSet<usize>),
     Copy(Copy),
 }
 
@@ -88,6 +91,7 @@ impl Statement {
             described: None,
             plan: RefCell::default(),
             has_locking_clause: Cell::new(false),
+            collections: RefCell::default(),
             ignores_plain_locks: false,
             trees: None,
             plan_memory: RefCell::default(),
@@ -147,6 +151,11 @@ impl Statement {
         self.has_locking_clause.get()
     }
 
+    /// The collections whose tables it reads, each once. Known once it is planned.
+    pub fn collections(&self) -> Vec<CollectionId> {
+        self.collections.borrow().clone()
+    }
+
     /// The same statement without those locking clauses that have neither `NOWAIT` nor `SKIP LOCKED`.
     pub fn without_plain_locks(&self) -> Statement {
         Statement {
@@ -190,11 +199,13 @@ impl Statement {
         }
         let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
         self.has_locking_clause.set(binder.has_locks());
+        let tables = source.schema.tables_of(&binder).filter(|table| table.links.is_none());
+        self.collections.replace(tables.map(|table| table.collection).collect());
         let parameters = binder.parameters();
         let (bytes, account) = binder.into_memory()?;
         self.plan_memory.replace((bytes, account.map(Rc::from)));
         let widest = match &plan {
-            Plan::Query(query, _) | Plan::Declare(query) | Plan::NewTable(query) => query.columns.len(),
+            Plan::Query(query, _) | Plan::Declare(query) | Plan::NewTable(query, _) => query.columns.len(),
             Plan::Copy(copy) => copy.width(),
             plan => plan.columns().map_or(0, |columns| columns.len()),
         };
@@ -217,7 +228,9 @@ impl Plan {
             }
             ast::Statement::Copy { .. } => Plan::Copy(Copy::bind(syntax, &source.schema, binder)?),
             ast::Statement::CreateTable(create) if let Some(query) = &create.query => {
-                Plan::NewTable(binder.query(query)?)
+                let query = binder.query(query)?;
+                let encrypted = source.schema.encrypted_outputs(&query, binder);
+                Plan::NewTable(query, encrypted)
             }
             ast::Statement::Declare { stmts } => match &stmts[..] {
                 [ast::Declare { for_query: Some(query), binary: None | Some(false), .. }] => {
@@ -254,7 +267,7 @@ impl Plan {
             Plan::Query(_, columns) => Some(Rc::clone(columns)),
             Plan::Write(write) => write.columns().map(Rc::from),
             Plan::Explain { .. } => Some(Rc::from([Column::new("QUERY PLAN", Type::Text)])),
-            Plan::Declare(_) | Plan::NewTable(_) | Plan::Copy(_) => None,
+            Plan::Declare(_) | Plan::NewTable(..) | Plan::Copy(_) => None,
         }
     }
 }

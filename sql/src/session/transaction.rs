@@ -11,9 +11,11 @@ use super::temporary_function::TemporaryFunctions;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::TransactionMode;
+use std::collections::BTreeSet;
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::{Consistency, Interactive, LockMark, Mode};
 use vivarium_sql_engine::{Error, Result, SqlState};
+use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant};
 
 /// Savepoints of one block. Clients that set one for each statement release it again.
@@ -50,6 +52,10 @@ pub(super) struct Transaction {
     pub is_snapshot_older: bool,
     /// It has got an advisory lock, and its snapshot may lack what the previous holder has committed.
     pub is_behind_lock: bool,
+    /// The collections whose tables its plain queries have read.
+    pub queried: BTreeSet<CollectionId>,
+    /// See [`Session::warn_of_old_rows`].
+    pub is_warned_of_old_rows: bool,
     savepoints: Vec<Savepoint>,
     settings_before: Option<Settings>,
     functions_before: Option<TemporaryFunctions>,

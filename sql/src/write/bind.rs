@@ -15,6 +15,7 @@ use vivarium_storage::IndexId;
 impl Write {
     /// Binds an `INSERT`, `UPDATE` or `DELETE`.
     pub(super) fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Write> {
+        let mut has_volatile_condition = false;
         let (table, action, scope, returning) = match statement {
             Statement::Insert(insert) => {
                 let ast::TableObject::TableName(name) = &insert.table else { return Err(other_dialect()) };
@@ -40,6 +41,7 @@ impl Write {
                     None => &[],
                 };
                 let (query, scope) = binder.matching(&from, others, update.selection.as_ref())?;
+                has_volatile_condition = binder.volatile_functions().next().is_some();
                 let assignments = Assignments::bind(&update.assignments, table, &scope, binder)?;
                 (table, Action::Update(query, assignments), scope, &update.returning)
             }
@@ -51,13 +53,18 @@ impl Write {
                 let (table, from) = target(schema, from, binder)?;
                 let others = delete.using.as_deref().unwrap_or_default();
                 let (query, scope) = binder.matching(&from, others, delete.selection.as_ref())?;
+                has_volatile_condition = binder.volatile_functions().next().is_some();
                 (table, Action::Delete(query), scope, &delete.returning)
             }
             _ => return Err(other_dialect()),
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
         let uses_sequences = binder.volatile_functions().any(is_sequence_function);
-        Ok(Write { table: table.path(), action, returning, uses_sequences })
+        let exposed = match &action {
+            Action::Insert(insert) => insert.exposed_columns(schema, table, binder),
+            Action::Update(..) | Action::Delete(_) => Vec::new(),
+        };
+        Ok(Write { table: table.path(), action, returning, uses_sequences, has_volatile_condition, exposed })
     }
 }
 
@@ -77,6 +84,13 @@ impl Insert {
             conflict: None,
             may_meet: false,
         })
+    }
+
+    /// See [`Write::exposed`].
+    fn exposed_columns(&self, schema: &Schema, table: &Table, binder: &Binder<'_>) -> Vec<String> {
+        let Some(query) = self.query() else { return Vec::new() };
+        let filled = schema.encrypted_outputs(query, binder).into_iter().map(|at| &table.columns[self.columns[at]]);
+        filled.filter(|column| !schema.is_encrypted(table, column)).map(|column| column.sql.name.clone()).collect()
     }
 }
 

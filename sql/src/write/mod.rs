@@ -47,6 +47,10 @@ struct Write {
     returning: Option<Vec<Expression>>,
     /// Whether it may call a function on sequences, and so tell in which order its rows get their numbers.
     uses_sequences: bool,
+    /// Whether finding its rows calls a volatile function.
+    has_volatile_condition: bool,
+    /// The columns that are not encrypted, and that it fills with values which may derive from encrypted ones.
+    exposed: Vec<String>,
 }
 
 enum Action {

@@ -117,6 +117,27 @@ impl WriteStatement {
             if !matches!(write.action, Action::Insert(_)) && !write.reads_after_writing())
     }
 
+    /// Whether it is a lone `UPDATE` or `DELETE` that matches no row. It has no effect.
+    pub fn matches_nothing(&self, execution: &Execution) -> Result<bool> {
+        let [(Part::Write(write), _)] = &self.parts[..] else { return Ok(false) };
+        match &write.action {
+            Action::Update(query, _) | Action::Delete(query) if !write.has_volatile_condition => {
+                Ok(execution.rows(query)?.next().transpose()?.is_none())
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// The table and the name of each column that is not encrypted, and gets values which may derive from encrypted ones.
+    pub fn exposed_columns(&self) -> Vec<[&str; 2]> {
+        let mut exposed = Vec::new();
+        for (part, _) in &self.parts {
+            let Part::Write(write) = part else { continue };
+            exposed.extend(write.exposed.iter().map(|column| [write.table[1].as_str(), column.as_str()]));
+        }
+        exposed
+    }
+
     /// The lines of `EXPLAIN`.
     pub fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
         let lines = self.parts.iter().map(|(part, _)| match part {

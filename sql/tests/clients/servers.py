@@ -12,7 +12,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tools"))
 
 from harness.postgres import PROGRAMS, Postgres, sql
 from harness.process import temporary_folder
-from harness.vivarium import Node
+from harness.vivarium import Node as Node
+from harness.vivarium import start_cluster
 
 CLIENT_SECONDS_MAX = 60
 POSTGRES_BIN = PROGRAMS
@@ -49,6 +50,15 @@ def vivarium() -> Iterator[Server]:
         server = Server(node.sql_port, node.log, node.port)
         node.wait_until(lambda: sql(server.url(), "SELECT 1"))
         yield server
+
+
+def nodes(cleanup: ExitStack, schema: str, size: int) -> list[Node]:
+    """Starts one node with this schema, or a cluster."""
+    binary = Path(os.environ["SERVER_BINARY"])
+    folder = temporary_folder(cleanup)
+    return (
+        [Node(cleanup, binary, folder, schema)] if size == 1 else start_cluster(cleanup, binary, folder, schema, size)
+    )
 
 
 @contextmanager

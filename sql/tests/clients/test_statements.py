@@ -71,3 +71,28 @@ def test_rows_are_those_of_postgres(vivarium: Server, postgres: Server, statemen
     found = answer(vivarium)
     assert found
     assert found == answer(postgres)
+
+
+def test_brackets_in_similar_to_and_the_case_of_template_patterns(server: Server) -> None:
+    with psycopg.connect(server.url()) as connection:
+        for pattern, matching, other in [
+            ("[[:alnum:]_]+", "ann_lee", "ann.lee"),
+            ("[]%]_", "%a", ".a"),
+            ("[^]_]%", ".x", "_x"),
+            ("[[:digit:]]_%", "1ab", "1"),
+        ]:
+            query = "SELECT %s SIMILAR TO %s, %s SIMILAR TO %s"
+            assert connection.execute(query, [matching, pattern, other, pattern]).fetchone() == (True, False), pattern
+        written = connection.execute("SELECT to_char(timestamp '2024-03-05', 'Mm mm Mon mon')").fetchone()
+        assert written == ("Mm 03 Mar mar",)
+
+
+def test_fetch_without_from_and_a_copy_of_padded_texts(server: Server) -> None:
+    with psycopg.connect(server.url()) as connection:
+        connection.execute("DECLARE numbers CURSOR FOR SELECT generate_series(1, 4)")
+        assert connection.execute("FETCH numbers").fetchall() == [(1,)]
+        assert connection.execute("FETCH 2 numbers").fetchall() == [(2,), (3,)]
+        assert connection.execute("FETCH ALL numbers;").fetchall() == [(4,)]
+        connection.execute("CREATE TABLE codes (code char(2)); INSERT INTO codes VALUES ('ab')")
+        connection.execute("CREATE TABLE last_code AS SELECT max(code) FROM codes")
+        assert connection.execute("SELECT * FROM last_code").fetchall() == [("ab",)]

@@ -39,8 +39,8 @@ fn a_copy_of_a_table_keeps_the_order_of_an_enum() {
     assert_eq!(session.rows("SELECT past FROM copied ORDER BY past"), "{NEW} {ACTIVE}");
     assert_eq!(session.rows("SELECT pg_typeof(status) FROM copied WHERE status LIKE 'N%'"), "text");
     session.run("INSERT INTO public.tasks DEFAULT VALUES");
-    session.fails("CREATE TABLE filled AS SELECT coalesce(status, 'none') FROM public.tasks", "22P02");
-    session.run("CREATE TABLE filled AS SELECT coalesce(status::text, 'none') FROM public.tasks");
+    session.fails("UPDATE copied SET status = 'none'", "22P02");
+    session.run("CREATE TABLE filled AS SELECT coalesce(status, 'none') FROM public.tasks");
 }
 
 #[test]

@@ -83,6 +83,68 @@ fn a_block_that_cannot_move_fails_only_if_it_has_missed_a_change() {
 }
 
 #[test]
+fn a_write_that_finds_nothing_at_either_snapshot_stands() {
+    let server = SqlServer::start();
+    let mut other = server.session(&format!("{TABLES}; {NEW_ORDER}"));
+    let mut block = server.session("");
+    for (text, code) in [
+        ("DELETE FROM orders WHERE state = 'lost'", ""),
+        ("DELETE FROM orders WHERE length(state) > 20", ""),
+        ("UPDATE orders SET state = random() WHERE id = 1 AND state = 'lost'", ""),
+        ("SELECT * FROM orders WHERE state = 'lost' FOR UPDATE", ""),
+        ("DELETE FROM orders WHERE length(state) = 4", "40001"),
+        ("UPDATE orders SET state = '' WHERE id = 1 AND state = 'sent'", "40001"),
+    ] {
+        other.run("UPDATE orders SET state = 'new'");
+        block.run("ROLLBACK; BEGIN; SELECT * FROM orders");
+        other.run(SEND);
+        assert_eq!(block.query(&format!("{text}; COMMIT")).code(), code, "{text}");
+    }
+}
+
+#[test]
+fn a_lock_that_finds_older_rows_finds_the_newer_ones_too() {
+    let server = SqlServer::start();
+    let mut other = server.session(&format!("{TABLES}; {NEW_ORDER}"));
+    let mut block = server.session("");
+    for (text, rows) in [("ORDER BY id DESC LIMIT 1", "2"), ("WHERE id IN (1, 2) ORDER BY id", "1 2")] {
+        other.run("DELETE FROM orders WHERE id = 2");
+        block.run(BEGIN);
+        other.run("INSERT INTO orders VALUES (2, 'new')");
+        assert_eq!(block.rows(&format!("SELECT id FROM orders {text} FOR UPDATE; COMMIT")), rows);
+    }
+
+    // A block that cannot move keeps its answer.
+    block.run(BEGIN);
+    other.run("INSERT INTO orders VALUES (3, 'new'); UPDATE settings SET x = 2");
+    let answer = block.query("SELECT id FROM orders ORDER BY id FOR UPDATE; COMMIT");
+    assert_eq!([answer.rows(), answer.report(b'N', b'S'), answer.code()], ["1 2", "WARNING", ""]);
+}
+
+#[test]
+fn a_block_is_warned_of_rows_that_it_does_not_see() {
+    let server = SqlServer::start();
+    let mut other = server.session(TABLES);
+    let count = "SELECT count(*) FROM orders";
+    let mut polling = server.session(&format!("BEGIN; {count}"));
+    let mut unrelated = server.session(BEGIN);
+    let mut repeatable = server.session(&format!("BEGIN ISOLATION LEVEL REPEATABLE READ; {count}"));
+    assert_eq!(polling.query(count).kinds(), "TDCZ");
+    other.run(NEW_ORDER);
+
+    let answer = polling.query(count);
+    assert_eq!(answer.rows(), "0");
+    assert_eq!(answer.report(b'N', b'M'), "table \"orders\" has changed since the transaction's snapshot");
+    assert_eq!(polling.query(count).kinds(), "TDCZ");
+    assert_eq!(unrelated.query("SELECT * FROM settings").kinds(), "TDCZ");
+    assert_eq!(repeatable.query(count).kinds(), "TDCZ");
+
+    assert_eq!(repeatable.query("DELETE FROM orders WHERE state = 'lost'").kinds(), "CZ");
+    let answer = repeatable.query(SEND);
+    assert_eq!([answer.texts(b'C').concat(), answer.report(b'N', b'S')], ["UPDATE 0", "WARNING"]);
+}
+
+#[test]
 #[ignore = "make planted"]
 fn planted_bug_is_detected() {
     let test = "sql::newer_rows::a_statement_that_finds_nothing_runs_again_at_the_newest_snapshot";

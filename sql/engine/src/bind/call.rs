@@ -29,6 +29,7 @@ impl Binder<'_> {
 
     /// Chooses an overload and converts the arguments for it. The caller assigns the slot.
     pub(super) fn invocation(&mut self, name: &str, args: Vec<Typed>) -> Result<Invocation> {
+        let args = self.collate(args)?;
         let callee = resolve(name, &args.iter().map(|arg| arg.ty).collect::<Vec<_>>(), self.source)?;
         if callee.is_volatile() {
             self.volatile_calls += 1;
@@ -120,8 +121,9 @@ impl Binder<'_> {
             ("array", FunctionArguments::Subquery(query)) => self.subquery(query, SubqueryKind::Array)?,
             ("row", _) => self.row(args()?)?,
             ("coalesce", _) => {
-                let (args, ty) =
-                    self.conditional(|binder| binder.exprs(args()?)).and_then(|args| self.unify(args, "COALESCE"))?;
+                let (args, ty) = self
+                    .conditional(|binder| binder.exprs(args()?))
+                    .and_then(|args| self.unify_results(args, "COALESCE"))?;
                 Typed::new(Expr::new(Op::Coalesce, args), ty)
             }
             ("nullif", _) if args()?.len() == 2 => self.null_if(args()?[0], args()?[1])?,
@@ -206,10 +208,18 @@ impl Binder<'_> {
 
     fn aggregate(&mut self, mut call: Invocation, function: &ast::Function) -> Result<Aggregate> {
         let (distinct, keys) = modifiers(function)?;
+        let takes_text = distinct || call.callee.name == "string_agg";
         let mut order = Vec::new();
         for key in keys {
             let column = if function.within_group.is_empty() {
-                let expr = self.settled(&key.expr)?.expr;
+                let typed = self.settled(&key.expr)?;
+                // An enum that the aggregate takes as text also sorts as text.
+                let shown = self.shown(typed.clone())?.expr;
+                let expr = if call.args[..call.callee.types.len()].contains(&shown) && takes_text {
+                    shown
+                } else {
+                    typed.expr
+                };
                 super::scope::position_or_push(&mut call.args, expr)
             } else {
                 call.args.len() - 1

@@ -18,14 +18,16 @@ pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
 /// Returns the type in which values of `types` are compared.
 pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
     let is_textual = |ty: &Type| ty.is_string() || matches!(ty, Type::Char | Type::Unknown);
+    let is_shown_as_text = |ty: &Type| is_textual(&shown_type(*ty));
     if let Some(Type::Enum(id)) = types.iter().find(|ty| matches!(ty, Type::Enum(EnumId { is_text: true, .. })))
-        && types.iter().all(|ty| is_textual(ty) || matches!(ty, Type::Enum(other) if other.oid == id.oid))
+        && types.iter().all(|ty| if let Type::Enum(other) = ty { other.oid == id.oid } else { is_textual(ty) })
     {
         // A text that is no label equals no value of an enum that clients see as text, but has no place in its order.
         return Ok(Type::Enum(EnumId { is_text: matches!(operator, "=" | "<>"), ..*id }));
     }
     match common_type(types) {
-        _ if types.iter().all(is_textual) => {
+        // Two enums have no order in common.
+        _ if types.iter().all(is_shown_as_text) => {
             let pads = |ty: &Type| matches!(ty, Type::Bpchar | Type::Varchar | Type::Unknown);
             Ok(if types.contains(&Type::Bpchar) && types.iter().all(pads) { Type::Bpchar } else { Type::Text })
         }
@@ -51,6 +53,11 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
         names.truncate(4);
         Error::new(SqlState::DATATYPE_MISMATCH, format!("{construct} types {} cannot be matched", names.join(" and ")))
     })
+}
+
+/// Returns `text` or `text[]` for an enum that clients see as such, and any other type as it is.
+pub(super) fn shown_type(ty: Type) -> Type {
+    if ty.enum_id().is_some_and(|id| id.is_text) { ty.without_enum() } else { ty }
 }
 
 /// Whether a constant is converted when it is bound: a literal, or by a cast that cannot fail and reads no setting.
@@ -104,7 +111,8 @@ impl Binder<'_> {
     pub(super) fn cast(&mut self, typed: Typed, (ty, modifier): (Type, i32), coercion: Coercion) -> Result<Typed> {
         let fits = modifier == NO_MODIFIER || (typed.ty, typed.modifier) == (ty, modifier);
         let expr = self.coerce(typed, ty)?;
-        Ok(Typed { expr: if fits { expr } else { Expr::new(Op::Fit(ty, modifier, coercion), [expr]) }, ty, modifier })
+        let expr = if fits { expr } else { Expr::new(Op::Fit(ty, modifier, coercion), [expr]) };
+        Ok(Typed { modifier, ..Typed::new(expr, ty) })
     }
 
     pub(super) fn assign(&mut self, typed: Typed, column: &Column) -> Result<Typed> {
@@ -115,6 +123,26 @@ impl Binder<'_> {
     /// Resolves a still untyped expression to `text`.
     pub(super) fn settle(&mut self, typed: Typed) -> Result<Typed> {
         if typed.ty == Type::Unknown { Ok(Typed::new(self.coerce(typed, Type::Text)?, Type::Text)) } else { Ok(typed) }
+    }
+
+    /// Converts to its [`shown_type`].
+    pub(super) fn shown(&mut self, typed: Typed) -> Result<Typed> {
+        let ty = shown_type(typed.ty);
+        if ty == typed.ty { Ok(typed) } else { Ok(Typed::new(self.coerce(typed, ty)?, ty)) }
+    }
+
+    /// Converts the operands of a comparison or a function to their [`shown_type`], if one of them is collated.
+    pub(super) fn collate(&mut self, operands: Vec<Typed>) -> Result<Vec<Typed>> {
+        if !operands.iter().any(|operand| operand.is_collated) {
+            return Ok(operands);
+        }
+        operands.into_iter().map(|operand| self.shown(operand)).collect()
+    }
+
+    /// As [`Binder::unify`], for the results of `CASE` or `COALESCE`, which need not be labels of an enum.
+    pub(super) fn unify_results(&mut self, results: Vec<Typed>, construct: &str) -> Result<(Vec<Expr>, Type)> {
+        let ty = shown_type(matched_type(&Vec::from_iter(results.iter().map(|result| result.ty)), construct)?);
+        Ok((results.into_iter().map(|result| self.coerce(result, ty)).collect::<Result<_>>()?, ty))
     }
 
     /// Converts the branches of a construct to their common type.

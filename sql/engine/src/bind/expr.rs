@@ -76,7 +76,10 @@ impl Binder<'_> {
             }
             Ast::Collate { expr, collation } => {
                 match object_name(collation)?.last().map(String::as_str) {
-                    Some("default" | "C" | "POSIX" | "ucs_basic") => self.expr(expr),
+                    Some("default" | "C" | "POSIX" | "ucs_basic") => {
+                        let typed = self.expr(expr)?;
+                        Ok(Typed { is_collated: true, ..self.shown(typed)? })
+                    }
                     _ => Err(Error::unsupported(format_args!("collation {collation}"))
                         .with_hint("Texts sort by their bytes.")),
                 }
@@ -277,7 +280,7 @@ impl Binder<'_> {
         };
         // PostgreSQL considers the type of ELSE first.
         let results = self.exprs(otherwise.into_iter().chain(branches.iter().map(|branch| &branch.result)))?;
-        let (mut results, ty) = self.unify(results, "CASE")?;
+        let (mut results, ty) = self.unify_results(results, "CASE")?;
         let otherwise = otherwise.map(|_| results.remove(0));
         let mut args: Vec<Expr> = operand.map(|_| tests.remove(0)).into_iter().collect();
         args.extend(tests.into_iter().zip(results).flat_map(<[Expr; 2]>::from).chain(otherwise));

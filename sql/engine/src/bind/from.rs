@@ -221,6 +221,7 @@ impl Binder<'_> {
             }
             Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", path.join(".")))
         })?;
+        self.tables.insert([table.schema.clone(), table.name.clone()]);
         let (schema, columns) = (table.schema.clone(), table.columns.clone());
         let (from, mut names) = self.leaf(Leaf::Table(Arc::new(table)), name, columns, alias)?;
         names.relations[0].schema = alias.is_none().then_some(schema);

@@ -54,6 +54,8 @@ pub struct Binder<'a> {
     volatile_calls: usize,
     /// The names of those functions.
     volatile_names: BTreeSet<String>,
+    /// The schema and the name of each table that has been bound.
+    tables: BTreeSet<[String; 2]>,
     /// Whether the next `SELECT` is one whose columns nobody reads.
     ignores_columns: bool,
     has_locks: bool,
@@ -66,6 +68,8 @@ struct Typed {
     expr: Expr,
     ty: Type,
     modifier: i32,
+    /// It has a `COLLATE` clause, so an enum that clients see as text is compared with it as text.
+    is_collated: bool,
 }
 
 /// A bound query.
@@ -95,6 +99,7 @@ impl<'a> Binder<'a> {
             memory: source.memory(),
             volatile_calls: 0,
             volatile_names: BTreeSet::new(),
+            tables: BTreeSet::new(),
             ignores_columns: false,
             has_locks: false,
             ignores_plain_locks: false,
@@ -104,6 +109,11 @@ impl<'a> Binder<'a> {
     /// Returns the names of the volatile functions that the parts bound so far call.
     pub fn volatile_functions(&self) -> impl Iterator<Item = &str> {
         self.volatile_names.iter().map(String::as_str)
+    }
+
+    /// Returns the schema and the name of each table that the parts bound so far read.
+    pub fn tables(&self) -> impl Iterator<Item = &[String; 2]> {
+        self.tables.iter()
     }
 
     /// Returns the parameter types, once all parts are bound. A parameter with no inferred type is `text`.
@@ -157,11 +167,11 @@ impl<'a> Binder<'a> {
 
 impl Typed {
     fn new(expr: Expr, ty: Type) -> Self {
-        Self { expr, ty, modifier: NO_MODIFIER }
+        Self { expr, ty, modifier: NO_MODIFIER, is_collated: false }
     }
 
     fn of(expr: Expr, column: &Column) -> Self {
-        Self { expr, ty: column.ty, modifier: column.modifier }
+        Self { expr, ty: column.ty, modifier: column.modifier, is_collated: false }
     }
 
     fn column(&self, name: impl Into<String>) -> Column {

@@ -80,7 +80,14 @@ impl Binder<'_> {
             return Err(Error::syntax("unequal number of entries in row expressions"));
         }
         let (mut lefts, mut rights) = (Vec::new(), Vec::new());
-        for (left, right) in left.into_iter().zip(right) {
+        for (mut left, mut right) in left.into_iter().zip(right) {
+            if matches!(comparison, Comparison::Equal | Comparison::NotEqual) {
+                left = uncollated(left);
+                right = uncollated(right);
+            } else if left.is_collated || right.is_collated {
+                left = self.shown(left)?;
+                right = self.shown(right)?;
+            }
             let ty = comparison_type(&[left.ty, right.ty], comparison.symbol())?;
             lefts.push(self.comparable(left, ty)?);
             rights.push(self.comparable(right, ty)?);
@@ -206,6 +213,7 @@ impl Binder<'_> {
 
     /// Tests whether a value is among others, in their common type.
     fn among(&mut self, left: Typed, items: Vec<Typed>) -> Result<Expr> {
+        let left = uncollated(left);
         let types: Vec<Type> = [&left].into_iter().chain(&items).map(|typed| typed.ty).collect();
         let ty = match common_type(&types) {
             Some(ty @ (Type::Float4 | Type::Bpchar)) => ty,
@@ -327,5 +335,15 @@ fn symbol(op: &BinaryOperator) -> Result<String> {
         },
         BinaryOperator::Overlaps => Err(Error::unsupported("OVERLAPS")),
         _ => Ok(op.to_string()),
+    }
+}
+
+/// Undoes what `COLLATE` has made of an enum. Equality is the same for both types, and only the enum has an index.
+fn uncollated(mut typed: Typed) -> Typed {
+    match typed.expr.op {
+        Op::Cast(from @ Type::Enum(id), Type::Text) if id.is_text && typed.is_collated => {
+            Typed::new(typed.expr.args.remove(0), from)
+        }
+        _ => typed,
     }
 }

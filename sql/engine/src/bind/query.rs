@@ -165,7 +165,8 @@ impl Binder<'_> {
             return self.settled_query(query);
         };
         let first = self.body(left, None)?;
-        let mut anchor = self.settle_columns(first.clone())?;
+        let anchor = self.settle_columns(first.clone())?;
+        let mut anchor = self.convert_columns(anchor, |binder, _, typed| binder.shown(typed))?;
         rename(&mut anchor.columns, &cte.alias)?;
         let level = self.scopes.len();
         self.commons.push(CommonTable {
@@ -222,7 +223,10 @@ impl Binder<'_> {
             !matches!(quantifier, SetQuantifier::All | SetQuantifier::Distinct | SetQuantifier::None),
             "BY NAME",
         )])?;
-        let types = column_types(&left, &right, &op.to_string())?;
+        let mut types = column_types(&left, &right, &op.to_string())?;
+        if *op == SetOperator::Union {
+            types = types.into_iter().map(super::coerce::shown_type).collect();
+        }
         let (left, right) = (self.coerce_columns(left, &types)?, self.coerce_columns(right, &types)?.plan);
         let distinct = |plan| {
             if *quantifier == SetQuantifier::All {

@@ -42,6 +42,7 @@ impl Binder<'_> {
         while table.columns.iter().any(|column| column.name == score) {
             score.insert(0, '_');
         }
+        self.tables.insert([table.schema.clone(), table.name.clone()]);
         let columns = table.columns.into_iter().chain([Column::new(score, Type::Float8)]).collect();
         let (name, types) = ("search".to_owned(), vec![Type::Text; 3]);
         let callee = Arc::new(Callee { name, body: Body::Search, types, result: Type::Record, columns });

@@ -11,7 +11,7 @@ use std::{
 use super::{common::Spool, search::Searches, subquery::Answers};
 use crate::{
     DataSource, Error, MemoryAccount, Result, Row, SqlState, Value,
-    function::Regex,
+    function::Patterns,
     value::{check_size, row_size},
 };
 
@@ -31,7 +31,7 @@ pub struct Context {
     pub(super) answers: Mutex<BTreeMap<usize, Answers>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
     pub(super) searches: Mutex<BTreeMap<usize, Arc<Searches>>>,
-    pub(crate) patterns: Mutex<BTreeMap<String, Arc<Regex>>>,
+    pub(crate) patterns: Mutex<Patterns>,
     memory: Arc<Memory>,
     /// The size of the largest value that was computed, and the account with room for it.
     largest: Mutex<(usize, Option<Box<dyn MemoryAccount>>)>,

@@ -48,7 +48,8 @@ fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
     let mut pieces = Vec::new();
     while !rest.is_empty() {
         let bare = take(&mut rest, "FM").is_some();
-        if let Some((name, written)) = PATTERNS.split(' ').find_map(|name| Some((name, take(&mut rest, name)?))) {
+        if let Some((name, written)) = PATTERNS.split(' ').find_map(|name| Some((name, take_pattern(&mut rest, name)?)))
+        {
             pieces.push(Piece::Pattern { name, written, bare, ordinal: take(&mut rest, "TH") });
         } else if take(&mut rest, "\"").is_some() {
             while !rest.is_empty() && take(&mut rest, "\"").is_none() {
@@ -76,6 +77,19 @@ fn take<'a>(text: &mut &'a str, word: &str) -> Option<&'a str> {
     let (head, rest) = text.split_at_checked(word.len()).filter(|(head, _)| head.eq_ignore_ascii_case(word))?;
     *text = rest;
     Some(head)
+}
+
+/// As [`take`], for a pattern. It is in upper case or in lower case; only that of a name may be capitalized.
+fn take_pattern<'a>(text: &mut &'a str, pattern: &str) -> Option<&'a str> {
+    let mut rest = *text;
+    let written = take(&mut rest, pattern)?;
+    let is_lower = |part: &str| !part.bytes().any(|byte| byte.is_ascii_uppercase());
+    let is_name = matches!(pattern, "MONTH" | "MON" | "DAY" | "DY");
+    if written != pattern && !is_lower(&written[usize::from(is_name)..]) {
+        return None;
+    }
+    *text = rest;
+    Some(written)
 }
 
 fn unsupported(pattern: &str) -> Error {
@@ -178,7 +192,11 @@ fn word(call: &Call, pattern: &str) -> Result<String> {
 
 fn read_time(call: &Call) -> Result<Value> {
     let (mut rest, [mut year, mut month, mut day], mut clock, mut afternoon) = (call.text(0)?, [0, 1, 1], 0, None);
-    for piece in pieces(template(call)?) {
+    let template = template(call)?;
+    if rest.trim_start().starts_with('-') && take(&mut template.trim_start(), "YY").is_some() {
+        return Err(Error::unsupported("a year with a minus sign"));
+    }
+    for piece in pieces(template) {
         let name = match piece {
             Piece::Pattern { name, .. } => name,
             Piece::Literal(literal) => {

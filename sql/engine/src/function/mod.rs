@@ -25,7 +25,7 @@ pub(crate) use aggregate::{Accumulator, Fold};
 pub(crate) use lacking::is_of_extension;
 pub use lacking::is_postgresql_function;
 pub(crate) use overload::resolve;
-pub(crate) use pattern::{Regex, like_literals};
+pub(crate) use pattern::{Patterns, like_literals};
 pub use pattern_syntax::translate_pattern;
 pub use spatial::{different_dimensions, is_distance};
 pub use string::quote_identifier;

@@ -1,6 +1,9 @@
 //! `LIKE`, `SIMILAR TO` and regular expressions. `vivarium_pattern` runs the last two, without backtracking.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use vivarium_pattern::{self as pattern, Match, Options, Pattern};
 
@@ -8,7 +11,7 @@ use super::{
     Body::*,
     Call, Definition, column,
     pattern_choice::Part,
-    pattern_syntax::{Flags, invalid, translate},
+    pattern_syntax::{Flags, invalid, split_brackets, translate},
 };
 use crate::{
     Error, Result, Rows, SqlState, Value,
@@ -16,18 +19,47 @@ use crate::{
     value::{bounded, check_size},
 };
 
-/// The number of compiled patterns that a statement caches, and the size limit of each.
-const PATTERNS_MAX: usize = 16;
+/// The memory of the compiled patterns that a statement keeps, and the size limit of each.
+const KEPT_BYTES_MAX: usize = 32 << 20;
 const PATTERN_BYTES_MAX: usize = 2 << 20;
+/// A pattern counts as this much at least, because its searches add to its caches.
+const PATTERN_BYTES_MIN: usize = 128 << 10;
 /// How deep a pattern may nest: 50 levels, and those that the translation of a class adds.
 const DEPTH_MAX: u32 = 58;
 
 /// A compiled regular expression.
-pub(crate) struct Regex {
+struct Regex {
     pattern: Pattern,
     translated: String,
     /// Read when a function first needs the text of a match.
     whole: OnceLock<Option<Part>>,
+}
+
+/// The compiled patterns of a statement, by their flags and texts. The first ones stay, so the patterns of rows cannot
+/// displace the constants.
+#[derive(Default)]
+pub(crate) struct Patterns {
+    kept: BTreeMap<String, Arc<Regex>>,
+    kept_bytes: usize,
+    /// The last one that has found no room.
+    latest: Option<(String, Arc<Regex>)>,
+}
+
+impl Patterns {
+    fn get(&self, key: &str) -> Option<&Arc<Regex>> {
+        let latest = || self.latest.as_ref().filter(|(latest, _)| latest == key).map(|(_, regex)| regex);
+        self.kept.get(key).or_else(latest)
+    }
+
+    fn insert(&mut self, key: String, regex: Arc<Regex>) {
+        let bytes = PATTERN_BYTES_MIN.max(key.len() + regex.translated.len() + regex.pattern.bytes());
+        if self.kept_bytes + bytes <= KEPT_BYTES_MAX {
+            self.kept_bytes += bytes;
+            self.kept.insert(key, regex);
+        } else {
+            self.latest = Some((key, regex));
+        }
+    }
 }
 
 pub(super) static FUNCTIONS: &[Definition] = &[
@@ -103,10 +135,9 @@ fn compile(call: &Call, letters: &str) -> Result<Arc<Regex>> {
             }
         }
     })?;
-    if patterns.len() == PATTERNS_MAX {
-        patterns.pop_last();
-    }
-    Ok(patterns.entry(key).or_insert(Arc::new(Regex { pattern, translated, whole: OnceLock::new() })).clone())
+    let regex = Arc::new(Regex { pattern, translated, whole: OnceLock::new() });
+    patterns.insert(key, regex.clone());
+    Ok(regex)
 }
 
 /// Compiles the second argument with the flags in argument `at`, and returns how many matches they request.
@@ -177,8 +208,12 @@ fn escape_character(call: &Call) -> Result<Option<char>> {
     }
 }
 
-/// Rewrites a `LIKE` pattern to have the backslash as its escape character.
 fn like_escape(call: &Call) -> Result<Value> {
+    with_backslashes(call).map(Value::from)
+}
+
+/// Rewrites a pattern to have the backslash as its escape character.
+fn with_backslashes(call: &Call) -> Result<String> {
     let (mut out, mut characters, escape) = (String::new(), call.text(0)?.chars(), escape_character(call)?);
     while let Some(c) = characters.next() {
         match c {
@@ -187,23 +222,28 @@ fn like_escape(call: &Call) -> Result<Value> {
             _ => out.push(c),
         }
     }
-    Ok(out.into())
+    Ok(out)
 }
 
 /// Rewrites a pattern of `SIMILAR TO` as a regular expression.
 fn similar(call: &Call) -> Result<Value> {
-    let (mut out, mut characters, escape, mut in_class) =
-        ("^(?:".to_owned(), call.text(0)?.chars(), escape_character(call)?, false);
+    let pattern = with_backslashes(call)?;
+    let mut characters = pattern.chars();
+    let mut out = "^(?:".to_owned();
     while let Some(c) = characters.next() {
         match c {
-            _ if Some(c) == escape => out.extend(['\\', characters.next().ok_or_else(dangling_escape)?]),
-            '%' if !in_class => out += ".*",
-            '_' if !in_class => out += ".",
-            '.' | '^' | '$' | '\\' if !in_class => out.extend(['\\', c]),
-            _ => {
-                in_class = c == '[' || (in_class && c != ']');
+            '\\' => out.extend([c].into_iter().chain(characters.next())),
+            '%' => out += ".*",
+            '_' => out += ".",
+            '.' | '^' | '$' => out.extend(['\\', c]),
+            '[' => {
+                // Invalid brackets are reported when the expression is compiled.
+                let (inside, after) = split_brackets(characters.as_str()).unwrap_or((characters.as_str(), ""));
                 out.push(c);
+                out += inside;
+                characters = after.chars();
             }
+            _ => out.push(c),
         }
     }
     Ok((out + ")$").into())

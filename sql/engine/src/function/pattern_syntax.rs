@@ -94,6 +94,13 @@ pub(super) fn translate(pattern: &str, flags: Flags) -> Result<String> {
     Ok(out)
 }
 
+/// Splits what follows an opening bracket after the closing one. `None` if the brackets are invalid.
+pub(super) fn split_brackets(text: &str) -> Option<(&str, &str)> {
+    let mut rest = text.chars();
+    brackets(&mut rest, Flags::default()).ok()?;
+    Some(text.split_at(text.len() - rest.as_str().len()))
+}
+
 pub(super) fn invalid(reason: &str) -> Error {
     Error::new(SqlState::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {}", excerpt(reason)))
 }

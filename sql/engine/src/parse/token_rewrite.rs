@@ -212,6 +212,11 @@ fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWi
     {
         return Some(Vec::new());
     }
+    let is_last = next.is_none_or(|next| next.token == Token::SemiColon);
+    if is(head, "fetch") && is_last && matches!(token.token, Token::Word(_)) && !is(before.last(), "from in") {
+        let direction = (before.len() == 1).then(|| Token::make_keyword("NEXT"));
+        return Some(direction.into_iter().chain([Token::make_keyword("FROM"), token.token.clone()]).collect());
+    }
     match &token.token {
         Token::DollarQuotedString(text) if is(head, "comment") => {
             return Some(vec![Token::SingleQuotedString(text.value.clone())]);

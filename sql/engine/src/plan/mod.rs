@@ -6,6 +6,7 @@ mod composite;
 mod condition;
 mod expr;
 mod joins;
+mod lineage;
 mod order;
 mod part;
 mod point;

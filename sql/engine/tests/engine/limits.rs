@@ -250,3 +250,16 @@ fn damaged_forms_of_values_are_refused_or_read_as_values_that_can_be_written() {
         }
     }
 }
+
+#[test]
+fn a_constant_pattern_is_compiled_once() {
+    // Each compilation checks whether the statement is cancelled.
+    let checks = |patterns: usize| {
+        let arms = Vec::from_iter((0..patterns).map(|n| format!(r"WHEN n::text ~* 'bot{n}/\w+' THEN {n}")));
+        let memory = memory();
+        memory.run(&format!("SELECT CASE {} END FROM generate_series(1, 100) n", arms.join(" "))).unwrap();
+        u64::MAX - memory.checks.load(Relaxed)
+    };
+    let (few, many) = (checks(10), checks(40));
+    assert!((few + 30..few + 100).contains(&many), "{few} and {many} checks");
+}

@@ -1,0 +1,64 @@
+//! What SQL copies from encrypted columns stays encrypted in a new table, and gets a warning in a plain column.
+
+use super::fixture::SqlServer;
+use crate::harness::TestDir;
+use std::path::Path;
+
+const SCHEMA: &str = "type Address { street: String @encrypted  city: String }
+    type Patient @collection { id: ID!  ssn: String! @encrypted  ward: Int!  address: Address }";
+const SECRET: &str = "kQ7-wZ2-xV9-pL4-mT6";
+
+fn start() -> SqlServer {
+    let dir = TestDir::new();
+    let key = dir.write("master.key", &"5a".repeat(32));
+    let server = SqlServer::start_in(dir, SCHEMA, "", &["--encryption-key-file", &key]);
+    server.session(&format!("INSERT INTO patients (ssn, ward, address_street) VALUES ('{SECRET}', 1, '{SECRET}')"));
+    server
+}
+
+fn has_secret(path: &Path) -> bool {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().any(|entry| has_secret(&entry.path())),
+        Err(_) => std::fs::read(path).is_ok_and(|bytes| bytes.windows(SECRET.len()).any(|it| it == SECRET.as_bytes())),
+    }
+}
+
+#[test]
+fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
+    let server = start();
+    let mut session = server.session("");
+    for (at, (query, encrypted)) in [
+        ("SELECT * FROM patients", "ssn address_street"),
+        ("SELECT ward + 1 AS a, ssn || '!' AS b, 1 AS c FROM patients", "b"),
+        ("SELECT ssn AS id FROM patients", "id"),
+        ("SELECT ward, count(*), max(ssn) FROM patients WHERE ssn <> '' GROUP BY ward", "max"),
+        ("SELECT ssn, ward FROM patients GROUP BY ROLLUP (ssn, ward)", "ssn"),
+        ("SELECT lag(ssn, 0) OVER (), row_number() OVER () FROM patients", "lag"),
+        ("WITH c AS (SELECT ssn, ward FROM patients) SELECT a.ward, b.ssn FROM c a JOIN c b USING (ward)", "ssn"),
+        ("SELECT 'x' AS a, 1 AS b UNION SELECT ssn, ward FROM patients", "a"),
+        ("SELECT (SELECT ssn FROM patients) AS a, (SELECT ward FROM patients) AS b", "a"),
+        ("SELECT (SELECT p.ssn) AS a, to_jsonb(p) AS b, ward FROM patients p", "a b"),
+        ("SELECT a, b, ward FROM patients, unnest(ARRAY[ssn]) a, LATERAL (SELECT ssn AS b) l", "a b"),
+        ("SELECT unnest(ARRAY[ssn]) AS a, ward FROM patients", "a"),
+        ("SELECT ward FROM patients ORDER BY ssn", ""),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let answer = session.query(&format!("CREATE TABLE copy{at} AS {query}"));
+        assert_eq!(answer.report(b'E', b'M'), "", "{query}");
+        let notices = answer.texts(b'N');
+        let named = notices.iter().filter(|it| it.contains("is encrypted")).filter_map(|it| it.split('"').nth(1));
+        assert_eq!(Vec::from_iter(named).join(" "), encrypted, "{query}");
+    }
+    assert_eq!(session.rows("SELECT ssn FROM copy0"), SECRET);
+    session.run("BEGIN; CREATE TABLE second AS SELECT ssn FROM copy0; CREATE TABLE third AS TABLE second; COMMIT");
+    assert!(!has_secret(&server.dir.path("data")));
+
+    session.run("CREATE TABLE plain (ssn text, ward int)");
+    assert_eq!(session.query("INSERT INTO second SELECT ssn FROM patients").kinds(), "CZ");
+    assert_eq!(session.query("INSERT INTO plain (ward) SELECT ward FROM patients").kinds(), "CZ");
+    let answer = session.query("INSERT INTO plain (ward, ssn) SELECT ward, ssn FROM patients");
+    assert_eq!(answer.report(b'N', b'M'), "column \"ssn\" of relation \"plain\" may store encrypted values in clear");
+    assert!(has_secret(&server.dir.path("data")));
+}

@@ -1,0 +1,103 @@
+//! Finds the columns of a query whose values may derive from some columns of its tables, which are called marked.
+//!
+//! Invariant: a column counts as unmarked only if all operators on its way are understood. Which rows a query returns, and
+//! in which order, may depend on marked columns.
+
+use std::collections::BTreeMap;
+
+use super::{Aggregate, Expr, Node, Op, Plan, Slots, SubqueryKind};
+use crate::{Table, deeper};
+
+/// Tells whether the column at a position of a table is marked.
+pub(crate) type IsMarked<'a> = &'a dyn Fn(&Table, usize) -> bool;
+
+struct Lineage<'a> {
+    is_marked: IsMarked<'a>,
+    /// The unmarked columns of the `WITH` queries that have been visited.
+    commons: BTreeMap<usize, Slots>,
+}
+
+impl Plan {
+    /// The positions in its rows that cannot derive from marked columns.
+    pub fn unmarked(&self, is_marked: IsMarked<'_>) -> Slots {
+        Lineage { is_marked, commons: BTreeMap::new() }.of_plan(self)
+    }
+}
+
+impl Lineage<'_> {
+    /// It visits a subquery only if all that it captures is unmarked.
+    fn of_plan(&mut self, plan: &Plan) -> Slots {
+        deeper(|| match &**plan {
+            Node::Scan(table, columns) => {
+                (0..columns.len()).filter(|at| !(self.is_marked)(table, columns[*at])).collect()
+            }
+            Node::Place(input, places, present) => {
+                let unmarked = self.of_plan(input);
+                places.iter().filter(|(at, _)| unmarked.contains(at)).map(|(_, slot)| *slot).chain(*present).collect()
+            }
+            Node::Project(input, _, outputs) => {
+                let unmarked = self.of_plan(input);
+                (0..outputs.len()).filter(|at| self.is_unmarked(&outputs[*at], &unmarked)).collect()
+            }
+            Node::Aggregate(input, aggregation) => {
+                let mut unmarked = self.of_plan(input);
+                let keys = (aggregation.slot + 1..).zip(&aggregation.keys);
+                let keys = Vec::from_iter(keys.filter(|(_, key)| self.is_unmarked(key, &unmarked)));
+                self.add_results(&aggregation.aggregates, &mut unmarked);
+                unmarked.extend(keys.into_iter().map(|(slot, _)| slot).chain([aggregation.slot]));
+                unmarked
+            }
+            Node::Window(input, windows) => {
+                let mut unmarked = self.of_plan(input);
+                self.add_results(windows.iter().map(|window| &window.function), &mut unmarked);
+                unmarked
+            }
+            Node::Common(common) => {
+                if !self.commons.contains_key(&common.id) {
+                    let unmarked = self.of_plan(&common.plan);
+                    self.commons.insert(common.id, unmarked);
+                }
+                self.commons[&common.id].clone()
+            }
+            Node::Nested(input, captured) if captured.iter().all(|each| self.is_unmarked(each, &Slots::new())) => {
+                self.of_plan(input)
+            }
+            Node::Join(join) => &self.of_plan(&join.left) | &self.of_plan(&join.right),
+            Node::Append(left, right) => &self.of_plan(left) & &self.of_plan(right),
+            Node::Point(point) => self.of_plan(&point.general),
+            Node::Search(search) => self.of_plan(&search.input),
+            Node::Filter(input, _)
+            | Node::Sort(input, _)
+            | Node::Distinct(input, _)
+            | Node::Lock(input, _)
+            | Node::Limit(input, _)
+            | Node::Expand(input, _)
+            | Node::Intersect(input, _)
+            | Node::Except(input, _) => self.of_plan(input),
+            Node::Unit
+            | Node::Values(_)
+            | Node::Functions(_)
+            | Node::Working(_)
+            | Node::Nested(..)
+            | Node::Recursive(_) => Slots::new(),
+        })
+    }
+
+    /// Adds the slots of the calls that read nothing marked.
+    fn add_results<'p>(&mut self, calls: impl IntoIterator<Item = &'p Aggregate>, unmarked: &mut Slots) {
+        for Aggregate { call, filter, .. } in calls {
+            if call.args.iter().chain(filter).all(|operand| self.is_unmarked(operand, unmarked)) {
+                unmarked.insert(call.slot);
+            }
+        }
+    }
+
+    fn is_unmarked(&mut self, expr: &Expr, unmarked: &Slots) -> bool {
+        expr.slots().is_subset(unmarked)
+            && expr.ops().all(|op| match op {
+                Op::Subquery(subquery) if subquery.kind == SubqueryKind::Exists => true,
+                Op::Subquery(subquery) => subquery.tested <= 1 && self.of_plan(&subquery.plan).contains(&0),
+                _ => true,
+            })
+    }
+}
