@@ -1,9 +1,12 @@
 //! Sets up tracing to standard error, as text or JSON.
 
+use crate::systemd;
 use crate::terminal::{CliError, Exit};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
+use tracing::{Level, Metadata};
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Registry, reload};
@@ -41,12 +44,26 @@ impl Filter {
 #[derive(Clone, Copy)]
 struct RedactedStderr {
     has_colors: bool,
+    level: Level,
+}
+
+impl MakeWriter<'_> for RedactedStderr {
+    type Writer = RedactedStderr;
+
+    fn make_writer(&self) -> RedactedStderr {
+        *self
+    }
+
+    fn make_writer_for(&self, event: &Metadata<'_>) -> RedactedStderr {
+        RedactedStderr { level: *event.level(), ..*self }
+    }
 }
 
 impl Write for RedactedStderr {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
-        io::stderr().write_all(self.line(&redact::secrets(&text)).as_bytes())?;
+        let line = self.line(&redact::secrets(&text));
+        io::stderr().write_all(systemd::with_priority(self.level, &line).as_bytes())?;
         Ok(event.len())
     }
 
@@ -90,7 +107,7 @@ pub fn install(settings: &LogSettings) -> Result<(), CliError> {
     let has_colors = matches!(settings.format, LogFormat::Text) && io::stderr().is_terminal();
     let subscriber = tracing_subscriber::registry().with(filter);
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(move || RedactedStderr { has_colors })
+        .with_writer(RedactedStderr { has_colors, level: Level::INFO })
         // These would go to standard error too, and panic if it is closed.
         .log_internal_errors(false);
     match settings.format {
@@ -102,7 +119,7 @@ pub fn install(settings: &LogSettings) -> Result<(), CliError> {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
         let event = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));
         // Standard error may be closed.
-        let _ = RedactedStderr { has_colors: false }.write_all(event.as_bytes());
+        let _ = RedactedStderr { has_colors: false, level: Level::ERROR }.write_all(event.as_bytes());
         if backtrace.status() == BacktraceStatus::Captured {
             let _ = writeln!(io::stderr(), "{backtrace}");
         }
@@ -141,8 +158,8 @@ mod tests {
     fn an_event_is_one_line_and_keeps_only_its_colors() {
         let event = "\x1b[2;3ma\nb\r\x0b\u{85}\u{2029}\x1b[1Ec\n";
         let rest = "a\\nb\\r\\u000b\\u0085\\u2029\\u001b[1Ec\n";
-        assert_eq!(RedactedStderr { has_colors: true }.line(event), format!("\x1b[2;3m{rest}"));
-        assert_eq!(RedactedStderr { has_colors: false }.line(event), format!("\\u001b[2;3m{rest}"));
+        assert_eq!(RedactedStderr { has_colors: true, level: Level::INFO }.line(event), format!("\x1b[2;3m{rest}"));
+        assert_eq!(RedactedStderr { has_colors: false, level: Level::INFO }.line(event), format!("\\u001b[2;3m{rest}"));
     }
 
     #[test]

@@ -27,6 +27,7 @@ mod shutdown;
 mod sql_port;
 mod stack;
 mod startup_keys;
+mod systemd;
 mod temporary_folder;
 mod terminal;
 

@@ -488,10 +488,11 @@ fn url(address: SocketAddr, settings: &Settings) -> String {
     format!("{}://{address}", if settings.http.tls.certificate.is_some() { "https" } else { "http" })
 }
 
-/// Prints the server's URL on standard output, for scripts.
+/// Prints the server's URL on standard output, for scripts, and tells systemd that the start has succeeded.
 fn announce(address: SocketAddr, settings: &Settings) -> Result<(), CliError> {
     output::data(&format!("Vivarium {} listening on {}", env!("CARGO_PKG_VERSION"), url(address, settings)))?;
     tracing::info!(%address, data = %settings.data.display(), dev = settings.dev, "serving");
+    crate::systemd::notify_ready();
     Ok(())
 }
 

@@ -52,6 +52,7 @@ mod undrop;
 mod user;
 mod watch;
 
+use crate::systemd;
 use crate::terminal::{Exit, output};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
@@ -171,8 +172,8 @@ pub fn run() -> ExitCode {
     let matches = matches.and_then(|matches| restore::refuse_unused_connection(&matches).map(|()| matches));
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) if error.use_stderr() && redact::has_secret(&error.to_string()) => {
-            output::print_info(&redact::secrets(&error.to_string()));
+        Err(error) if error.use_stderr() && (redact::has_secret(&error.to_string()) || systemd::logs_to_journal()) => {
+            print_error(&error.to_string());
             return Exit::Usage.into();
         }
         Err(error) => error.exit(),
@@ -219,9 +220,13 @@ pub fn run() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !failure.message.is_empty() {
-                output::print_info(&format!("error: {}", redact::secrets(&failure.message)));
+                print_error(&format!("error: {}", failure.message));
             }
             failure.exit.into()
         }
     }
+}
+
+fn print_error(text: &str) {
+    output::print_info(&systemd::with_priority(tracing::Level::ERROR, &redact::secrets(text)));
 }

@@ -42,5 +42,6 @@ mod sim;
 mod simulation;
 mod slow_disks;
 mod sql;
+mod systemd;
 mod unread_responses;
 mod workspace;
