@@ -223,6 +223,12 @@ endif
 playground: ## Build the page into playground/dist, which is committed; needs Node
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
 
+deb: ## The .deb and the archive of a plain release build, in target/packages. Needs Debian or Ubuntu
+	@for tool in dpkg-shlibdeps strip xz python3; do command -v $$tool > /dev/null || \
+		{ echo "$$tool is missing. This needs Debian or Ubuntu, with the packages build-essential and python3." >&2; exit 1; }; done
+	cargo build --release --locked
+	deploy/package.sh $(or $(CARGO_TARGET_DIR),target)/release/vivarium target/packages
+
 dist: ## The fastest binary, target/dist/vivarium: built twice, with a profile of a load in between
 	deploy/dist.sh
 

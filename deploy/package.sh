@@ -83,6 +83,6 @@ printf '%s\n' "$out/$name.tar.xz" "$package"
 
 if [ -e "$binary-static" ] && [ -n "$simulator" ]; then
     "$deploy/npm/pack.py" "$binary-static" "$simulator" "$work/notices" "$out"
-else
-    echo "warning: no tarballs for npm were made. They need the simulator and $binary-static: see deploy/npm/link-static.sh" >&2
+elif [ -n "$simulator" ]; then
+    echo "warning: no tarballs for npm were made. They need $binary-static: see deploy/npm/link-static.sh" >&2
 fi
