@@ -1,4 +1,4 @@
-// From `vivarium init` outside the checkout to an app behind Caddy. Each test builds on those before it.
+// From `vivarium init` outside the checkout to a live page. Each test builds on those before it.
 
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { HANG_MS, stopAll, until } from '../../../tools/harness/process.mjs';
-import { Deployment, freePorts } from './deployment.js';
-import { add, askForMail, click, enterCode, screenshot, shows } from './page.js';
+import { add, askForMail, enterCode, screenshot, shows } from './page.js';
 import { bash, codeBlocks } from './shell.js';
 
 /** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
@@ -24,16 +23,7 @@ const app = join(folder, 'my app');
 // The tests must not reach a developer's own server, or take its settings.
 const inherited = Object.entries(process.env).filter(([name]) => !/^((VITE_)?VIVARIUM|NODE_TEST)_/.test(name));
 const env = { ...Object.fromEntries(inherited), VIVARIUM_LISTEN: '127.0.0.1:0', npm_config_update_notifier: 'false' };
-const ports = await freePorts();
-const deployment = new Deployment(join(folder, 'server'), BINARY, ports);
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM,
-  args: [
-    '--no-proxy-server',
-    '--ignore-certificate-errors',
-    `--host-resolver-rules=MAP *.test 127.0.0.1:${ports.caddy}`,
-  ],
-});
+const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--no-proxy-server'] });
 /** @type {Error[]} */
 const exceptions = [];
 
@@ -47,9 +37,9 @@ after(async () => {
 const inApp = (/** @type {string} */ script) => bash(script, { cwd: app, env });
 const read = (/** @type {string} */ path) => readFileSync(join(app, path), 'utf8');
 
-/** Opens a page in a browser of its own. The command line verifies Caddy's certificate, and the browser does not. */
+/** Opens a page in a browser of its own. */
 async function visit(/** @type {string} */ url) {
-  const context = await browser.newContext({ viewport: { width: 640, height: 400 }, ignoreHTTPSErrors: true });
+  const context = await browser.newContext({ viewport: { width: 640, height: 400 } });
   context.setDefaultTimeout(HANG_MS);
   context.on('weberror', failure => exceptions.push(failure.error()));
   const page = await context.newPage();
@@ -133,45 +123,4 @@ test('the build names the line of a wrong write, and tsc that of a wrong functio
   assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
   const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 1);
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
-});
-
-test('the steps of "Deploying an app" serve it, with mail, a backup and a restore', async () => {
-  const { deploying, backingUp, restoring } = Deployment.steps();
-  await deployment.startMailService();
-  assert.doesNotMatch(await deployment.follow(deploying, app), /warning/i);
-  const page = await visit('https://app.test');
-  await askForMail(page, 'cy@example.com');
-  const mail = await until('a mail', () => deployment.mails[0]);
-  assert.deepEqual([mail.from, mail.to], ['hello@example.com', 'cy@example.com']);
-  const [socket] = await Promise.all([
-    page.waitForEvent('websocket'),
-    page.goto(/https:\S+/.exec(mail.text)?.[0] ?? assert.fail(mail.text)).then(() => click(page, 'Sign in')),
-  ]);
-  await Promise.all([socket.waitForEvent('framereceived'), add(page, 'Before the restart')]);
-  await shows(page, ['Before the restart']);
-  assert.deepEqual([socket.url(), page.url()], ['wss://db.test/graphql', 'https://app.test/']);
-  assert.equal(await page.getByRole('link', { name: 'playground' }).count(), 0);
-
-  await deployment.onServer('sudo systemctl restart vivarium');
-  await add(page, 'After the restart');
-  await shows(page, ['After the restart', 'Before the restart']);
-  assert.equal(await (await page.reload())?.headerValue('cache-control'), 'no-cache');
-  const statusOf = (/** @type {string} */ path) => page.evaluate(async url => (await fetch(url)).status, path);
-  assert.deepEqual([await statusOf('/some/page'), await statusOf('/assets/missing.js')], [200, 404]);
-  await click(page, 'Sign out');
-  await page.getByLabel('Email').waitFor();
-
-  await deployment.follow(backingUp, app);
-  const restored = deployment.onOwnMachine('exec vivarium serve --data ~/app-restored --listen 127.0.0.1:0', app);
-  const url = await restored.listens();
-  const count = `vivarium query --url ${url} --key-file ~/app-admin.key '{ tasks { totalCount } }'`;
-  assert.match(await deployment.onOwnMachine(count, app).ends(), /"totalCount": ?2\b/);
-
-  const deleteAll = 'mutation { deleteTasks(where: { done: { eq: false } }) { affectedCount } }';
-  await deployment.onOwnMachine(`vivarium query --key-file ~/app-admin.key '${deleteAll}'`, app).ends();
-  await deployment.follow(restoring, app);
-  await askForMail(page, 'cy@example.com');
-  const afterRestore = await until('a mail after the restore', () => deployment.mails[1]);
-  await enterCode(page, /code is (\d+)/.exec(afterRestore.text)?.[1] ?? assert.fail(afterRestore.text));
-  await shows(page, ['After the restart', 'Before the restart']);
 });

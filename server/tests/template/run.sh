@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows a new app in a browser, from `vivarium init` outside the checkout to a server behind Caddy. The argument is the
+# Follows a new app in a browser, from `vivarium init` outside the checkout to a page that works offline. The argument is the
 # server binary. Needs Node 20, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
 # SCREENSHOTS names a folder for pictures of the page. LONG_TESTS=1 kills the browser 200 times.
 set -euo pipefail
@@ -17,5 +17,7 @@ node_modules/.bin/biome check --error-on-warnings .
 (cd ../../template/app && ../../tests/template/node_modules/.bin/biome check --error-on-warnings \
     --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)
 tools=$PWD
-(cd ../../template/cli/launcher && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
-node --test --test-concurrency 1 --test-reporter spec launcher.test.js app.test.js offline.test.js
+for scripts in cli/launcher app/deploy; do
+    (cd "../../template/$scripts" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
+done
+node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js app.test.js offline.test.js

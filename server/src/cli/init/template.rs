@@ -16,6 +16,8 @@ macro_rules! files {
 
 /// The pages of a new app. `package.json` is last, so that a folder which has it is complete.
 pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-workspace.yaml",
+    "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/outside.js",
+    "deploy/programs.js", "deploy/server.sh", "deploy/settings.js",
     "AGENTS.md", "index.html", "src/App.tsx", "src/Header.tsx", "src/Outbox.tsx", "src/SignIn.tsx", "src/Tasks.tsx",
     "src/Update.tsx", "src/db.ts", "src/main.tsx", "src/service-worker.ts", "src/style.css",
     "tsconfig.json", "vite.config.ts", "package.json");

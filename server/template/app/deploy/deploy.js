@@ -1,0 +1,217 @@
+// A deploy, and a restore, which is a deploy that also replaces the data.
+//
+// 1. Inspect the host, build the pages, and show the plan of the schema. Up to here nothing on the host changes.
+// 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
+// 3. Start what has changed. A restore first replaces the data.
+// 4. Apply the schema and the functions, and then switch the pages in one rename.
+// 5. Request the app from this machine.
+//
+// Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
+
+import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { ON_HOST, verifyBackup } from './backups.js';
+import { filesOf } from './files.js';
+import { Host } from './host.js';
+import { checkNames, requestApp } from './outside.js';
+import { Failure, run } from './programs.js';
+import { askForSecret, loadSettings, secretsOf } from './settings.js';
+
+/** @typedef {import('./settings.js').Settings} Settings */
+/** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string }} Options */
+/** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
+/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
+
+/** A package begins with its description, which is far shorter than this. */
+const PACKAGE_HEAD_BYTES = 256 * 1024;
+/** A restore trusts the host's clock, by which data expires, only if this machine's clock agrees with it. */
+const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
+const SAFETY_LABELS = { SAFE: 'safe', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
+
+/** @type {(change: Change) => boolean} */
+const isWarning = ({ coordinate, description }) => coordinate === 'schema' && description.startsWith('Warning:');
+
+/** @param {Options} options */
+export async function deploy(options) {
+  const settings = await loadSettings();
+  const unknown = options.renewedSecrets.find(name => !secretsOf(settings).includes(name));
+  if (unknown !== undefined) throw new Failure(`The app has no secret ${unknown}. Add it to "secrets" in deploy.json.`);
+  await Host.use(settings.host, host => new Deployment(settings, options, host).run());
+}
+
+class Deployment {
+  #settings;
+  #options;
+  #host;
+  #files;
+  /** @type {Map<string, string>} What `inspect` of server.sh has found. */
+  #facts = new Map();
+  /** @type {Map<string, string>} */
+  #secrets = new Map();
+  #hasShownPlan = false;
+
+  /** @param {Settings} settings @param {Options} options @param {Host} host */
+  constructor(settings, options, host) {
+    this.#settings = settings;
+    this.#options = options;
+    this.#host = host;
+    this.#files = filesOf(settings);
+  }
+
+  async run() {
+    const { domain, databaseDomain, host } = this.#settings;
+    const { backup, isDryRun } = this.#options;
+    await this.#inspect();
+    if (backup !== undefined) await verifyBackup(backup, this.#host);
+    const addresses = this.#facts.get('addresses')?.split(' ').filter(Boolean) ?? [];
+    const areNamesRight = await checkNames(this.#settings, [await this.#host.address(), ...addresses]);
+    for (const name of isDryRun ? [] : this.#neededSecrets()) {
+      this.#secrets.set(name, await askForSecret(name, this.#settings));
+    }
+
+    const env = { VITE_VIVARIUM_URL: `https://${databaseDomain}` };
+    await run('npm', ['run', 'build'], { env, output: 'inherit', failure: 'The build failed. Nothing was changed.' });
+    if (!existsSync('dist/index.html')) throw new Failure('The build wrote no dist/index.html. Nothing was changed.');
+    if (this.#facts.has('running') && backup === undefined) await this.#showPlanEarly();
+
+    if (isDryRun) console.log(`\nThis is a dry run. These steps would run on ${host}:`);
+    for (const step of [...this.#setupSteps(), ...this.#releaseSteps()]) {
+      console.log(`==> ${step.title}`);
+      if (!isDryRun) await step.run();
+      else if (step.details) console.log(step.details.replace(/^(?=.)/gm, '    '));
+    }
+    if (isDryRun) return;
+
+    await requestApp(this.#settings, { areNamesRight });
+    console.log(`\nThe app is at https://${domain}`);
+  }
+
+  async #inspect() {
+    const path = this.#settings.package;
+    const hasPackage = existsSync(path) && statSync(path).isFile();
+    const input = hasPackage ? createReadStream(path, { end: PACKAGE_HEAD_BYTES }) : [];
+    const paths = this.#files.map(file => file.path);
+    const printed = await this.#host.step('inspect', paths, { input });
+    for (const [, name = '', value = ''] of printed.matchAll(/^(\S+) ?(.*)$/gm)) this.#facts.set(name, value);
+
+    if (!hasPackage) {
+      const installed = this.#facts.get('installed');
+      if (!installed) throw new Failure(`There is no package ${path}. Correct "package" in deploy.json.`);
+      console.warn(`Warning: There is no package ${path}, so the host keeps Vivarium ${installed}.`);
+    }
+    const clockDifferenceMs = Math.abs(Number(this.#facts.get('time')) * 1000 - Date.now());
+    if (this.#options.backup !== undefined && clockDifferenceMs > CLOCK_DIFFERENCE_MS_MAX) {
+      throw new Failure('The clocks of the host and of this machine differ. Correct them. Nothing was changed.');
+    }
+  }
+
+  #neededSecrets() {
+    const { renewedSecrets } = this.#options;
+    return secretsOf(this.#settings).filter(
+      name => renewedSecrets.includes(name) || !this.#facts.has(`secret:${name}`),
+    );
+  }
+
+  /** The installed release may not understand a schema that is written for the new one. The plan then waits for the upgrade. */
+  async #showPlanEarly() {
+    const changes = await this.#plan().catch(error => {
+      if (!this.#facts.has('install')) throw error;
+      console.warn('Warning: The installed release cannot plan this schema. The plan follows the upgrade.');
+    });
+    if (changes) this.#showPlan(changes, 'Nothing was changed.');
+  }
+
+  async #plan() {
+    const changes = await this.#host.vivarium(['schema', 'diff', 'vivarium/'], 'The schema has no plan.');
+    return /** @type {Change[]} */ (changes).filter(change => !isWarning(change));
+  }
+
+  /**
+   * Fails if the plan has a breaking change that the author has not accepted.
+   * @param {Change[]} changes
+   * @param {string} state what the host is like in that case
+   */
+  #showPlan(changes, state) {
+    this.#hasShownPlan = true;
+    console.log(changes.length > 0 ? '\nThe plan of the schema:' : '\nThe schema and the functions are unchanged.');
+    const width = Math.max(0, ...changes.map(change => change.coordinate.length));
+    for (const { safety, coordinate, description } of changes) {
+      console.log(`  ${SAFETY_LABELS[safety].padEnd(8)}  ${coordinate.padEnd(width)}  ${description}`);
+    }
+    console.log();
+
+    const breaking = new Set(changes.filter(change => change.safety === 'BREAKING').map(change => change.coordinate));
+    if ([...breaking].every(coordinate => this.#options.accepted.includes(coordinate))) return;
+    const options = [...breaking].map(coordinate => `--accept ${coordinate}`).join(' ');
+    throw new Failure(
+      `The plan loses data, or breaks pages that are open. ${state}\nTo accept that, run: npm run deploy -- ${options}`,
+    );
+  }
+
+  #setupSteps() {
+    const host = this.#host;
+    const version = this.#facts.get('install');
+    /** @type {Step[]} */
+    const steps = [];
+    if (!this.#facts.has('caddy')) steps.push({ title: 'Install Caddy', run: () => host.step('install_caddy') });
+    if (version && this.#facts.has('data')) {
+      steps.push({ title: 'Back up before the upgrade', run: () => host.step('back_up_before_upgrade') });
+    }
+    if (version) {
+      const install = () => host.step('install_vivarium', [], { input: createReadStream(this.#settings.package) });
+      steps.push({ title: `Install Vivarium ${version}`, run: install });
+    }
+
+    for (const name of this.#neededSecrets()) {
+      const store = () => host.step('store_secret', [name], { input: [this.#secrets.get(name) ?? ''] });
+      steps.push({ title: `Store the secret ${name}`, run: store });
+    }
+    for (const { path, text, checksum } of this.#files) {
+      if (this.#facts.get(`file:${path}`) === checksum) continue;
+      steps.push({ title: `Write ${path}`, details: text, run: () => host.step('write_file', [path, text]) });
+    }
+    return steps;
+  }
+
+  #releaseSteps() {
+    const host = this.#host;
+    const { backup } = this.#options;
+    /** @type {Step[]} */
+    const steps = [];
+    if (backup !== undefined)
+      steps.push({ title: `Replace the data with ${backup}`, run: () => this.#restore(backup) });
+    steps.push(
+      { title: 'Start Vivarium and Caddy, unless they run with these settings', run: () => host.step('start') },
+      { title: 'Apply the schema and the functions', run: () => this.#applySchema() },
+      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles() }) },
+      { title: 'Check the nightly backup and the jobs', run: () => host.step('check_background_work') },
+    );
+    return steps;
+  }
+
+  /** @param {string} backup */
+  #restore(backup) {
+    if (backup.startsWith(ON_HOST)) return this.#host.step('restore', [backup.slice(ON_HOST.length)]);
+    return this.#host.step('restore', ['-'], { input: createReadStream(backup) });
+  }
+
+  async #applySchema() {
+    const state = 'The database runs, but the schema and the pages were not deployed.';
+    if (!this.#hasShownPlan) this.#showPlan(await this.#plan(), state);
+    const accepted = this.#options.accepted.map(coordinate => `--accept=${coordinate}`);
+    const applied = await this.#host.vivarium(['schema', 'apply', 'vivarium/', ...accepted], state);
+    const { changes } = /** @type {{ changes: Change[] }} */ (applied);
+    for (const { description } of changes.filter(isWarning)) console.warn(description);
+  }
+}
+
+/** The files of dist/, as `switch_pages` reads them: each with its name and its size. An empty name ends the list. */
+function* builtFiles() {
+  for (const name of readdirSync('dist', { recursive: true, encoding: 'utf8' })) {
+    if (!statSync(join('dist', name)).isFile()) continue;
+    const bytes = readFileSync(join('dist', name));
+    yield `${name}\0${bytes.length}\0`;
+    yield bytes;
+  }
+  yield '\0';
+}
