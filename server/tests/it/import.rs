@@ -1,6 +1,7 @@
 //! Import and export against a real server: every record arrives once, and invalid rows are reported.
 
 use crate::harness::{Server, TestDir, fail, succeed, vivarium};
+use crate::instance::cli;
 use serde_json::{Value, json};
 use std::process::Stdio;
 
@@ -868,4 +869,20 @@ fn a_line_with_too_many_values_is_rejected_alone_on_every_route() {
     let batch = format!(r#"{{"collection":"Region","rows":[{{"record":{large}}}]}}"#);
     let reply = server.request("POST", "/admin/import", &[("content-type", "application/json")], batch.as_bytes());
     assert!(reply.status == 413 && reply.text().contains("limits.node_memory_bytes_max"), "{}", reply.text());
+}
+
+#[test]
+fn an_empty_member_is_counted_only_if_its_embedded_value_gets_the_default() {
+    let test_dir = TestDir::new();
+    let sdl = r#"type Link @collection { id: ID! slug: String! look: Look }
+        type Look { theme: String @default(value: "dark") width: Int }"#;
+    let schema = test_dir.write("schema.graphql", sdl);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
+    test_dir.write("Link.csv", "slug,look.theme,look.width\nw,,1\nx,,\ny,light,\n");
+
+    let command = cli(&test_dir, "import Link.csv").env("VIVARIUM_URL", &server.url);
+    command.fail(0, "the default for empty cells (--null '' stores null) in look.theme (1).");
+    let links = server.data("{ links(orderBy: { slug: ASC }) { nodes { look { theme } } } }", json!({}));
+    let looks = json!([{ "look": { "theme": "dark" } }, { "look": null }, { "look": { "theme": "light" } }]);
+    assert_eq!(links["links"]["nodes"], looks);
 }

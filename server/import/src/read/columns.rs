@@ -31,6 +31,8 @@ pub struct Target {
 pub enum Defaulted {
     /// It could also be null, so an empty cell has two readings.
     Optional,
+    /// As `Optional`, in an embedded value. The default applies only if the record has that value.
+    Member,
     /// It is a list that cannot be null. Prisma stores a missing list as NULL, and reads that as an empty one.
     RequiredList,
 }
@@ -72,8 +74,8 @@ pub struct Targets {
     referring: Vec<String>,
     /// The normalized names of the required fields.
     required: Vec<String>,
-    /// By the name of the field.
-    defaulted: BTreeMap<String, Defaulted>,
+    /// By the path of the field.
+    defaulted: BTreeMap<Vec<String>, Defaulted>,
     /// Each record must have a value in the column `id` or `_id`.
     needs_key: bool,
     /// The field of `@ttl`, if it holds the time of expiry itself.
@@ -108,7 +110,8 @@ impl Targets {
     /// The targets of a collection.
     pub fn of(catalog: &Catalog, collection: &Collection, options: &ReadOptions) -> Targets {
         let mut all = vec![Target { path: vec!["id".to_owned()], kind: CellType::OwnId }];
-        below(catalog, &collection.fields, &mut Vec::new(), &mut all);
+        let mut defaulted = BTreeMap::new();
+        below(catalog, &collection.fields, &mut Vec::new(), &mut all, &mut defaulted);
         let mut targets = Targets::new(&collection.name, all, options);
         for field in &collection.fields {
             targets.add_relation(catalog, field);
@@ -129,9 +132,8 @@ impl Targets {
         let required = collection.fields.iter().filter(|field| field.required);
         let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
         let is_key = |field: &Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
-        let defaulted = |field: &Field| Some((field.name.clone(), Defaulted::of(field)?));
         Targets {
-            defaulted: collection.fields.iter().filter_map(defaulted).collect(),
+            defaulted,
             needs_key: collection.fields.iter().any(|field| is_key(field) && field.required && field.default.is_none()),
             spellings: spellings_of(collection),
             aliases: written.filter_map(alias).collect(),
@@ -234,10 +236,10 @@ impl Targets {
         if let CellType::Record(reference) = &self.foreign.get(relation)?.kind { Some(reference) } else { None }
     }
 
-    /// Whether a target is a whole field that has a default, or the key of such a relation.
+    /// Whether a target is a field or a member that has a default, or the key of such a relation.
     pub fn defaulted(&self, target: &Target) -> Option<Defaulted> {
-        let is_whole = target.path.len() == 1 || self.relation_of_key(target).is_some();
-        self.defaulted.get(target.path.first()?).copied().filter(|_| is_whole)
+        let path = if self.relation_of_key(target).is_some() { &target.path[..1] } else { &target.path[..] };
+        self.defaulted.get(path).copied()
     }
 
     /// Whether records expire at the time in this target.
@@ -403,14 +405,26 @@ pub fn spellings_of(collection: &Collection) -> Vec<String> {
     [&collection.name, &collection.plural].into_iter().chain(table).map(|name| normalize_name(name)).collect()
 }
 
-fn below(catalog: &Catalog, fields: &[Field], path: &mut Vec<String>, all: &mut Vec<Target>) {
+fn below(
+    catalog: &Catalog,
+    fields: &[Field],
+    path: &mut Vec<String>,
+    all: &mut Vec<Target>,
+    defaulted: &mut BTreeMap<Vec<String>, Defaulted>,
+) {
     for field in fields.iter().filter(|field| field.computed.is_none()) {
         path.push(field.name.clone());
         all.push(Target { path: path.clone(), kind: CellType::of(catalog, field) });
+        let default = match Defaulted::of(field) {
+            default if path.len() == 1 => default,
+            Some(Defaulted::Optional) => Some(Defaulted::Member),
+            _ => None,
+        };
+        defaulted.extend(default.map(|it| (path.clone(), it)));
         match field.kind {
             FieldKind::Embedded(id) if field.list.is_none() && !field.is_file() && path.len() < DEPTH_MAX => {
                 if let Some(embedded) = catalog.embedded(id) {
-                    below(catalog, &embedded.fields, path, all);
+                    below(catalog, &embedded.fields, path, all, defaulted);
                 }
             }
             FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {

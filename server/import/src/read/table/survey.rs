@@ -6,7 +6,7 @@ use crate::read::columns::{Defaulted, Targets};
 use crate::read::delimited::{self, Record};
 use crate::read::dialect::{self, Dialect};
 use crate::read::findings::Findings;
-use crate::read::header::ColumnMapping;
+use crate::read::header::{Column, ColumnMapping};
 use crate::read::lines::Lines;
 use crate::read::losses::{Loss, Losses};
 use crate::read::notation::{Evidence, Notation, Surroundings};
@@ -117,7 +117,9 @@ impl Table {
         }
         for (at, (cells, (text, is_quoted))) in seen.cells.iter_mut().zip(record.cells()).enumerate() {
             let column = &self.columns[at];
-            if let Some(loss) = self.loss_of_null(at, text, is_quoted) {
+            if let Some(loss) = self.loss_of_null(at, text, is_quoted)
+                && !(loss == Loss::Default && self.is_in_absent_value(at, &record))
+            {
                 cells.losses.add(loss);
             }
             let target = match &column.to {
@@ -170,9 +172,21 @@ impl Table {
             return (is_text && empty_is_null && !self.syntax.escaped).then_some(Loss::Word(NULL));
         }
         match self.defaulted[column]? {
-            Defaulted::Optional => (!empty_is_null).then_some(Loss::Default),
+            Defaulted::Optional | Defaulted::Member => (!empty_is_null).then_some(Loss::Default),
             Defaulted::RequiredList => empty_is_null.then_some(Loss::NullList),
         }
+    }
+
+    /// Whether a column is a member of an embedded value whose cells are all empty, so that no default applies.
+    fn is_in_absent_value(&self, column: usize, record: &Record) -> bool {
+        let ColumnMapping::Field(target) = &self.columns[column].to else { return false };
+        if self.defaulted[column] != Some(Defaulted::Member) {
+            return false;
+        }
+
+        let (_, parent) = target.path.split_last().expect("a member has a name");
+        let is_inside = |other: &Column| matches!(&other.to, ColumnMapping::Field(it) if it.path.starts_with(parent));
+        self.columns.iter().zip(record.cells()).all(|(other, (text, _))| text.is_empty() || !is_inside(other))
     }
 
     /// Names or questions the guesses about the file as a whole.
