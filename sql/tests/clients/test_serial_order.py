@@ -1,10 +1,10 @@
-"""Two laws of blocks that run beside GraphQL writers, on one node and on three.
+"""Two laws of blocks that run beside GraphQL writers.
 
 1. Some serial order of the committed transactions gives, on PostgreSQL, every answer and the final rows. `SKIP LOCKED`
    may leave out the rows that were locked.
 2. A block commits if the writers change only rows that meet none of its conditions.
 
-`SEEDS=500` runs more schedules, and `SEED=7 SEEDS=1` repeats one.
+`SEEDS=500` runs more schedules, also on three nodes, and `SEED=7 SEEDS=1` repeats one.
 """
 
 import os
@@ -24,6 +24,8 @@ FIRST_SEED = int(os.environ.get("SEED", "0"))
 SEEDS = int(os.environ.get("SEEDS", "40"))
 PLANTED_SEEDS = 400
 BLOCKS_MAX = 3
+# A cluster on a busy machine may lose its leader, so only the longer runs have one.
+SIZES = [1, 3] if "SEEDS" in os.environ else [1]
 
 
 class NoSerialOrderError(AssertionError):
@@ -51,7 +53,7 @@ def start(size: int) -> Iterator[Cluster]:
         yield Cluster(nodes, sessions, connect(nodes[0]))
 
 
-@pytest.fixture(scope="module", params=[1, 3], ids=["one node", "three nodes"])
+@pytest.fixture(scope="module", params=SIZES, ids=lambda size: f"{size} nodes")
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     with start(request.param) as started:
         yield started
