@@ -6,6 +6,7 @@ mod erasure;
 mod history;
 mod minio_keys;
 mod object_store;
+mod old_state;
 mod one_database;
 mod revocation;
 mod scheduled;
