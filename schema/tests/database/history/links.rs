@@ -125,3 +125,20 @@ async fn a_history_whose_default_page_is_full_says_so() {
     let chosen = HISTORY.replace("})", "}, first: 20)");
     assert_eq!(ask(db, reader, &chosen).await["extensions"].get("warnings"), None);
 }
+
+#[tokio::test]
+async fn a_stream_that_selects_no_links_outlasts_the_erasure_of_many() {
+    let schema = SCHEMA.replace("text: String", "owner: Tag @relation(onDelete: CASCADE)");
+    let (Host { main: db, .. }, admin) = (&Host::open(&schema).await, &Session::admin());
+    create(db, "Post", "p", "").await;
+    let others: String = (0..1_000).map(|name| format!(r#"{{ name: "{name}" }}"#)).collect();
+    create(db, "Tag", "t", &format!(r#"posts: {{ connect: {{ name: "p" }}, create: [{others}] }}"#)).await;
+    let start = create(db, "Post", "own", r#"owner: { connect: { name: "t" } }"#).await;
+    let id = values(&ask(db, admin, r#"{ tag(by: { name: "t" }) { id } }"#).await);
+    write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
+    let end = create(db, "Post", "later", "").await;
+    let changes = replay(db, admin, "postChanges { kind changedFields }", start, end).await.join(" ");
+    // The sweep of the erased record's links may come before the end.
+    let others = Vec::from_iter(changes.split(' ').filter(|word| !["UPDATED", "tags"].contains(word)));
+    assert_eq!(others, ["DELETED", "CREATED"]);
+}
