@@ -210,8 +210,11 @@ async fn check_edit(database: &Database, old: Form, new: Form, context: &str) ->
 
     let lost = &before - &new.facts(database).await;
     if lost.is_empty() {
-        // Which records a new or converted time lets expire is not known beforehand.
-        let may_be_refused = old.is_computed() || !new.directives.is_empty();
+        // The sweeper may not have deleted a due record yet. Whether a computed time is due is not known beforehand.
+        let expires = !new.directives.is_empty();
+        let is_due = expires && before.iter().any(|fact| fact.contains("2020-01-01"));
+        assert!(!is_due || !options.accept.is_empty(), "dev lets a record expire: {context}");
+        let may_be_refused = is_due || (expires && old.is_computed());
         assert!(options.accept.is_empty() || may_be_refused, "dev refuses {plan:#?}, which loses nothing: {context}");
         return false;
     }
