@@ -314,6 +314,10 @@ fn boolean(text: &str) -> Option<bool> {
 /// Bytes in base64. PostgreSQL writes them in hexadecimal after `\x`, with which no base64 begins.
 fn as_base64(text: &str) -> Result<String, InputError> {
     let Some(digits) = text.strip_prefix("\\x") else { return Ok(text.to_owned()) };
+    // DuckDB writes the three bytes AA, 62 and 62 as `\xAAbb`. PostgreSQL writes no capitals.
+    if digits.len() > 2 && digits.contains(|digit: char| digit.is_ascii_uppercase()) {
+        return Err(InputError::invalid("After \\x, the digits must be in lower case. Or write the bytes in base64."));
+    }
     let byte = |pair: &[u8]| {
         let high = char::from(pair[0]).to_digit(16)?;
         let low = char::from(*pair.get(1)?).to_digit(16)?;
@@ -465,9 +469,9 @@ mod tests {
         assert_eq!(padded("10"), format!("\"1{}\"", "0".repeat(30)));
         assert_eq!(read(&CellType::Decimal, "1.5e100"), r#""1.5e100""#);
 
-        let bytes = ["\\x6869", "\\xFF", "\\x", "aGk=", "\\x686", "\\x+1", "\\xé"];
+        let bytes = ["\\x6869", "\\xFF", "\\x", "aGk=", "\\x686", "\\x+1", "\\xé", "\\xAAbb"];
         let bytes = bytes.map(|text| read(&CellType::Bytes { required: true }, text));
-        assert_eq!(bytes, [r#""aGk=""#, r#""/w==""#, r#""""#, r#""aGk=""#, "wrong", "wrong", "wrong"]);
+        assert_eq!(bytes, [r#""aGk=""#, r#""/w==""#, r#""""#, r#""aGk=""#, "wrong", "wrong", "wrong", "wrong"]);
     }
 
     proptest! {
