@@ -20,6 +20,7 @@ pub mod input_path;
 pub mod javascript;
 pub mod migrate;
 pub mod reinstate;
+pub mod sample;
 pub mod scalar;
 pub mod sdl;
 pub mod search;

@@ -36,7 +36,8 @@ pub(super) use definitions::Definitions;
 #[cfg(madsim)]
 pub(super) use exported_field::ExportedField;
 pub(super) use operation::{Argument, VARIABLE_MARK};
-pub(super) use variable::{Draw, to_json};
+pub(super) use variable::Draw;
+pub(super) use vivarium_schema::sample::to_json;
 
 use super::init;
 use flow::Compiler;

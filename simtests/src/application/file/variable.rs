@@ -162,16 +162,6 @@ pub(super) fn template(literal: &Literal) -> Json {
     }
 }
 
-/// A value as a client sends it for a variable of this scalar.
-pub(crate) fn to_json(scalar: Scalar, value: &Value) -> Json {
-    let mut text = Vec::new();
-    match value {
-        Value::Decimal(number) if scalar == Scalar::Float => text.extend(number.to_string().bytes()),
-        _ => scalar::write_json(scalar, value.scalar().expect("the value is no list or object"), &mut text),
-    }
-    serde_json::from_slice(&text).expect("a scalar is written as JSON")
-}
-
 /// Whether the server takes a value for a variable of this type.
 fn check(api: &Schema, of: &Type, value: &Json) -> Result<(), String> {
     let name = of.inner_named_type().as_str();

@@ -1,7 +1,6 @@
 //! Chooses a value of any input type by where it is used.
 
 use super::Values;
-use super::domain::Domain;
 use super::place::{Place, Usage};
 use crate::application::file::Operation;
 use crate::rng::Rng;
@@ -10,6 +9,7 @@ use apollo_compiler::schema::InputObjectType;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use vivarium_schema::catalog::{FieldKind, is_create_input};
+use vivarium_schema::sample::Domain;
 use vivarium_schema::{Catalog, GlobalId};
 use vivarium_storage::DocumentId;
 
@@ -62,7 +62,7 @@ impl Choice<'_> {
         }
         let place = place.of_leaf(&self.values.catalog, name);
         if is_edge && place.usage == Usage::Data && place.field != "id" {
-            let edges = Domain::new(&self.values.catalog, &place, name).edges();
+            let edges = place.domain(&self.values.catalog, name).edges();
             if !edges.is_empty() {
                 return self.rng.pick(&edges).clone();
             }
@@ -77,12 +77,12 @@ impl Choice<'_> {
         if let Some(id) = self.new_id(&place, of) {
             return Some(id);
         }
-        let domain = Domain::new(&catalog, &place, of);
+        let domain = place.domain(&catalog, of);
         for attempt in 1..=ATTEMPTS_MAX as u64 {
             self.values.serial += 1;
             let mut candidates = vec![domain.plain(UNIQUE_NUMBER_MIN + self.values.serial)];
-            candidates.extend(domain.suggested(self.values.serial, self.rng));
-            candidates.extend(domain.suggested(attempt, self.rng));
+            candidates.extend(domain.suggested(self.values.serial, &mut |bound| self.rng.below(bound)));
+            candidates.extend(domain.suggested(attempt, &mut |bound| self.rng.below(bound)));
             for value in candidates {
                 let is_new = domain.accepts(&value) && !self.values.written.contains(&place, &value);
                 if is_new && self.values.issued.insert(format!("{} {} {value}", place.owner, place.field)) {
@@ -116,8 +116,7 @@ impl Choice<'_> {
             return self.rng.pick(&Vec::from_iter(each.values.keys())).as_str().into();
         }
         let (seed, key) = (self.values.seed, (place.owner.clone(), place.field.clone(), of.to_owned()));
-        let usual =
-            self.values.usual.entry(key).or_insert_with(|| usual_of(&Domain::new(&catalog, place, of), place, seed));
+        let usual = self.values.usual.entry(key).or_insert_with(|| usual_of(&place.domain(&catalog, of), place, seed));
         if operation.is_setup { usual[self.turn % usual.len()].clone() } else { self.rng.pick(usual).clone() }
     }
 
@@ -173,11 +172,12 @@ impl Choice<'_> {
 /// Whether a field has enough values for `@draw(unique: true)`.
 pub(in crate::application) fn has_many_values(catalog: &Catalog, owner: &str, field: &str) -> bool {
     let place = Place { owner: owner.to_owned(), field: field.to_owned(), usage: Usage::Data };
-    let (domain, mut rng) = (Domain::new(catalog, &place, "String"), Rng::stream(0, "many values"));
+    let (domain, mut rng) = (place.domain(catalog, "String"), Rng::stream(0, "many values"));
     let mut found = BTreeSet::new();
     (1..=2 * MANY_VALUES as u64).any(|number| {
-        let candidates =
-            [domain.plain(UNIQUE_NUMBER_MIN + number)].into_iter().chain(domain.suggested(number, &mut rng));
+        let candidates = [domain.plain(UNIQUE_NUMBER_MIN + number)]
+            .into_iter()
+            .chain(domain.suggested(number, &mut |bound| rng.below(bound)));
         found.extend(candidates.filter(|value| domain.accepts(value)).map(|value| value.to_string()));
         found.len() >= MANY_VALUES
     })
@@ -190,8 +190,11 @@ pub(super) fn usual_of(domain: &Domain<'_>, place: &Place, seed: u64) -> Vec<Jso
     let mut values = Vec::new();
     for attempt in 0..ATTEMPTS_MAX {
         let number = rng.between(1, USUAL_NUMBER_MAX);
-        let candidates =
-            if attempt < ATTEMPTS_MAX / 2 { vec![domain.plain(number)] } else { domain.suggested(number, rng) };
+        let candidates = if attempt < ATTEMPTS_MAX / 2 {
+            vec![domain.plain(number)]
+        } else {
+            domain.suggested(number, &mut |bound| rng.below(bound))
+        };
         values.extend(candidates.into_iter().find(|value| !values.contains(value) && domain.accepts(value)));
         if values.len() == count {
             break;

@@ -2,7 +2,6 @@
 
 use super::Values;
 use super::choice::usual_of;
-use super::domain::Domain;
 use super::place::{Place, Usage};
 use crate::application::file::{Claim, Variables};
 use crate::rng::Rng;
@@ -56,7 +55,7 @@ impl Values {
         if candidates.is_empty() || places[0].field != "id" {
             let unplaced = Place { field: claim.path.replace('/', "-"), ..Place::default() };
             let place = places.first().unwrap_or(&unplaced);
-            let domain = Domain::new(&self.catalog, place, &claim.of);
+            let domain = place.domain(&self.catalog, &claim.of);
             candidates.extend(usual_of(&domain, place, self.seed));
             candidates.extend((1..=MADE_UP).map(|number| domain.plain(number)).filter(|value| domain.accepts(value)));
         }

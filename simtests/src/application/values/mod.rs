@@ -4,10 +4,8 @@
 
 mod choice;
 mod claims;
-mod domain;
-mod pattern;
 mod place;
-mod upload;
+mod range;
 mod written;
 
 pub(super) use choice::has_many_values;
@@ -156,7 +154,7 @@ impl Values {
         let mut choice = Choice { values: self, operation, user: user_of(operation, scope), turn, rng };
         Some(match &variable.draw {
             Some(Draw::Of(choices)) => choice.rng.pick(choices).clone(),
-            Some(Draw::Range(min, max)) => to_json(scalar, &domain::between(min, max, choice.rng)),
+            Some(Draw::Range(min, max)) => to_json(scalar, &range::between(min, max, choice.rng)),
             Some(Draw::Computed(expression)) => to_json(scalar, &expression.value(scope)),
             Some(Draw::Unique) => choice.unique(&place, of)?,
             None if place.owner == "@idempotent" => choice.unique(&place, of)?,

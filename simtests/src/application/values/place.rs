@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Field, FieldKind};
+use vivarium_schema::sample::Domain;
 
 /// A field of a collection or an embedded type, or an argument.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +46,11 @@ impl Place {
             let FieldKind::Embedded(id) = fields.iter().find(|field| field.name == outer)?.kind else { return None };
             Place { owner: catalog.embedded(id)?.name.clone(), field: inner.to_owned(), ..*self }.declared(catalog)
         })
+    }
+
+    /// Its values, as a leaf of the type `of`.
+    pub(super) fn domain<'c>(&self, catalog: &'c Catalog, of: &str) -> Domain<'c> {
+        Domain::new(catalog, &self.owner, &self.field, self.declared(catalog).map(|(_, field)| field), of)
     }
 
     /// The place of a scalar or an enum of the type `of`. A reference is a lookup of an id, and an operand that is no

@@ -1,13 +1,10 @@
 //! The values that a field takes: candidates are made up, and kept if its scalar, column type and checks accept them.
 
-use super::place::Place;
-use super::{pattern, upload};
-use crate::application::file::to_json;
-use crate::rng::Rng;
+use super::{Below, pattern, to_json, upload};
+use crate::catalog::{Check, Field, FieldKind, Scalar};
+use crate::filter::CompiledCheck;
+use crate::{Catalog, Input, scalar};
 use serde_json::{Value as Json, json};
-use vivarium_schema::catalog::{Check, Field, FieldKind, Scalar};
-use vivarium_schema::filter::CompiledCheck;
-use vivarium_schema::{Catalog, Input, scalar};
 use vivarium_storage::value::Decimal;
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value, ValueRef};
 
@@ -18,7 +15,7 @@ const DAY_MICROS: i64 = 86_400_000_000;
 const LENGTH_MAX: usize = 10_000;
 
 /// The values of one field, or of a type where there is no field.
-pub(super) struct Domain<'c> {
+pub struct Domain<'c> {
     catalog: &'c Catalog,
     name: String,
     scalar: Scalar,
@@ -31,33 +28,32 @@ pub(super) struct Domain<'c> {
 }
 
 impl<'c> Domain<'c> {
-    /// `place` is that of a leaf of the type `of`.
-    pub(super) fn new(catalog: &'c Catalog, place: &Place, of: &str) -> Domain<'c> {
-        let field = place.declared(catalog).map(|(_, field)| field);
+    /// The values of the type `of` for the member `member` of `owner`. `field` is that member, if the schema declares it.
+    pub fn new(catalog: &'c Catalog, owner: &str, member: &str, field: Option<&'c Field>, of: &str) -> Domain<'c> {
         let scalar = match field.map(|field| field.kind) {
             Some(FieldKind::Scalar(scalar)) => scalar,
             _ => Scalar::named(of).unwrap_or(Scalar::String),
         };
-        let collection = catalog.collection_named(&place.owner);
-        let embedded = catalog.embedded.iter().find(|each| each.name == place.owner);
-        let name = if place.field.is_empty() { "text".to_owned() } else { place.field.to_lowercase() };
+        let collection = catalog.collection_named(owner);
+        let embedded = catalog.embedded.iter().find(|each| each.name == owner);
+        let name = if member.is_empty() { "text".to_owned() } else { member.to_lowercase() };
         let (checks, operands) = (Vec::new(), Vec::new());
         let (is_embedded, is_upload) = (embedded.is_some(), catalog.upload_type.as_deref() == Some(of));
         let mut domain = Domain { catalog, name, scalar, field, is_embedded, is_upload, checks, operands };
         let declared = collection.map(|each| &each.checks).or(embedded.map(|each| &each.checks));
-        for check in declared.into_iter().flatten().filter(|check: &&Check| check.predicate.names(&place.field)) {
+        for check in declared.into_iter().flatten().filter(|check: &&Check| check.predicate.names(member)) {
             let compiled = match (collection, embedded) {
                 (Some(collection), _) => CompiledCheck::compile(catalog, collection, check).ok(),
                 (_, embedded) => embedded.and_then(|each| CompiledCheck::compile_embedded(catalog, each, check).ok()),
             };
             domain.checks.extend(compiled);
-            operands_of(&check.predicate, &place.field, None, &mut domain.operands);
+            operands_of(&check.predicate, member, None, &mut domain.operands);
         }
         domain
     }
 
     /// The ordinary value with this number. Different numbers give different values, as far as the type has them.
-    pub(super) fn plain(&self, number: u64) -> Json {
+    pub fn plain(&self, number: u64) -> Json {
         if let Some(FieldKind::Enum(id)) = self.field.map(|field| field.kind) {
             let values = &self.catalog.enum_type(id).expect("a catalog resolves its own types").values;
             return values[number as usize % values.len()].name.as_str().into();
@@ -95,7 +91,7 @@ impl<'c> Domain<'c> {
     }
 
     /// Values near the operands of the checks, for fields that refuse the ordinary ones.
-    pub(super) fn suggested(&self, number: u64, rng: &mut Rng) -> Vec<Json> {
+    pub fn suggested(&self, number: u64, below: Below<'_>) -> Vec<Json> {
         if self.is_upload {
             return upload::suggested(&self.name, number, &self.operands);
         }
@@ -116,7 +112,7 @@ impl<'c> Domain<'c> {
                 _ => continue,
             };
             match (text.parse::<Decimal>(), operand) {
-                _ if *operator == "regex" => found.extend(pattern::sample(&text, rng).map(Json::from)),
+                _ if *operator == "regex" => found.extend(pattern::sample(&text, below).map(Json::from)),
                 (Ok(bound), _) if is_numeric => {
                     let near = [whole, -whole, hundredths, -hundredths, Decimal::ZERO];
                     found.extend(near.into_iter().filter_map(|step| bound.checked_add(step)).map(numeric));
@@ -141,7 +137,7 @@ impl<'c> Domain<'c> {
     }
 
     /// Empty, zero and the largest.
-    pub(super) fn edges(&self) -> Vec<Json> {
+    pub fn edges(&self) -> Vec<Json> {
         let precision = self.field.and_then(|field| field.precision);
         let nines = |count: u32| "9".repeat(count as usize);
         let mut edges = match self.scalar {
@@ -166,7 +162,7 @@ impl<'c> Domain<'c> {
     }
 
     /// Whether the field takes a value. Conditions on other fields are unknown, so they count as met.
-    pub(super) fn accepts(&self, json: &Json) -> bool {
+    pub fn accepts(&self, json: &Json) -> bool {
         let Some(value) = self.coerce(json) else { return false };
         let Some(field) = self.field else { return true };
         let Ok(value) = field.fit(value) else { return false };
@@ -193,34 +189,6 @@ impl<'c> Domain<'c> {
         }
         let precision = self.field.and_then(|field| field.precision);
         scalar::coerce(self.scalar, precision, &Input::from_json(&mut json.clone())).ok()
-    }
-}
-
-/// A value from `min` to `max`. Decimals have the scale of the finer bound.
-pub(super) fn between(min: &Value, max: &Value, rng: &mut Rng) -> Value {
-    let mut whole = |min: i128, max: i128| {
-        let random = u128::from(rng.next()) << 64 | u128::from(rng.next());
-        min + (random % (max.abs_diff(min) + 1)) as i128
-    };
-    match (min, max) {
-        (Value::Int(min), Value::Int(max)) => Value::Int(whole((*min).into(), (*max).into()) as i64),
-        (Value::Date(min), Value::Date(max)) => Value::Date(whole((*min).into(), (*max).into()) as i32),
-        (Value::DateTime(min), Value::DateTime(max)) => Value::DateTime(whole((*min).into(), (*max).into()) as i64),
-        (Value::Duration(min), Value::Duration(max)) => Value::Duration(whole((*min).into(), (*max).into()) as i64),
-        (Value::Float(min), Value::Float(max)) => {
-            let share = whole(0, 1024) as f64 / 1024.0;
-            Value::Float((min * (1.0 - share) + max * share).clamp(*min, *max))
-        }
-        (Value::Decimal(min), Value::Decimal(max)) => {
-            let (mut least, mut most) = (*min, *max);
-            // A bound with many digits may not reach the other's scale.
-            least.rescale(min.scale().max(max.scale()));
-            most.rescale(least.scale());
-            least.rescale(most.scale());
-            let drawn = Decimal::from_i128_with_scale(whole(least.mantissa(), most.mantissa()), most.scale());
-            Value::Decimal(drawn.clamp(*min, *max))
-        }
-        _ => unreachable!("the bounds of a range have one ordered type"),
     }
 }
 

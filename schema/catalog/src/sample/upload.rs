@@ -1,9 +1,9 @@
 //! Makes up files. Their first bytes agree with their media type, because the server corrects a type that they contradict.
 
-use crate::application::file::to_json;
+use super::to_json;
+use crate::catalog::{FileMember, Scalar};
+use crate::{Input, scalar};
 use serde_json::{Value as Json, json};
-use vivarium_schema::catalog::{FileMember, Scalar};
-use vivarium_schema::{Input, scalar};
 use vivarium_storage::Value;
 
 /// The largest file that is made up to satisfy a check of its size. In base64 it fits into a request.
