@@ -17,6 +17,7 @@ mod local_servers;
 mod logging;
 mod module_file;
 mod module_watch;
+mod probe;
 mod project;
 mod reload;
 mod resources;

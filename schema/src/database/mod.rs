@@ -30,6 +30,7 @@ mod quota;
 pub(crate) mod registry;
 mod renamed;
 pub(crate) mod request;
+mod sandbox;
 pub(crate) mod schema_change;
 pub(crate) mod sign_up_data;
 mod size;
@@ -91,6 +92,7 @@ pub use renamed::{Databases, bulk, interactive, reinstate};
 pub use request::response::naming_timeout;
 pub use request::warning_log::log_response_warnings;
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
+pub use sandbox::{RuleMatch, Sandbox, Writer};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{

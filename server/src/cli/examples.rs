@@ -63,8 +63,8 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Block a user by login", "user block ada@example.com --database todos"),
     ]),
     ("access", [
-        ("Show what the rules of the demo's to-do app allow", "access --database todos"),
-        ("Show only what signed-in users may do", "access --database todos --role user"),
+        ("Show what signed-in users may do in the demo's to-do app", "access --database todos --role user"),
+        ("Try to break the rules of the project in this folder", "access probe"),
     ]),
     ("audit", [
         ("Show the cluster's last ten entries", "audit --cluster --limit 10"),

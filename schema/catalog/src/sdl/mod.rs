@@ -41,6 +41,7 @@ mod previous;
 pub mod redeclare;
 mod relation;
 mod report;
+mod rule_lines;
 mod schedule;
 mod search;
 mod shape;
@@ -57,6 +58,7 @@ pub use compiler::{BYTES_PER_SDL_BYTE, Compiler, CompilerWork};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
 pub use holder::{delete_rule_in_words, holder_warnings};
+pub use rule_lines::rule_lines;
 
 use crate::Catalog;
 use report::Report;

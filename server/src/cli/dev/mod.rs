@@ -5,7 +5,7 @@
 
 mod operations;
 mod runner;
-mod seed;
+pub mod seed;
 mod server;
 mod state;
 mod stop_requests;

@@ -10,9 +10,10 @@ use crate::terminal::{CliError, Exit, output};
 use serde_json::json;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use vivarium_import::read;
 use vivarium_schema::bulk::in_import_order;
-use vivarium_schema::{Catalog, api};
+use vivarium_schema::{Catalog, Request, api};
 
 /// The files of a seed.
 pub struct Seed {
@@ -28,9 +29,17 @@ impl Seed {
     /// # Errors
     /// When the folder `seed` cannot be listed.
     pub fn find() -> Result<Option<Seed>, CliError> {
-        let folder = project::path("seed");
+        Seed::find_in(Path::new(project::FOLDER))
+    }
+
+    /// As [`Seed::find`], in the folder that has a project's schema.
+    ///
+    /// # Errors
+    /// As [`Seed::find`].
+    pub fn find_in(parent: &Path) -> Result<Option<Seed>, CliError> {
+        let folder = parent.join("seed");
         let records = record_files(&folder).map_err(|error| CliError::file("read", &folder, &error))?;
-        let operations = Some(project::path("seed.graphql")).filter(|path| path.exists());
+        let operations = Some(parent.join("seed.graphql")).filter(|path| path.exists());
         let is_data_new = project::data().read_dir().into_iter().flatten().next().is_none();
         Ok((!records.is_empty() || operations.is_some()).then_some(Seed { records, operations, is_data_new }))
     }
@@ -50,7 +59,7 @@ impl Seed {
                 return Ok(());
             }
         }
-        self.write(client, &catalog).map_err(|failure| {
+        self.write(&Destination::Server(client.clone()), &catalog).map_err(|failure| {
             let advice =
                 "The seed failed, and the database is as it was before this start. Correct the file, and start again.";
             CliError::new(failure.exit, format!("{}\n{advice}", failure.message))
@@ -59,13 +68,17 @@ impl Seed {
         Ok(())
     }
 
-    fn write(&self, client: &Client, catalog: &Catalog) -> Result<(), CliError> {
+    /// Writes the records, and runs the operations.
+    ///
+    /// # Errors
+    /// The first failure.
+    pub fn write(&self, destination: &Destination, catalog: &Catalog) -> Result<(), CliError> {
         let mut jobs = self.records.iter().map(|file| job(catalog, file)).collect::<Result<Vec<_>, _>>()?;
         let order = in_import_order(catalog);
         jobs.sort_by_key(|job| order.iter().position(|collection| collection.id == job.collection));
-        import(&Destination::Server(client.clone()), catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
+        import(destination, catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
             .map_err(|(ended, _)| ended.without_advice())?;
-        self.operations.iter().try_for_each(|file| run_operations(client, file))
+        self.operations.iter().try_for_each(|file| run_operations(destination, file))
     }
 }
 
@@ -100,16 +113,25 @@ fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
     Ok(Job { collection: collection.id, source: ImportSource::open(file, "")?, rejects: None, parser: None })
 }
 
-fn run_operations(client: &Client, file: &Path) -> Result<(), CliError> {
+fn run_operations(destination: &Destination, file: &Path) -> Result<(), CliError> {
     let text = std::fs::read_to_string(file).map_err(|error| CliError::file("read", file, &error))?;
     let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
     if lines.all(|line| line.is_empty() || line.starts_with('#')) {
         return Ok(());
     }
     for name in api::operation_names(&text) {
-        let answer = client.graphql(json!({ "query": text, "operationName": name }).to_string().as_bytes(), None)?;
-        let response: Response =
-            serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
+        let response: Response = match destination {
+            Destination::Server(client) => {
+                let answer =
+                    client.graphql(json!({ "query": text, "operationName": name }).to_string().as_bytes(), None)?;
+                serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?
+            }
+            Destination::InProcess(database, session, runtime) => {
+                let request = Request { query: text.clone(), operation_name: name, ..Request::default() };
+                let answer = runtime.block_on(database.execute(Arc::new(request), session));
+                serde_json::from_slice(&answer.body).expect("the database writes a response")
+            }
+        };
         let errors = Vec::from_iter(response.error_lines().iter().map(|line| format!("{}: {line}", file.display())));
         if !errors.is_empty() {
             return Err(CliError::new(Exit::Refused, [errors, response.pointers()].concat().join("\n")));

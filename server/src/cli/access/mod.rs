@@ -1,16 +1,21 @@
 //! `vivarium access`: what the schema's rules allow each role.
 
+mod probe;
+
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, output, table};
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
 use vivarium_schema::access::PUBLIC;
 
-/// Show what each role may do with each collection.
+/// Show what each role may do with each collection, or try to break the rules.
 #[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Access {
+    #[command(subcommand)]
+    command: Option<Command>,
     /// Show only the grants of this role and of public; may be repeated
     #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
     roles: Vec<String>,
@@ -19,6 +24,15 @@ pub struct Access {
     /// Print JSON
     #[arg(long)]
     json: bool,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Find what one user can see, gain and write of another's records; needs no server
+    ///
+    /// It builds records for two users in a temporary database, and tries the writes of one against those of the other.
+    /// It prints each finding that access.txt does not accept, and then exits with 1.
+    Probe(probe::Probe),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -38,6 +52,9 @@ impl Access {
     /// # Errors
     /// When the server is unreachable or refuses.
     pub fn run(self) -> Result<(), CliError> {
+        if let Some(Command::Probe(probe)) = self.command {
+            return probe.run();
+        }
         let query = "{ grants { role collection field operation where check } }";
         let mut grants: Vec<Grant> = self.server.client()?.admin_field(query, &json!({}))?;
         grants.retain(|grant| self.roles.is_empty() || grant.role == PUBLIC || self.roles.contains(&grant.role));

@@ -1,0 +1,144 @@
+//! The writes that Bob tries in a scene: those of his API, without the ones that need a record which he cannot read, or
+//! which no rule lets him update or delete.
+
+use super::findings::Findings;
+use super::model::{Choice, Model, referred};
+use super::rights::Rights;
+use super::scene::Scene;
+use super::write::{Data, Given, Record, Standing, Verb, Write};
+use serde_json::Value as Json;
+use vivarium_schema::catalog::AccessOperation::{Delete, Read, Update};
+use vivarium_schema::catalog::{Collection, Field, FieldKind};
+use vivarium_storage::CollectionId;
+
+/// The most combinations of values for a create of one collection.
+const CREATES_MAX: usize = 512;
+/// The number of the value that an update writes in place of one that a rule names. No world has it.
+const OTHER_NUMBER: u64 = 77;
+
+pub struct Candidates<'s, 'c> {
+    pub scene: &'s Scene<'c>,
+    pub rights: &'s Rights,
+}
+
+impl<'c> Candidates<'_, 'c> {
+    /// The writes of the collections that pass a test.
+    pub fn all(&self, is_wanted: impl Fn(CollectionId) -> bool, findings: &mut Findings<'_>) -> Vec<Write<'c>> {
+        let model = self.model();
+        let mut writes = Vec::new();
+        for &collection in model.collections.iter().filter(|each| is_wanted(each.id)) {
+            let Some(offered) = self.scene.sandbox.api().collection(collection.id) else { continue };
+            // Users are created by sign-up.
+            if offered.operations.create && !model.is_users(collection.id) {
+                let creates = self.creates(collection, offered, findings).into_iter();
+                writes.extend(creates.map(|data| Write { verb: Verb::Create(None), collection, data }));
+            }
+            for record in self.scene.records.iter().copied().filter(|record| record.id.collection == collection.id) {
+                if offered.operations.update && self.rights.admits(model, record, Update) {
+                    writes.extend(self.updates(record, offered));
+                }
+                if offered.operations.delete && self.rights.admits(model, record, Delete) {
+                    writes.push(Write::delete(model, record));
+                }
+            }
+        }
+        writes
+    }
+
+    fn model(&self) -> &'c Model<'c> {
+        self.scene.model
+    }
+
+    /// Every combination of the required references and of what rules read, alone and with each other link to Ann.
+    fn creates(&self, collection: &'c Collection, offered: &Collection, findings: &mut Findings<'_>) -> Vec<Data<'c>> {
+        let mut combinations = vec![Data::new()];
+        let mut extras = Vec::new();
+        for field in collection.fields.iter().filter(|field| offered.field(field.id).is_some_and(Field::is_created)) {
+            let mut values = self.values(collection, field);
+            values.retain(|given| field.relation().is_none() || *given != Given::Value(Json::Null));
+            let is_required = referred(field).is_some() && field.must_be_given();
+            let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
+            if !is_required && !(is_own && self.model().is_read(collection, field)) {
+                let is_anns = |given: &Given<'_>| matches!(given, Given::Connect(it) | Given::OfUser(it, _) if it.is_with_ann(self.model()));
+                extras.extend(values.into_iter().filter(is_anns).map(|given| (field, given)));
+                continue;
+            }
+            let has_own =
+                values.iter().any(|given| matches!(given, Given::Connect(it) if it.standing == Standing::Bobs));
+            if is_required && !has_own {
+                values.extend(self.nested_create(field));
+            }
+
+            let may_be_omitted = !is_required && (field.relation().is_some() || values.is_empty());
+            let mut extended = if may_be_omitted { combinations.clone() } else { Vec::new() };
+            for data in &combinations {
+                extended.extend(values.iter().map(|given| [data.as_slice(), &[(field, given.clone())]].concat()));
+            }
+            if extended.len() > CREATES_MAX {
+                extended.truncate(CREATES_MAX);
+                findings.untried(
+                    format!("{} has too many combinations of values to try all.", collection.create_field()),
+                    None,
+                );
+            }
+            combinations = extended;
+        }
+        for data in combinations.clone() {
+            combinations.extend(extras.iter().map(|extra| [data.as_slice(), std::slice::from_ref(extra)].concat()));
+        }
+        combinations
+    }
+
+    /// A record that he creates with the reference to it, and so need not be able to read.
+    fn nested_create(&self, field: &Field) -> Option<Given<'c>> {
+        let (target, inverse) = field.relation().filter(|(target, _)| !self.model().is_users(*target))?;
+        self.scene.sandbox.api().collection(target).filter(|offered| offered.operations.create)?;
+        let fields = self.model().collection(target).fields.iter();
+        let required = fields.filter(|each| each.must_be_given() && Some(each.id) != inverse);
+        let mut data = Data::new();
+        for (field, target) in required.filter_map(|each| Some((each, referred(each)?))) {
+            data.push((field, Given::Connect(self.scene.find(Standing::Bobs, target)?)));
+        }
+        Some(Given::New(data))
+    }
+
+    /// Each changes one field.
+    fn updates(&self, record: Record, offered: &Collection) -> Vec<Write<'c>> {
+        let collection = self.model().collection(record.id.collection);
+        let mut writes = Vec::new();
+        for field in collection.fields.iter().filter(|field| offered.field(field.id).is_some_and(Field::is_updated)) {
+            let changes =
+                self.values(collection, field).into_iter().filter(|given| !self.scene.has(record, field, given));
+            writes.extend(changes.map(|given| Write::update(self.model(), record, vec![(field, given)])));
+        }
+        writes
+    }
+
+    /// The records that a field can refer to, the values of both users, and those that rules tell apart.
+    fn values(&self, collection: &Collection, field: &'c Field) -> Vec<Given<'c>> {
+        let model = self.model();
+        if let Some((target, _)) = field.relation() {
+            let records = self.scene.records.iter().filter(|record| record.id.collection == target);
+            let readable = records.filter(|record| self.rights.admits(model, **record, Read));
+            let mut values = Vec::from_iter(readable.map(|record| Given::Connect(*record)));
+            let is_removable =
+                matches!(field.kind, FieldKind::ManyToMany { .. }) || (field.is_stored() && !field.required);
+            if is_removable && model.reads.has_negation && model.is_read(collection, field) {
+                values.push(Given::Value(Json::Null));
+            }
+            return values;
+        }
+
+        let users = [Standing::Bobs, Standing::Anns].into_iter().filter_map(|standing| self.scene.user(standing));
+        let mut values = Vec::from_iter(users.filter_map(|user| self.scene.of_user(user, collection, field)));
+        let choices = model.choices(collection, field);
+        if choices.len() > 1 {
+            let value = |choice| match choice {
+                Choice::Is(value) => Some(value),
+                Choice::Other => model.sample(collection, field, OTHER_NUMBER, &[]),
+            };
+            values.extend(choices.into_iter().filter_map(value).map(Given::Value));
+        }
+        values
+    }
+}

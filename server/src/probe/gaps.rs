@@ -1,0 +1,85 @@
+//! The parts of a schema that the search cannot reach, as `untried` lines.
+
+use super::findings::Findings;
+use super::model::{Model, referred};
+use super::scene::Scene;
+use super::wording::list;
+use super::write::Standing;
+use std::collections::BTreeSet;
+use vivarium_schema::Catalog;
+use vivarium_schema::access::{ADMIN, PUBLIC, Parameter, Roles, USER, parameters};
+use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind, Rule};
+
+/// Embedded values that are nested deeper contain their own type.
+const DEPTH_MAX: usize = 16;
+
+pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) {
+    let model = worlds.model;
+    for bucket in &model.catalog.buckets {
+        findings.untried(format!("The rules of the bucket {:?} were not tried.", bucket.bucket), None);
+    }
+    for collection in model.collections.iter().filter(|each| worlds.find(Standing::Anns, each.id).is_some()) {
+        note_rules(model, collection, None, findings);
+        for field in collection.all_fields() {
+            note_rules(model, collection, Some(field), findings);
+            note_field(model, collection, field, findings);
+        }
+    }
+}
+
+/// A rule that has held in no scene may hold in one that the probe cannot build.
+fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>, findings: &mut Findings<'_>) {
+    let owner = field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name));
+    let id = field.map(|field| field.id);
+    for index in 0..field.map_or(&collection.rules, |field| &field.rules).len() {
+        let (rule, line) = model.rule(collection.id, id, index);
+        let has_held =
+            findings.held_rules.contains(&(collection.id, id, index)) || findings.allowing_lines.contains(&line);
+        // Another line names the roles that no user can have.
+        let is_of_users = |role: &String| role == PUBLIC || role == USER || model.role_value(role).is_some();
+        let is_for_users = rule.roles.is_empty() || rule.roles.iter().any(|role| role != ADMIN && is_of_users(role));
+        if reads_claim(rule) {
+            findings.untried(format!("The rules of {owner} that read a JWT were not tried."), None);
+        } else if is_for_users && !has_held {
+            let operations = Vec::from_iter(rule.operations.iter().map(|operation| operation.name().to_owned()));
+            let text = format!("A rule of {owner} for {} never held.", list(&operations));
+            findings.untried(text, Some(format!("It is in line {line}.")));
+        }
+    }
+}
+
+fn note_field(model: &Model<'_>, collection: &Collection, field: &Field, findings: &mut Findings<'_>) {
+    let name = format!("{}.{}", collection.name, field.name);
+    let tests = model.reads.tests(collection, field);
+    if tests.is_some_and(|tests| tests.is_indirect) {
+        findings.untried(format!("A rule tests a pattern, a size or a part of {name}, which was not varied."), None);
+    }
+    let is_written = |rule: &Rule| rule.operations.iter().any(|operation| operation.has_check());
+    if field.relation().is_none() && collection.rules.iter().any(is_written) && has_reference(model.catalog, field, 0) {
+        findings.untried(format!("The references inside of {name} were not written."), None);
+    }
+
+    // What a user can also update is tried as an update.
+    let roles = Roles::new(model.catalog, BTreeSet::from([PUBLIC.to_owned(), USER.to_owned()]));
+    let writes = |operation| {
+        let has_rule = collection.rules.iter().any(|rule| roles.applies(rule) && rule.operations.contains(&operation));
+        has_rule && roles.writes(model.catalog, field, operation)
+    };
+    let is_login = model.catalog.login_of(collection.id) == Some(field.id);
+    let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
+    let matters = (tests.is_some() || referred(field).is_some()) && is_own && !is_login;
+    if model.is_users(collection.id) && matters && writes(AccessOperation::Create) && !writes(AccessOperation::Update) {
+        findings.untried(format!("A sign-up can set {name}, which was not tried."), None);
+    }
+}
+
+fn reads_claim(rule: &Rule) -> bool {
+    rule.conditions().flat_map(parameters).any(|text| matches!(Parameter::parse(&text), Some(Parameter::Claim(_))))
+}
+
+fn has_reference(catalog: &Catalog, field: &Field, depth: usize) -> bool {
+    let FieldKind::Embedded(id) = field.kind else { return referred(field).is_some() };
+    let mut members =
+        catalog.embedded(id).filter(|_| depth < DEPTH_MAX).into_iter().flat_map(|embedded| &embedded.fields);
+    members.any(|member| member.kind != field.kind && has_reference(catalog, member, depth + 1))
+}

@@ -1,0 +1,138 @@
+//! Builds the worlds of Ann and Bob as an admin, without triggers. Each refers only to itself, as far as checks allow.
+
+use super::findings::Findings;
+use super::model::{Choice, referred};
+use super::scene::Scene;
+use super::write::{Data, Given, Record, Standing, Verb, Write};
+use vivarium_schema::catalog::{Collection, Field, FieldKind};
+use vivarium_schema::database::Writer;
+use vivarium_schema::{ApiError, GlobalId};
+use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::mutant;
+
+pub fn build(scene: &mut Scene<'_>, findings: &mut Findings<'_>) {
+    for standing in [Standing::Anns, Standing::Bobs] {
+        let mut waiting = scene.model.collections.clone();
+        while let Some(at) = next(scene, standing, &waiting) {
+            let collection = waiting.remove(at);
+            if let Err(error) = create(scene, standing, collection) {
+                note_unbuilt(findings, collection, error.message);
+            }
+        }
+        for collection in waiting {
+            note_unbuilt(findings, collection, "A record that it must refer to is missing.".to_owned());
+        }
+        link(scene, standing, findings);
+    }
+}
+
+/// A new record with the same id in each run.
+pub fn record(collection: &Collection, standing: Standing) -> Record {
+    let number = match standing {
+        Standing::Anns => 1,
+        Standing::Bobs => 2,
+        Standing::Joined | Standing::Created(_) => 3,
+    };
+    numbered(collection, standing, number)
+}
+
+/// The references of a new record in a world, and its values that rules read.
+pub fn data<'c>(scene: &Scene<'c>, standing: Standing, collection: &'c Collection) -> Data<'c> {
+    let given = |field: &'c Field| {
+        if let Some(target) = referred(field) {
+            return scene.find(standing, target).map(Given::Connect);
+        }
+        let of_user = scene.user(standing).and_then(|user| scene.of_user(user, collection, field));
+        of_user.or_else(|| match scene.model.choices(collection, field).swap_remove(0) {
+            Choice::Is(value) => Some(Given::Value(value)),
+            Choice::Other => None,
+        })
+    };
+    let fields = collection.fields.iter().filter(|field| field.is_created());
+    fields.filter_map(|field| Some((field, given(field)?))).collect()
+}
+
+fn numbered(collection: &Collection, standing: Standing, number: u128) -> Record {
+    // The version and the variant of a UUIDv7.
+    let document = DocumentId((0x7000_8000 << 48 | number).to_be_bytes());
+    Record { id: GlobalId { collection: collection.id, document }, standing }
+}
+
+/// The users come as early as they can, since other records hold their values.
+fn next(scene: &Scene<'_>, standing: Standing, waiting: &[&Collection]) -> Option<usize> {
+    let lacks = |field: &Field| referred(field).is_some_and(|target| scene.find(standing, target).is_none());
+    let is_ready = |collection: &Collection| !collection.fields.iter().any(|field| field.required && lacks(field));
+    let ready = waiting.iter().enumerate().filter(|(_, collection)| is_ready(collection));
+    let first = ready.min_by_key(|(_, each)| (!scene.model.is_users(each.id), each.fields.iter().any(lacks)));
+    first.map(|(at, _)| at)
+}
+
+fn create<'c>(scene: &mut Scene<'c>, standing: Standing, collection: &'c Collection) -> Result<(), ApiError> {
+    let verb = Verb::Create(Some(record(collection, standing)));
+    let whole = Write { verb, collection, data: data(scene, standing, collection) };
+    let built = scene.after(Writer::Admin, &whole).or_else(|error| {
+        with_friend(scene, standing, &whole).or_else(|| with_fewer_references(scene, &whole)).ok_or(error)
+    });
+    *scene = built?;
+    Ok(())
+}
+
+/// For a check that two users differ: all references to users but the first lead to a third user.
+fn with_friend<'c>(scene: &Scene<'c>, standing: Standing, write: &Write<'c>) -> Option<Scene<'c>> {
+    let users = scene.model.catalog.users()?;
+    let user = Given::Connect(scene.user(standing)?);
+    let friend = numbered(users, standing, if standing == Standing::Anns { 4 } else { 5 });
+    let mut write = write.clone();
+    write
+        .data
+        .iter_mut()
+        .filter(|(_, given)| *given == user)
+        .skip(1)
+        .for_each(|(_, given)| *given = Given::Connect(friend));
+    write.named().find(|record| *record == friend)?;
+
+    let creation = Write { verb: Verb::Create(Some(friend)), collection: users, data: data(scene, standing, users) };
+    // An earlier collection may have needed the friend too.
+    let mut befriended = scene.after(Writer::Admin, &creation).unwrap_or_else(|_| scene.fork());
+    befriended.records.retain(|record| *record != friend);
+    befriended.after(Writer::Admin, &write).ok()
+}
+
+/// For a check that allows only one of several references.
+fn with_fewer_references<'c>(scene: &Scene<'c>, write: &Write<'c>) -> Option<Scene<'c>> {
+    let is_optional = |field: &Field| referred(field).is_some() && !field.required;
+    let optional = write.data.iter().map(|(field, _)| *field).filter(|field| is_optional(field));
+    optional.map(|field| Some(field.id)).chain([None]).find_map(|kept| {
+        let mut fewer = write.clone();
+        fewer.data.retain(|(field, _)| !is_optional(field) || Some(field.id) == kept);
+        scene.after(Writer::Admin, &fewer).ok()
+    })
+}
+
+/// Sets the relations that rules read, and that the creates could not set.
+fn link(scene: &mut Scene<'_>, standing: Standing, findings: &mut Findings<'_>) {
+    let model = scene.model;
+    for record in Vec::from_iter(scene.of(standing)) {
+        let collection = model.collection(record.id.collection);
+        for field in collection.fields.iter().filter(|field| field.is_updated() && model.is_read(collection, field)) {
+            let (FieldKind::ToOne { target, .. } | FieldKind::ManyToMany { target, .. }) = field.kind else { continue };
+            let Some(given) = scene.find(standing, target).map(Given::Connect) else { continue };
+            if scene.value(record, field).is_some() || scene.has(record, field, &given) {
+                continue;
+            }
+            match scene.after(Writer::Admin, &Write::update(model, record, vec![(field, given)])) {
+                Ok(linked) => *scene = linked,
+                Err(error) => findings.untried(
+                    format!("{}.{} could not be set, although a rule reads it.", collection.name, field.name),
+                    Some(error.message),
+                ),
+            }
+        }
+    }
+}
+
+fn note_unbuilt(findings: &mut Findings<'_>, collection: &Collection, cause: String) {
+    if !mutant("probe-is-silent-about-a-missing-record") {
+        findings.untried(format!("No record of {} could be built.", collection.name), Some(cause));
+    }
+}
