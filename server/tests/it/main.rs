@@ -33,6 +33,7 @@ mod machine;
 mod observe;
 mod peer_port;
 mod postgres;
+mod probe;
 mod readiness;
 mod regions;
 mod released;

@@ -1,0 +1,92 @@
+//! The exit codes, the file of accepted lines, and what a line's identity depends on.
+
+use super::{USERS, lines, new_findings, report};
+use crate::harness::TestDir;
+use crate::instance::cli;
+
+const POSTS: &str = r#"
+type Post @collection
+  @access(to: [CREATE, READ, UPDATE], where: { author: { _is: "me" } })
+  @access(to: [READ], role: "user", where: { stars: { gte: 4 }, isDraft: { eq: false } }) {
+  id: ID!
+  isDraft: Boolean! @default(value: true)
+  stars: Int!
+  author: User!
+}
+"#;
+
+fn project(sdl: &str) -> TestDir {
+    let dir = TestDir::new();
+    std::fs::create_dir(dir.path("vivarium")).unwrap();
+    dir.write("vivarium/schema.graphql", sdl);
+    dir
+}
+
+#[test]
+fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
+    let dir = project(&format!("{USERS}{POSTS}"));
+    let line = "sees    A stranger has READ of User (except email); READ of Post if Post.isDraft is false and Post.stars is \
+                not 3.";
+    let (printed, advice) = cli(&dir, "access probe").exit(1);
+    assert!(printed.starts_with(&format!("NEW  {line}\n")), "{printed}");
+    assert!(printed.contains("allowed by vivarium/schema.graphql:"), "{printed}");
+    assert!(advice.contains("--accept"), "{advice}");
+    assert!(!dir.path("vivarium/access.txt").exists());
+
+    assert_eq!(cli(&dir, "access probe --accept").succeed(), printed);
+    assert!(std::fs::read_to_string(dir.path("vivarium/access.txt")).unwrap().ends_with(&format!("\n{line}\n")));
+    assert!(cli(&dir, "access probe vivarium").succeed().starts_with("Lines: 0 new, 1 accepted."));
+
+    dir.write("vivarium/schema.graphql", "type Note @collection { id: ID! text: String }");
+    assert!(cli(&dir, "access probe").succeed().starts_with(&format!("GONE {line}\n")));
+}
+
+#[test]
+fn bad_input_exits_with_2() {
+    let dir = project("type Note @collection { id: ID! text: Strnig }");
+    cli(&dir, "access probe").fail(2, "vivarium/schema.graphql:1:39");
+    cli(&dir, "access probe elsewhere").fail(2, "There is no elsewhere/vivarium/schema.graphql.");
+    cli(&dir, "access probe --schema none.graphql").fail(2, "Cannot read none.graphql");
+    cli(&dir, "access probe --url http://127.0.0.1:1").fail(2, "--url");
+
+    dir.write("vivarium/schema.graphql", USERS);
+    dir.write("vivarium/seed.graphql", "mutation { createNote }");
+    cli(&dir, "access probe").fail(2, "vivarium/seed.graphql");
+}
+
+#[test]
+fn the_seed_gives_the_records_that_defaults_name() {
+    let types = r#"
+        type Kind @collection { id: ID! name: String! @unique }
+        type Gift @collection @access(to: [CREATE], role: "user") {
+          id: ID!
+          to: User!
+          kind: Kind! @default(key: { name: "plain" }) @access(to: [READ])
+        }"#;
+    let dir = project(&format!("{USERS}{types}"));
+    assert!(cli(&dir, "access probe").exit(1).0.contains("untried createGift failed with "));
+
+    std::fs::create_dir(dir.path("vivarium/seed")).unwrap();
+    dir.write("vivarium/seed/Kind.jsonl", r#"{ "name": "plain" }"#);
+    let printed = cli(&dir, "access probe").exit(1).0;
+    assert!(
+        printed.contains("A stranger can set Gift.to to Ann in a new record.") && !printed.contains("untried"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_line_changes_with_the_rules_and_not_with_their_spelling() {
+    let sdl = format!("{USERS}{POSTS}");
+    let original = report(&sdl);
+    assert_eq!(report(&sdl), original);
+    let respelled =
+        format!("{POSTS}{USERS}").replace("\"me\"", "\"caller\"").replace("  stars:", "  title: String\n  stars:");
+    assert_eq!(lines(&report(&respelled)), lines(&original));
+
+    for (from, to) in
+        [(r#" @access(to: [READ], where: { _is: "me" })"#, ""), ("gte: 4", "gte: 2"), ("eq: false", "eq: true")]
+    {
+        assert_eq!(new_findings(&original, &report(&sdl.replace(from, to))).len(), 1, "{from}");
+    }
+}

@@ -1,0 +1,72 @@
+//! What the probe cannot build, write or judge is a line.
+
+use super::{USERS, lines, report, try_report};
+use crate::harness::TestDir;
+
+fn untried(types: &str) -> Vec<String> {
+    let lines = lines(&report(&format!("{USERS}{types}")));
+    lines.iter().filter_map(|line| line.strip_prefix("untried ")).map(str::to_owned).collect()
+}
+
+#[test]
+fn an_impossible_check_is_untried() {
+    let types = r#"
+        type Note @collection @access(to: [READ], role: "user") { id: ID! size: Int! @check(expr: { gt: 5, lt: 5 }) }
+        type Tag @collection { id: ID! note: Note! }"#;
+    assert_eq!(untried(types), ["No record of Note could be built.", "No record of Tag could be built."]);
+}
+
+#[test]
+fn checks_keys_files_and_encryption_are_no_obstacle() {
+    let types = r#"
+        type Address { zip: String! @check(expr: { regex: "^[0-9]{5}$" }) }
+        type Trip @collection @check(expr: { isOrdered: { eq: true }, isShared: { eq: true } })
+          @access(to: [CREATE, READ, UPDATE], where: { driver: { _is: "me" } }) {
+          id: ID!
+          number: Int! @autoIncrement @unique
+          code: String! @unique @check(expr: { regex: "^[A-Z]{4}$" })
+          stars: Int! @check(expr: { gte: 1, lte: 5 })
+          end: Date!
+          start: Date!
+          isOrdered: Boolean @computed(expr: "start < end")
+          to: Address!
+          ticket: File!
+          card: String! @encrypted
+          driver: User!
+          guest: User!
+          isShared: Boolean @computed(expr: "stars > 0")
+        }"#;
+    assert_eq!(untried(types), [""; 0]);
+}
+
+#[test]
+fn a_write_that_a_trigger_rejects_is_untried() {
+    let types = r#"
+        type Gift @collection @trigger(run: "refuse", on: [CREATED]) @access(to: [CREATE], role: "user") { id: ID! to: User! }"#;
+    let dir = TestDir::new();
+    dir.write("app.js", "export function refuse(changes, tx) { tx.fail('CLOSED', 'Not today.'); }");
+    let report = try_report(&format!("{USERS}{types}"), Some(&dir.path("app.js"))).unwrap();
+    assert!(lines(&report).contains("untried createGift failed with REJECTED."), "{report}");
+}
+
+#[test]
+fn claims_roles_of_keys_buckets_and_rules_that_never_hold_are_untried() {
+    let types = r#"
+        extend schema @bucket(name: "flags", to: [READ], role: "public")
+        type Page @collection
+          @access(to: [READ], where: { org: { eq: "$jwt.org" } })
+          @access(to: [READ], role: "importer")
+          @access(to: [READ, DELETE], role: "user", where: { meta: { hasKey: "open" } }) {
+          id: ID!
+          org: String!
+          meta: JSON
+        }"#;
+    let expected = [
+        "A rule of Page for READ and DELETE never held.",
+        "A rule tests a pattern, a size or a part of Page.meta, which was not varied.",
+        "No user's record can have the role importer.",
+        "The rules of Page that read a JWT were not tried.",
+        "The rules of the bucket \"flags\" were not tried.",
+    ];
+    assert_eq!(untried(types), expected);
+}
