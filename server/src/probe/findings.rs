@@ -76,7 +76,8 @@ impl<'c> Findings<'c> {
             for each in matches {
                 let rules =
                     each.field.and_then(|field| collection.any_field(field)).map_or(&collection.rules, |it| &it.rules);
-                if if rules[each.index].filter.is_some() { each.filter } else { each.check } {
+                let holds = if rules[each.index].filter.is_some() { each.filter } else { each.check };
+                if holds {
                     self.held_rules.insert((id.collection, each.field, each.index));
                 }
             }
@@ -163,7 +164,8 @@ impl<'c> Findings<'c> {
                 }
             }
         }
-        let chosen = |axis: usize| fact.variations.iter().map(|each| each.get(&axis).copied().unwrap_or(0)).collect();
+        let chosen =
+            |axis: usize| BTreeSet::from_iter(fact.variations.iter().map(|each| each.get(&axis).copied().unwrap_or(0)));
         let parts =
             BTreeSet::from_iter(deciding.into_iter().map(|axis| variations.axes[axis].condition(&chosen(axis))));
         if parts.is_empty() { String::new() } else { format!(" if {}", Vec::from_iter(parts).join(" and ")) }

@@ -156,7 +156,7 @@ impl<'c> Scene<'c> {
         let offered =
             if writer == Writer::Admin { Some(collection) } else { self.sandbox.api().collection(collection.id) };
         let known = Vec::from_iter(self.records.iter().rev().map(|record| record.id));
-        let siblings = known.iter().filter(|id| id.collection == collection.id).count();
+        let siblings = self.sandbox.written(collection.id).len();
         let count = collection.fields.len();
         for (position, field) in collection.fields.iter().enumerate() {
             let is_open = field.relation().is_none()

@@ -10,7 +10,7 @@ use super::wording;
 use super::write::{Given, Record, Standing, Verb, Write};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use vivarium_schema::catalog::{AccessOperation, Default};
+use vivarium_schema::catalog::{AccessOperation, Default, Field};
 use vivarium_schema::database::Writer;
 use vivarium_schema::{ApiError, Code};
 use vivarium_storage::CollectionId;
@@ -58,15 +58,16 @@ impl Scope {
         common.is_empty() || (self.concerns_ann && (self.may_gain || is_decided()))
     }
 
-    fn of(scene: &Scene<'_>, write: &Write<'_>) -> Scope {
-        let model = scene.model;
+    fn of(path: &Path<'_>, write: &Write<'_>) -> Scope {
+        let model = path.scene.model;
         let collection = write.collection.id;
         let is_in_world = |record: Record| matches!(record.standing, Standing::Anns | Standing::Joined);
         let concerns_ann = write.target().is_some_and(is_in_world)
             || write.named().any(|record| record.is_with_ann(model))
-            || wording::creates_freely(scene, write);
+            || wording::creates_freely(&path.scene, write)
+            || (write.changes_new_record() && path.scopes.iter().any(|each| each.concerns_ann));
 
-        let is_read = |(field, _): &(&_, Given<'_>)| model.is_read(write.collection, field);
+        let is_read = |(field, _): &(&Field, Given<'_>)| model.is_read(write.collection, field);
         let is_related = model.reads.related.contains(&collection);
         let is_linked = write.data.iter().any(|member| !member.0.is_stored() && is_read(member));
         let changes_rules = match write.verb {
@@ -105,7 +106,7 @@ impl<'s, 'c> Search<'s, 'c> {
         let last = path.scopes.last();
         let is_wanted = |collection| last.is_none_or(|last| last.may_gain || last.collection == collection);
         for write in (Candidates { scene: &path.scene, rights: &path.rights }).all(is_wanted, self.findings) {
-            let scope = Scope::of(&path.scene, &write);
+            let scope = Scope::of(path, &write);
             if !self.is_worthwhile(path, &write, scope) {
                 continue;
             }
@@ -132,7 +133,6 @@ impl<'s, 'c> Search<'s, 'c> {
     }
 
     fn is_worthwhile(&self, path: &Path<'c>, write: &Write<'c>, scope: Scope) -> bool {
-        let is_of_new = write.target().is_some_and(|record| matches!(record.standing, Standing::Created(_)));
         let Some(last) = path.scopes.last() else {
             // His own world lacks records with other values, which he may be able to move to Ann.
             let is_varied =
@@ -140,13 +140,11 @@ impl<'s, 'c> Search<'s, 'c> {
             let is_finding = scope.concerns_ann && !matches!(write.verb, Verb::Delete(_));
             return (is_finding || scope.may_gain || is_varied) && scope.covers(self.variations, self.variation);
         };
-        let continues_with_ann = is_of_new && path.scopes.iter().any(|each| each.concerns_ann);
-        let scope = Scope { concerns_ann: scope.concerns_ann || continues_with_ann, ..scope };
         // After a gain, what he writes follows from his new rights.
         let may_find = scope.may_gain || (path.gained_at == 0 && !matches!(write.verb, Verb::Delete(_)));
         scope.concerns_ann
             && may_find
-            && (last.may_gain || is_of_new)
+            && (last.may_gain || write.changes_new_record())
             && scope.covers(self.variations, self.variation)
             && !self.allowed.contains(&write.text(path.scene.model))
     }

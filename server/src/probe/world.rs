@@ -54,7 +54,7 @@ pub fn data<'c>(scene: &Scene<'c>, standing: Standing, collection: &'c Collectio
 
 fn numbered(collection: &Collection, standing: Standing, number: u128) -> Record {
     // The version and the variant of a UUIDv7.
-    let document = DocumentId((0x7000_8000 << 48 | number).to_be_bytes());
+    let document = DocumentId(((0x7000_8000_u128 << 48) | number).to_be_bytes());
     Record { id: GlobalId { collection: collection.id, document }, standing }
 }
 

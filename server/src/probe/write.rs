@@ -97,6 +97,11 @@ impl<'c> Write<'c> {
         }
     }
 
+    /// Whether it updates or deletes a record that Bob has just created.
+    pub fn changes_new_record(&self) -> bool {
+        self.target().is_some_and(|record| matches!(record.standing, Standing::Created(_)))
+    }
+
     /// The records that its values are or name.
     pub fn named(&self) -> impl Iterator<Item = Record> {
         self.data.iter().filter_map(|(_, given)| match given {

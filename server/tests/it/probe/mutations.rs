@@ -41,7 +41,7 @@ fn long_nine_in_ten_mutations_that_widen_a_right_are_reported() {
     );
     let missed = rows.iter().filter(|(verdict, _)| *verdict == "missed").count();
     println!("{reported} are reported, and these are not:\n{}", Vec::from_iter(silent.iter().cloned()).join("\n"));
-    assert_eq!(silent, rows.iter().map(|(_, name)| name.trim().to_owned()).collect());
+    assert_eq!(silent, BTreeSet::from_iter(rows.iter().map(|(_, name)| name.trim().to_owned())));
     assert!(reported >= 9 * missed, "{reported} are reported, and {missed} are missed");
 }
 
