@@ -65,7 +65,8 @@ impl<'c> Candidates<'_, 'c> {
             }
             let has_own =
                 values.iter().any(|given| matches!(given, Given::Connect(it) if it.standing == Standing::Bobs));
-            if is_required && !has_own {
+            // A rule may hold only for a parent that has no children yet.
+            if is_required && (!has_own || self.is_tested_for_none(field)) {
                 values.extend(self.nested_create(field));
             }
 
@@ -87,6 +88,11 @@ impl<'c> Candidates<'_, 'c> {
             combinations.extend(extras.iter().map(|extra| [data.as_slice(), std::slice::from_ref(extra)].concat()));
         }
         combinations
+    }
+
+    fn is_tested_for_none(&self, reference: &Field) -> bool {
+        let Some((target, Some(inverse))) = reference.relation() else { return false };
+        self.model().reads.fields.get(&(target, inverse)).is_some_and(|tests| tests.tests_absence)
     }
 
     /// A record that he creates with the reference to it, and so need not be able to read.

@@ -226,5 +226,6 @@ fn stories(reported: &[Reported<'_, '_>]) -> Vec<Story> {
             });
         }
     }
+    stories.sort_by_key(|(_, story)| story.steps.len());
     stories.into_iter().map(|(_, story)| story).collect()
 }

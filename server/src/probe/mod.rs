@@ -31,12 +31,14 @@ pub use wording::list;
 use findings::Findings;
 use model::Model;
 use place::Place;
+use rights::Rights;
 use scene::Scene;
 use search::Search;
 use tokio::runtime::Handle;
 use variation::Variations;
 use vivarium_schema::database::Sandbox;
 use vivarium_schema::{ApiError, Catalog, Database, TransactionError};
+use write::Standing;
 
 /// Probes the schema of a database, which it leaves as it is. It blocks, so it must not run on a thread of `runtime`.
 ///
@@ -48,6 +50,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
     let sandbox = runtime.block_on(Sandbox::begin(database)).map_err(TransactionError::into_failure)?;
     let mut worlds = Scene::new(&model, sandbox);
     world::build(&mut worlds, &mut findings);
+    world::promote_bob(&mut worlds)?;
     let worlds_steps = std::mem::take(&mut worlds.steps);
 
     let places = Place::all(&worlds, &mut findings);
@@ -57,8 +60,8 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
         for variation in variations.of(place, &mut findings) {
             let Some(mut scene) = variations.apply(&placed, &variation, &mut findings) else { continue };
             if place.is_stranger() {
-                scene.sign_in(scene.user(write::Standing::Anns))?;
-                findings.note_held_rules(&rights::Rights::measure(&mut scene)?, catalog);
+                scene.sign_in(scene.user(Standing::Anns))?;
+                findings.note_held_rules(&Rights::measure(&mut scene)?, catalog);
             }
             place.sign_in(&mut scene)?;
             Search::new(index, &variation, &variations, &mut findings).run(scene)?;
@@ -70,7 +73,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
         lines: findings.lines(catalog, &places, &variations),
         writes_tried: findings.writes_tried,
         collections: catalog.collections.len(),
-        collections_built: worlds.of(write::Standing::Anns).count(),
+        collections_built: worlds.of(Standing::Anns).count(),
         functions: catalog.logic.functions.iter().map(|function| function.field.name.clone()).collect(),
         worlds: worlds_steps,
     })

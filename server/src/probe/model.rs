@@ -41,7 +41,8 @@ impl<'c> Model<'c> {
         let mut collections = Vec::from_iter(&catalog.collections);
         collections.sort_by_key(|collection| collection.name.clone());
         let reads = RuleReads::of(catalog, collections.iter().copied());
-        Model { catalog, runtime, collections, reads, owned: owned(catalog), lines: sdl::rule_lines(&catalog.sdl) }
+        let owned = owned(catalog, &reads);
+        Model { catalog, runtime, collections, reads, owned, lines: sdl::rule_lines(&catalog.sdl) }
     }
 
     pub fn collection(&self, id: CollectionId) -> &'c Collection {
@@ -214,14 +215,16 @@ pub fn text_of(constant: &Input) -> Option<String> {
     }
 }
 
-/// The users, the collections whose rules or defaults have a value of the caller, and all that refer to one of these.
-fn owned(catalog: &Catalog) -> BTreeSet<CollectionId> {
+/// The users, the collections whose rules or defaults have a value of the caller, those that a rule reaches through a
+/// relation, and all that refer to one of these.
+fn owned(catalog: &Catalog, reads: &RuleReads) -> BTreeSet<CollectionId> {
     let names_caller = |collection: &&Collection| {
         collection.rules.iter().flat_map(Rule::conditions).any(|condition| !parameters(condition).is_empty())
             || collection.fields.iter().any(Field::defaults_to_caller)
     };
     let mut owned = BTreeSet::from_iter(catalog.collections.iter().filter(names_caller).map(|each| each.id));
     owned.extend(catalog.account.map(|account| account.collection));
+    owned.extend(&reads.related);
     while let Some(next) = catalog.collections.iter().find(|each| {
         !owned.contains(&each.id) && each.fields.iter().filter_map(referred).any(|target| owned.contains(&target))
     }) {

@@ -70,7 +70,7 @@ impl<'c> Variations<'c> {
             );
         }
         let mut all = Vec::new();
-        for common in &self.common {
+        for common in self.common.iter().filter(|each| !each.keys().any(|at| self.axes[*at].displaces(place))) {
             all.extend(own.iter().map(|own| Variation::from_iter(common.clone().into_iter().chain(own.clone()))));
         }
         all.sort_by_key(Variation::len);
@@ -173,6 +173,14 @@ impl Axis<'_> {
         } else {
             format!("{name} is {values}")
         }
+    }
+
+    /// Whether it overwrites the field that names Bob.
+    fn displaces(&self, place: &Place<'_>) -> bool {
+        let Place::Named(collection, field) = place else { return false };
+        self.standing == Standing::Anns
+            && self.collection.id == collection.id
+            && self.field.is_some_and(|own| own.id == field.id)
     }
 
     /// If Bob joins a collection, what rules read only of the caller's record there does not matter in Ann's.

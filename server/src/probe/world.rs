@@ -2,6 +2,7 @@
 
 use super::findings::Findings;
 use super::model::{Choice, referred};
+use super::rights::Rights;
 use super::scene::Scene;
 use super::write::{Data, Given, Record, Standing, Verb, Write};
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
@@ -24,6 +25,37 @@ pub fn build(scene: &mut Scene<'_>, findings: &mut Findings<'_>) {
         }
         link(scene, standing, findings);
     }
+}
+
+/// Gives Bob's memberships the values under which most rules hold for him, so that he is the owner of his own team.
+pub fn promote_bob(scene: &mut Scene<'_>) -> Result<(), ApiError> {
+    let model = scene.model;
+    let Some(bob) = scene.user(Standing::Bobs) else { return Ok(()) };
+    let own = Vec::from_iter(scene.of(Standing::Bobs));
+    let held_rules = |scene: &Scene<'_>| -> Result<usize, ApiError> {
+        let mut signed_in = scene.fork();
+        signed_in.sign_in(Some(bob))?;
+        let rights = Rights::of(&mut signed_in, &own)?;
+        Ok(rights.0.values().flatten().filter(|each| each.filter && each.check).count())
+    };
+
+    let mut most = held_rules(scene)?;
+    for record in own.iter().filter(|record| **record != bob && model.reads.listed.contains(&record.id.collection)) {
+        let collection = model.collection(record.id.collection);
+        for field in &collection.fields {
+            for choice in model.choices(collection, field) {
+                let Choice::Is(value) = choice else { continue };
+                let write = Write::update(model, *record, vec![(field, Given::Value(value))]);
+                let Ok(changed) = scene.after(Writer::Admin, &write) else { continue };
+                let held = held_rules(&changed)?;
+                if held > most {
+                    most = held;
+                    *scene = changed;
+                }
+            }
+        }
+    }
+    Ok(())
 }
 
 /// A new record with the same id in each run.

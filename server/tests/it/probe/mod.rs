@@ -23,8 +23,9 @@ type User @collection @account(login: "email")
 }
 "#;
 
+/// Tests run in the folder of their crate.
 fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+    Path::new("..").join(path).canonicalize().unwrap()
 }
 
 fn read(path: &str) -> String {
