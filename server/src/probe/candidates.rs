@@ -135,6 +135,10 @@ impl<'c> Candidates<'_, 'c> {
             return values;
         }
 
+        if model.is_role(collection, field) {
+            let values = model.roles().into_iter().filter_map(|role| model.role_value(&role));
+            return values.map(|(_, value)| Given::Value(value)).collect();
+        }
         let users = [Standing::Bobs, Standing::Anns].into_iter().filter_map(|standing| self.scene.user(standing));
         let mut values = Vec::from_iter(users.filter_map(|user| self.scene.of_user(user, collection, field)));
         let choices = model.choices(collection, field);

@@ -1,7 +1,7 @@
 //! The parts of a schema that the search cannot reach, as `untried` lines.
 
 use super::findings::Findings;
-use super::model::{Model, referred};
+use super::model::{KnownRule, Model, referred};
 use super::scene::Scene;
 use super::wording::list;
 use super::write::Standing;
@@ -32,9 +32,9 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
     let owner = field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name));
     let id = field.map(|field| field.id);
     for index in 0..field.map_or(&collection.rules, |field| &field.rules).len() {
-        let (rule, line) = model.rule(collection.id, id, index);
+        let KnownRule { rule, line, .. } = model.rule(collection.id, id, index);
         let has_held =
-            findings.held_rules.contains(&(collection.id, id, index)) || findings.allowing_lines.contains(&line);
+            findings.held_rules.contains(&(collection.id, id, index)) || findings.allowing_lines.contains(line);
         // Another line names the roles that no user can have.
         let is_of_users = |role: &String| role == PUBLIC || role == USER || model.role_value(role).is_some();
         let is_for_users = rule.roles.is_empty() || rule.roles.iter().any(|role| role != ADMIN && is_of_users(role));

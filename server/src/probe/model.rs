@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::runtime::Handle;
-use vivarium_schema::access::{Parameter, RuleReads, parameters};
+use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, RuleReads, USER, parameters};
 use vivarium_schema::catalog::{Collection, Default, Field, FieldKind, Rule, Scalar};
 use vivarium_schema::sample::Domain;
 use vivarium_schema::{Catalog, GlobalId, Input, sdl};
@@ -25,7 +25,17 @@ pub struct Model<'c> {
     pub reads: RuleReads,
     /// The collections whose records belong to somebody.
     owned: BTreeSet<CollectionId>,
-    lines: BTreeMap<String, Vec<usize>>,
+    rules: Rules<'c>,
+}
+
+/// The rules of each type and field.
+type Rules<'c> = BTreeMap<(CollectionId, Option<FieldId>), Vec<KnownRule<'c>>>;
+
+pub struct KnownRule<'c> {
+    pub rule: &'c Rule,
+    /// Its line in the schema.
+    pub line: usize,
+    pub reads: RuleReads,
 }
 
 /// A value that the rules tell from the other values of its field.
@@ -42,7 +52,7 @@ impl<'c> Model<'c> {
         collections.sort_by_key(|collection| collection.name.clone());
         let reads = RuleReads::of(catalog, collections.iter().copied());
         let owned = owned(catalog, &reads);
-        Model { catalog, runtime, collections, reads, owned, lines: sdl::rule_lines(&catalog.sdl) }
+        Model { catalog, runtime, collections, reads, owned, rules: rules(catalog) }
     }
 
     pub fn collection(&self, id: CollectionId) -> &'c Collection {
@@ -68,13 +78,20 @@ impl<'c> Model<'c> {
         self.reads.tests(collection, field).is_some()
     }
 
-    /// A rule of a type or of one of its fields, with its line in the schema.
-    pub fn rule(&self, collection: CollectionId, field: Option<FieldId>, index: usize) -> (&'c Rule, usize) {
-        let collection = self.collection(collection);
-        match field.and_then(|id| collection.any_field(id)) {
-            Some(field) => (&field.rules[index], self.lines[&format!("{}.{}", collection.name, field.name)][index]),
-            None => (&collection.rules[index], self.lines[&collection.name][index]),
-        }
+    /// A rule of a type or of one of its fields.
+    pub fn rule(&self, collection: CollectionId, field: Option<FieldId>, index: usize) -> &KnownRule<'c> {
+        &self.rules[&(collection, field)][index]
+    }
+
+    /// The roles that rules name, as the role of a rule or as a value of the role field.
+    pub fn roles(&self) -> BTreeSet<String> {
+        let rules = self.rules.values().flatten();
+        let mut roles = BTreeSet::from_iter(rules.flat_map(|known| known.rule.roles.iter().cloned()));
+        let tests =
+            self.catalog.account.and_then(|account| self.reads.fields.get(&(account.collection, account.role?)));
+        roles.extend(tests.into_iter().flat_map(|tests| &tests.constants).filter_map(text_of));
+        roles.retain(|role| ![ADMIN, MONITOR, PUBLIC, USER].contains(&role.as_str()));
+        roles
     }
 
     /// If a field holds a value of a user's record, such as an address: the name of that value.
@@ -213,6 +230,26 @@ pub fn text_of(constant: &Input) -> Option<String> {
         Input::Number(text) | Input::String(text) | Input::Enum(text) => Some(text.clone()),
         _ => None,
     }
+}
+
+fn rules(catalog: &Catalog) -> Rules<'_> {
+    let lines = sdl::rule_lines(&catalog.sdl);
+    let mut all = Rules::new();
+    for collection in &catalog.collections {
+        let mut owners = vec![(None, collection.name.clone(), &collection.rules)];
+        for field in collection.all_fields() {
+            owners.push((Some(field.id), format!("{}.{}", collection.name, field.name), &field.rules));
+        }
+        for (field, name, rules) in owners {
+            let known = rules.iter().enumerate().map(|(index, rule)| KnownRule {
+                rule,
+                line: lines[&name][index],
+                reads: RuleReads::of_rule(catalog, collection, rule),
+            });
+            all.insert((collection.id, field), known.collect());
+        }
+    }
+    all
 }
 
 /// The users, the collections whose rules or defaults have a value of the caller, those that a rule reaches through a

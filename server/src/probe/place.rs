@@ -1,14 +1,13 @@
 //! Where Bob stands before he writes: outside of Ann's world, or in one of its fields.
 
 use super::findings::Findings;
-use super::model::{Model, referred, text_of};
+use super::model::{Model, referred};
 use super::scene::Scene;
 use super::world;
 use super::write::{Given, Record, Standing, Verb, Write};
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
 use vivarium_schema::ApiError;
-use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, USER};
+use vivarium_schema::access::parameters;
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
 use vivarium_schema::database::Writer;
 use vivarium_storage::CollectionId;
@@ -32,7 +31,7 @@ impl<'c> Place<'c> {
     pub fn all(worlds: &Scene<'c>, findings: &mut Findings<'_>) -> Vec<Place<'c>> {
         let model = worlds.model;
         let mut places = vec![Place::Visitor, Place::Stranger];
-        for role in roles(model) {
+        for role in model.roles() {
             match model.role_value(&role) {
                 Some((field, value)) => places.push(Place::Role(role, field, value)),
                 None => findings.untried(format!("No user's record can have the role {role}."), None),
@@ -107,9 +106,11 @@ impl<'c> Place<'c> {
     /// The place that a field offers, which a rule reads.
     fn at(model: &Model<'c>, collection: &'c Collection, field: &'c Field) -> Option<Place<'c>> {
         if model.is_users(collection.id) && !refers_to_users(model, field) {
-            let is_compared = model.catalog.rules().flat_map(|rule| rule.conditions()).any(|condition| {
-                vivarium_schema::access::parameters(condition).contains(&format!("$user.{}", field.name))
-            });
+            let is_compared = model
+                .catalog
+                .rules()
+                .flat_map(|rule| rule.conditions())
+                .any(|condition| parameters(condition).contains(&format!("$user.{}", field.name)));
             let is_shared = (is_compared || referred(field).is_some()) && !model.is_role(collection, field);
             return (is_shared && !is_unique(collection, field)).then_some(Place::Peer(field));
         }
@@ -160,19 +161,6 @@ impl<'c> Place<'c> {
             }
         })
     }
-}
-
-/// The roles that rules name, as the role of a rule or as a value of the role field.
-fn roles(model: &Model<'_>) -> BTreeSet<String> {
-    let rules = model
-        .collections
-        .iter()
-        .flat_map(|each| each.rules.iter().chain(each.all_fields().flat_map(|field| &field.rules)));
-    let mut roles = BTreeSet::from_iter(rules.flat_map(|rule| rule.roles.iter().cloned()));
-    let tests = model.catalog.account.and_then(|account| model.reads.fields.get(&(account.collection, account.role?)));
-    roles.extend(tests.into_iter().flat_map(|tests| &tests.constants).filter_map(text_of));
-    roles.retain(|role| ![ADMIN, MONITOR, PUBLIC, USER].contains(&role.as_str()));
-    roles
 }
 
 fn refers_to_users(model: &Model<'_>, field: &Field) -> bool {

@@ -4,6 +4,7 @@ use super::model::Model;
 use super::scene::Scene;
 use super::write::{Record, Standing};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_schema::access::RuleReads;
 use vivarium_schema::catalog::AccessOperation::{self, Delete, Read, Update};
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
 use vivarium_schema::database::RuleMatch;
@@ -61,7 +62,18 @@ impl Rights {
     ) -> BTreeSet<usize> {
         let matches = self.0.get(&id).into_iter().flatten().filter(|each| each.field == field && test(each));
         let rules = matches.map(|each| model.rule(id.collection, field, each.index));
-        rules.filter(|(rule, _)| rule.operations.contains(&operation)).map(|(_, line)| line).collect()
+        rules.filter(|known| known.rule.operations.contains(&operation)).map(|known| known.line).collect()
+    }
+
+    /// What each of the caller's rules reads that does not hold for Ann's record. Only a change of that gains a right.
+    pub fn unmet<'c>(&self, scene: &Scene<'c>) -> Vec<&'c RuleReads> {
+        let model = scene.model;
+        let mut unmet = Vec::new();
+        for record in scene.of(Standing::Anns) {
+            let failed = self.0.get(&record.id).into_iter().flatten().filter(|each| !(each.filter && each.check));
+            unmet.extend(failed.map(|each| &model.rule(record.id.collection, each.field, each.index).reads));
+        }
+        unmet
     }
 
     /// The rights to the records of Ann's world. `UPDATE` means that a write which changes nothing is allowed.

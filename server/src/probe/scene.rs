@@ -105,6 +105,7 @@ impl<'c> Scene<'c> {
     pub fn after(&self, writer: Writer, write: &Write<'c>) -> Result<Scene<'c>, ApiError> {
         let directive = if writer == Writer::Admin { " @withoutTriggers" } else { "" };
         let mut failure = None;
+        let mut tried = BTreeSet::new();
         let fillings = if write.target().is_none() { &FILLINGS[..] } else { &FILLINGS[..1] };
         for filling in fillings {
             let mut whole = write.clone();
@@ -112,6 +113,9 @@ impl<'c> Scene<'c> {
                 self.fill(writer, write.collection, &mut whole.data, *filling);
             }
             let variables = whole.variables(|record| record.id.to_string()).to_string();
+            if !tried.insert(variables.clone()) {
+                continue;
+            }
             let request = Request { query: whole.query(directive), variables: Some(variables), ..Request::default() };
             let mut sandbox = self.sandbox.fork();
             match self.model.runtime.block_on(sandbox.write(writer, &request)).map_err(TransactionError::into_failure) {

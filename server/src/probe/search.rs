@@ -10,7 +10,8 @@ use super::wording;
 use super::write::{Given, Record, Standing, Verb, Write};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use vivarium_schema::catalog::{AccessOperation, Default, Field};
+use vivarium_schema::access::RuleReads;
+use vivarium_schema::catalog::{AccessOperation, Default};
 use vivarium_schema::database::Writer;
 use vivarium_schema::{ApiError, Code};
 use vivarium_storage::CollectionId;
@@ -34,7 +35,7 @@ pub struct Scope {
     collection: CollectionId,
     /// It writes or names a record of Ann's world, or is a finding by itself.
     concerns_ann: bool,
-    /// It changes something that the rules of other records read, or that those of Ann's record read.
+    /// It changes something that a rule reads which does not hold for Ann's record yet.
     may_gain: bool,
 }
 
@@ -58,7 +59,7 @@ impl Scope {
         common.is_empty() || (self.concerns_ann && (self.may_gain || is_decided()))
     }
 
-    fn of(path: &Path<'_>, write: &Write<'_>) -> Scope {
+    fn of(path: &Path<'_>, write: &Write<'_>, unmet: &[&RuleReads]) -> Scope {
         let model = path.scene.model;
         let collection = write.collection.id;
         let is_in_world = |record: Record| matches!(record.standing, Standing::Anns | Standing::Joined);
@@ -67,15 +68,9 @@ impl Scope {
             || wording::creates_freely(&path.scene, write)
             || (write.changes_new_record() && path.scopes.iter().any(|each| each.concerns_ann));
 
-        let is_read = |(field, _): &(&Field, Given<'_>)| model.is_read(write.collection, field);
-        let is_related = model.reads.related.contains(&collection);
-        let is_linked = write.data.iter().any(|member| !member.0.is_stored() && is_read(member));
-        let changes_rules = match write.verb {
-            Verb::Create(_) => model.reads.listed.contains(&collection),
-            Verb::Update(record) => write.data.iter().any(is_read) && (is_related || record.standing == Standing::Anns),
-            Verb::Delete(_) => is_related && model.reads.has_negation,
-        };
-        Scope { collection, concerns_ann, may_gain: changes_rules || is_linked || has_trigger(model, collection) }
+        let is_role = write.data.iter().any(|(field, _)| model.is_role(write.collection, field));
+        let may_gain = is_role || has_trigger(model, collection) || unmet.iter().any(|reads| changes(write, reads));
+        Scope { collection, concerns_ann, may_gain }
     }
 }
 
@@ -102,11 +97,12 @@ impl<'s, 'c> Search<'s, 'c> {
 
     fn explore(&mut self, path: &Path<'c>) -> Result<(), ApiError> {
         let model = path.scene.model;
+        let unmet = path.rights.unmet(&path.scene);
         let mut reached = Vec::new();
         let last = path.scopes.last();
         let is_wanted = |collection| last.is_none_or(|last| last.may_gain || last.collection == collection);
         for write in (Candidates { scene: &path.scene, rights: &path.rights }).all(is_wanted, self.findings) {
-            let scope = Scope::of(path, &write);
+            let scope = Scope::of(path, &write, &unmet);
             if !self.is_worthwhile(path, &write, scope) {
                 continue;
             }
@@ -245,7 +241,10 @@ impl<'s, 'c> Search<'s, 'c> {
         let effects = wording::effects(&before.scene, write, has_update);
         // The line of the gain tells it.
         let is_told = after.gained_at != 0 && effects.len() == 1;
-        let observation = self.observation(after, usize::from(!is_told));
+        let mut observation = self.observation(after, usize::from(!is_told));
+        // Where nothing is left to gain, the write is tried in fewer variations.
+        observation.scopes.iter_mut().for_each(|scope| scope.may_gain = false);
+        let observation = Rc::new(observation);
         for effect in effects {
             self.findings.note(Subject::Writes(effect), None, &observation);
         }
@@ -266,21 +265,21 @@ impl<'s, 'c> Search<'s, 'c> {
         rights: BTreeMap<Right<'c>, Grant>,
         subject: impl Fn(Right<'c>) -> Subject<'c>,
     ) {
-        let observation = self.observation(path, rights.len());
+        let observation = Rc::new(self.observation(path, rights.len()));
         for (right, grant) in rights {
             self.findings.note(subject(right), Some(grant), &observation);
         }
     }
 
-    fn observation(&self, path: &Path<'c>, weight: usize) -> Rc<Observation> {
-        Rc::new(Observation {
+    fn observation(&self, path: &Path<'c>, weight: usize) -> Observation {
+        Observation {
             place: self.place,
             variation: self.variation.clone(),
             user: path.scene.user(Standing::Bobs).map(Record::stable_id),
             steps: path.scene.steps.clone(),
             scopes: path.scopes.clone(),
             weight,
-        })
+        }
     }
 }
 
@@ -321,4 +320,16 @@ fn without_rival<'c>(scene: &Scene<'c>, write: &Write<'c>) -> Rival<'c> {
 
 fn has_trigger(model: &Model<'_>, collection: CollectionId) -> bool {
     model.catalog.logic.triggers.iter().any(|trigger| trigger.collection == collection)
+}
+
+/// Whether a write can change what a rule of one of Ann's records reads.
+fn changes(write: &Write<'_>, reads: &RuleReads) -> bool {
+    let mut read =
+        write.data.iter().map(|(field, _)| field).filter(|field| reads.tests(write.collection, field).is_some());
+    let is_related = reads.related.contains(&write.collection.id);
+    match write.verb {
+        Verb::Create(_) => reads.listed.contains(&write.collection.id) || read.any(|field| !field.is_stored()),
+        Verb::Update(record) => read.any(|field| is_related || record.standing == Standing::Anns || !field.is_stored()),
+        Verb::Delete(_) => is_related && reads.has_negation,
+    }
 }

@@ -51,11 +51,15 @@ impl RuleReads {
         let mut reader = Reader { catalog, reads: RuleReads::default() };
         for collection in collections {
             let rules = collection.rules.iter().chain(collection.all_fields().flat_map(|field| &field.rules));
-            for condition in rules.flat_map(Rule::conditions) {
-                reader.filter(collection, condition, Position::default());
-                reader.user_fields(condition);
-            }
+            rules.for_each(|rule| reader.rule(collection, rule));
         }
+        reader.reads
+    }
+
+    /// What one rule of a collection or of its fields reads.
+    pub fn of_rule(catalog: &Catalog, collection: &Collection, rule: &Rule) -> RuleReads {
+        let mut reader = Reader { catalog, reads: RuleReads::default() };
+        reader.rule(collection, rule);
         reader.reads
     }
 
@@ -108,6 +112,13 @@ struct Reader<'c> {
 }
 
 impl Reader<'_> {
+    fn rule(&mut self, collection: &Collection, rule: &Rule) {
+        for condition in rule.conditions() {
+            self.filter(collection, condition, Position::default());
+            self.user_fields(condition);
+        }
+    }
+
     fn filter(&mut self, collection: &Collection, input: &Input, position: Position) {
         match input {
             Input::List(parts) => parts.iter().for_each(|part| self.filter(collection, part, position)),

@@ -76,6 +76,23 @@ fn the_seed_gives_the_records_that_defaults_name() {
 }
 
 #[test]
+fn a_role_that_can_give_itself_another_gains_its_rights() {
+    let sdl = r#"
+        enum Role { PLAIN SUPPORT BOSS }
+        type User @collection @account(login: "email", role: "role") @access(to: [READ, UPDATE], role: "SUPPORT") {
+          id: ID!
+          email: Email! @unique
+          role: Role! @default(value: PLAIN)
+        }
+        type Salary @collection @access(to: [READ], role: "BOSS") { id: ID! user: User! }"#;
+    let lines = lines(&report(sdl));
+    assert!(
+        lines.contains("gains A user with the role SUPPORT can use updateUser(role) to gain READ of Salary."),
+        "{lines:?}"
+    );
+}
+
+#[test]
 fn a_line_changes_with_the_rules_and_not_with_their_spelling() {
     let sdl = format!("{USERS}{POSTS}");
     let original = report(&sdl);
