@@ -22,8 +22,8 @@ pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-worksp
     "src/Update.tsx", "src/db.ts", "src/main.tsx", "src/service-worker.ts", "src/style.css",
     "tsconfig.json", "vite.config.ts", "package.json");
 
-/// The first schema and its module.
-pub const DATABASE: &[File] = files!("app/vivarium": "functions.ts", "schema.graphql");
+/// The first schema, with its module and the accepted lines of its probe.
+pub const DATABASE: &[File] = files!("app/vivarium": "access.txt", "functions.ts", "schema.graphql");
 
 /// The package that gives the app's scripts the command `vivarium`.
 pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh", "launcher/package.json",
