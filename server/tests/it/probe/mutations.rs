@@ -25,9 +25,8 @@ fn long_nine_in_ten_mutations_that_widen_a_right_are_reported() {
         let outline = prepared(&read(schema), module.is_some());
         let original = try_report(&outline.to_string(), module.as_deref()).unwrap();
         for (name, mutated) in mutations(&outline) {
-            // The compiler refuses some holes, such as a role that users can write.
-            let Some(changed) = try_report(&mutated.to_string(), module.as_deref()) else { continue };
-            if new_findings(&original, &changed).is_empty() {
+            let changed = try_report(&mutated.to_string(), module.as_deref());
+            if changed.is_none_or(|changed| new_findings(&original, &changed).is_empty()) {
                 silent.insert(format!("{example} {name}"));
             } else {
                 reported += 1;
@@ -101,7 +100,8 @@ fn mutations(outline: &Outline) -> Vec<(String, Outline)> {
     all
 }
 
-/// The filter without each of its conjuncts, with the path of that conjunct. Only the top may become empty.
+/// The filter without each of its conjuncts, with the path of that conjunct. Only the top may lose its last
+/// conjunct, and is then true of every record.
 fn weakened(filter: &Input, is_top: bool) -> Vec<(String, Input)> {
     let mut all = Vec::new();
     match filter {
@@ -119,6 +119,9 @@ fn weakened(filter: &Input, is_top: bool) -> Vec<(String, Input)> {
                 if is_top || members.len() > 1 {
                     let mut fewer = members.clone();
                     fewer.remove(at);
+                    if fewer.is_empty() {
+                        fewer.push(("id".to_owned(), Input::Object(vec![("isNull".to_owned(), Input::Bool(false))])));
+                    }
                     all.push((format!(".{name}"), Input::Object(fewer)));
                 }
                 for (path, weaker) in weakened(member, false).into_iter().filter(|_| name != "not" && name != "none") {
