@@ -42,7 +42,7 @@ export function Members({ team, owner, members, me }: Props) {
         {members.map(({ id, user }) => (
           <li key={id}>
             {user.name}
-            {isOwner && (
+            {(isOwner || user.id === me) && (
               <button
                 type="button"
                 aria-label={`Remove ${user.name}`}
