@@ -26,5 +26,6 @@ cp -r tracker "$work"
 ln -s "$PWD/node_modules" "$work"
 "$VIVARIUM_BINARY" schema types tracker/schema.graphql --functions tracker/app.ts > "$work/tracker/app.d.ts"
 "$tsc" --project "$work/tracker"
+"$VIVARIUM_BINARY" access probe --schema tracker/schema.graphql --functions tracker/app.ts
 
 node --test --test-reporter spec test/*.test.mjs

@@ -108,7 +108,7 @@ test('the examples of AGENTS.md work', async () => {
   assert.match(await inApp(commands.text).ends(), /Water the fern.*Note +user/s);
 });
 
-test('the build names the line of a wrong write, and tsc that of a wrong function', async () => {
+test('the build names the line of a wrong write, tsc that of a wrong function, and the probe a wrong rule', async () => {
   await dev.stop();
   await ada.close();
   /** @type {(path: string, from: string, to: string, command: string, code: number) => Promise<string>} */
@@ -123,4 +123,6 @@ test('the build names the line of a wrong write, and tsc that of a wrong functio
   assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
   const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 1);
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
+  const ofRule = await refusal(SCHEMA, 'where: { owner: { _is: "me" } }', 'role: "user"', 'npm run check', 1);
+  assert.match(ofRule, /^NEW +sees +A stranger has .*DELETE of Task/m);
 });
