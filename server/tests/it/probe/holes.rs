@@ -63,6 +63,6 @@ fn a_member_reads_all_invitations() {
 }
 
 #[test]
-fn a_user_writes_his_own_billing() {
+fn a_user_who_writes_his_own_billing_is_not_reported() {
     assert_findings("own_billing");
 }
