@@ -20,6 +20,7 @@ fn an_enum_is_text_under_a_collation_and_beside_other_texts() {
         ("SELECT min(status), min(status COLLATE \"C\") FROM orders", "NEW|CANCELLED"),
         ("SELECT status < stage, stage > status FROM orders WHERE stage IS NOT NULL", "t|t"),
         ("SELECT string_agg(DISTINCT status, ',' ORDER BY status) FROM orders", "CANCELLED,NEW,PAID,SHIPPED"),
+        ("SELECT string_agg(status::text, ',' ORDER BY status) FROM orders", "NEW,PAID,SHIPPED,CANCELLED"),
         ("SELECT array_agg(DISTINCT status ORDER BY status) FROM orders", "{NEW,PAID,SHIPPED,CANCELLED}"),
         ("SELECT DISTINCT coalesce(stage, 'none') FROM orders ORDER BY 1", "SHIPPED none"),
         ("SELECT status FROM orders UNION SELECT 'ALL' ORDER BY 1", "ALL CANCELLED NEW PAID SHIPPED"),

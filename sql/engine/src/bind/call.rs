@@ -208,12 +208,13 @@ impl Binder<'_> {
 
     fn aggregate(&mut self, mut call: Invocation, function: &ast::Function) -> Result<Aggregate> {
         let (distinct, keys) = modifiers(function)?;
-        let takes_text = distinct || call.callee.name == "string_agg";
+        let joined = if call.callee.name == "string_agg" { plain_arguments(function)?.first().copied() } else { None };
         let mut order = Vec::new();
         for key in keys {
             let column = if function.within_group.is_empty() {
                 let typed = self.settled(&key.expr)?;
-                // An enum that the aggregate takes as text also sorts as text.
+                // An enum that the aggregate takes as text also sorts as text. One that the query casts keeps its order.
+                let takes_text = distinct || joined == Some(&key.expr);
                 let shown = self.shown(typed.clone())?.expr;
                 let expr = if call.args[..call.callee.types.len()].contains(&shown) && takes_text {
                     shown
