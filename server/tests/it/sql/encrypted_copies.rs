@@ -41,6 +41,11 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
         ("SELECT a, b, ward FROM patients, unnest(ARRAY[ssn]) a, LATERAL (SELECT ssn AS b) l", "a b"),
         ("SELECT unnest(ARRAY[ssn]) AS a, ward FROM patients", "a"),
         ("SELECT ward FROM patients ORDER BY ssn", ""),
+        ("SELECT n, ward FROM patients, generate_series(1, 2) n", ""),
+        ("SELECT a FROM unnest(ARRAY(SELECT ssn FROM patients)) a", "a"),
+        ("SELECT (SELECT a FROM unnest(ARRAY[p.ssn]) a) AS a FROM patients p", "a"),
+        ("VALUES (1, 'x'), ((SELECT ward FROM patients), (SELECT ssn FROM patients))", "column2"),
+        ("SELECT v.a FROM patients, LATERAL (VALUES (ssn)) v (a)", "a"),
     ]
     .into_iter()
     .enumerate()
@@ -58,6 +63,9 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
     session.run("CREATE TABLE plain (ssn text, ward int)");
     assert_eq!(session.query("INSERT INTO second SELECT ssn FROM patients").kinds(), "CZ");
     assert_eq!(session.query("INSERT INTO plain (ward) SELECT ward FROM patients").kinds(), "CZ");
+    assert_eq!(session.query("INSERT INTO plain VALUES ('none', (SELECT ward FROM patients))").kinds(), "CZ");
+    let changed = "WITH c AS (UPDATE patients SET ward = 1 RETURNING ssn) INSERT INTO plain SELECT ssn FROM c LIMIT 0";
+    assert_eq!(session.query(changed).report(b'N', b'S'), "WARNING");
     let answer = session.query("INSERT INTO plain (ward, ssn) SELECT ward, ssn FROM patients");
     assert_eq!(answer.report(b'N', b'M'), "column \"ssn\" of relation \"plain\" may store encrypted values in clear");
     assert!(has_secret(&server.dir.path("data")));

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Aggregate, Expr, Node, Op, Plan, Slots, SubqueryKind};
-use crate::{Table, deeper};
+use super::{Aggregate, Expr, Invocation, Node, Op, Plan, Slots, SubqueryKind};
+use crate::{Table, deeper, function::Body};
 
 /// Tells whether the column at a position of a table is marked.
 pub(crate) type IsMarked<'a> = &'a dyn Fn(&Table, usize) -> bool;
@@ -62,6 +62,15 @@ impl Lineage<'_> {
             Node::Nested(input, captured) if captured.iter().all(|each| self.is_unmarked(each, &Slots::new())) => {
                 self.of_plan(input)
             }
+            Node::Values(rows) => {
+                let width = rows.first().map_or(0, Vec::len);
+                (0..width).filter(|at| rows.iter().all(|row| self.is_unmarked(&row[*at], &Slots::new()))).collect()
+            }
+            Node::Functions(calls) if calls.iter().all(|call| self.gives_unmarked_rows(call)) => {
+                let width: usize = calls.iter().map(|call| call.callee.columns.len()).sum();
+                // The number of the row follows the columns.
+                (0..=width).collect()
+            }
             Node::Join(join) => &self.of_plan(&join.left) | &self.of_plan(&join.right),
             Node::Append(left, right) => &self.of_plan(left) & &self.of_plan(right),
             Node::Point(point) => self.of_plan(&point.general),
@@ -74,12 +83,7 @@ impl Lineage<'_> {
             | Node::Expand(input, _)
             | Node::Intersect(input, _)
             | Node::Except(input, _) => self.of_plan(input),
-            Node::Unit
-            | Node::Values(_)
-            | Node::Functions(_)
-            | Node::Working(_)
-            | Node::Nested(..)
-            | Node::Recursive(_) => Slots::new(),
+            Node::Unit | Node::Functions(_) | Node::Working(_) | Node::Nested(..) | Node::Recursive(_) => Slots::new(),
         })
     }
 
@@ -90,6 +94,11 @@ impl Lineage<'_> {
                 unmarked.insert(call.slot);
             }
         }
+    }
+
+    /// Whether a function in `FROM` reads nothing but its arguments, and those need no slot and are unmarked.
+    fn gives_unmarked_rows(&mut self, call: &Invocation) -> bool {
+        matches!(call.callee.body, Body::Set(_)) && call.args.iter().all(|arg| self.is_unmarked(arg, &Slots::new()))
     }
 
     fn is_unmarked(&mut self, expr: &Expr, unmarked: &Slots) -> bool {
