@@ -46,7 +46,7 @@ impl Interactive {
             let Some(plan) = self.plan_groups(query)? else { return Ok(Grouped::Unsupported) };
             self.database.note_use(&plan.indexes());
             let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
-            let condition = self.condition(query.collection, &query.criteria);
+            let condition = self.condition(query.collection, &query.criteria).filter(|_| !self.masks_references(query));
             let read = self.begin_filtered(condition.as_ref());
             let selection = Reader::new(self.view(), deadline, memory_bytes_max).read(&plan).await;
             self.end_filtered(read);
@@ -56,6 +56,14 @@ impl Interactive {
                 Err(error) => Err(error),
             }
         })
+    }
+
+    /// Whether the groups also depend on records of other collections, because references to hidden ones count as null.
+    fn masks_references(&self, query: &GroupedQuery) -> bool {
+        let Some(collection) = self.whole_catalog().collection(query.collection) else { return true };
+        let fields = query.keys.iter().chain(query.statistics.iter().map(|(field, _)| field));
+        let mut relations = fields.filter_map(|id| collection.field(*id)?.relation());
+        relations.any(|(target, _)| !self.shows_all(target))
     }
 
     fn plan_groups(&self, query: &GroupedQuery) -> Result<Option<SelectPlan>, ApiError> {

@@ -103,7 +103,7 @@ impl Interactive {
         }
         let catalog = self.whole_catalog();
         let is_stored = |each: &Collection| !each.fields.iter().any(compute::is_virtual);
-        if self.may_hide(collection) || catalog.may_expire(collection) || !is_stored(catalog.collection(collection)?) {
+        if !self.shows_all(collection) || !is_stored(catalog.collection(collection)?) {
             return None;
         }
 
@@ -112,6 +112,11 @@ impl Interactive {
         let bytes = filter.bytes();
         let is_kept = filter.relations.is_empty() && bytes <= CONDITION_BYTES_MAX;
         is_kept.then(|| Arc::new(Condition { filter, bytes, is_empty: criteria.is_empty() }))
+    }
+
+    /// Whether neither rules nor an expiry can hide records of the collection, or their fields.
+    pub(super) fn shows_all(&self, collection: CollectionId) -> bool {
+        !self.may_hide(collection) && !self.whole_catalog().may_expire(collection)
     }
 
     /// Begins a read of the records that meet a condition.

@@ -58,6 +58,25 @@ fn without_row_security_a_table_is_read_whole_or_not_at_all() {
 }
 
 #[test]
+fn groups_by_a_reference_depend_on_the_rule_that_hides_its_target() {
+    let schema = r#"
+        type Team @collection @access(to: [READ], role: "clerk", where: { open: { eq: true } }) { id: ID! open: Boolean! }
+        type Task @collection @access(to: [READ], role: "clerk") { id: ID! city: String team: Team }
+        type Note @collection @access(to: [READ, CREATE], role: "clerk") { id: ID! x: Int }"#;
+    let server = SqlServer::with(schema, "");
+    server.session(
+        "INSERT INTO teams (open) VALUES (false); INSERT INTO tasks (city, team_id) SELECT 'Oslo', id FROM teams",
+    );
+    let admin = first_key(&server);
+    let mut clerk = as_role(&server, &admin, "clerk");
+    assert_eq!(clerk.rows("BEGIN; SELECT team_id, count(*) FROM tasks WHERE city = 'Oslo' GROUP BY 1"), "NULL|1");
+
+    let opening = "mutation { updateTeams(where: { open: { eq: false } }, data: { open: true }) { __typename } }";
+    data(&server.post("/graphql", Some(&admin), &query(opening)));
+    clerk.fails("INSERT INTO notes (x) VALUES (1); COMMIT", "40001");
+}
+
+#[test]
 fn a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest() {
     let (server, admin) = office();
     let mut clerk = as_role(&server, &admin, "clerk");
