@@ -10,7 +10,7 @@
 //! that cannot be tested counts as changed.
 
 use super::{Interactive, Mode, ReadMark};
-use crate::catalog::Collection;
+use crate::catalog::{Collection, FieldKind};
 use crate::filter::{Criterion, Filter};
 use crate::view::{Record, document_keys};
 use crate::{TransactionError, compute};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use vivarium_consensus::{Error, ReadSet, Transaction};
 use vivarium_storage::engine::ChangeKind;
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{CollectionId, DocumentId, Space, key};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Space, key};
 
 /// The scans of a block that keep their conditions, and the size of each. Every changed record is tested against them.
 const SCANS_MAX: usize = 256;
@@ -110,8 +110,28 @@ impl Interactive {
         let offered = self.catalog().collection(collection)?;
         let filter = Criterion::All(criteria.to_vec()).compile(self.catalog(), offered).ok()?;
         let bytes = filter.bytes();
-        let is_kept = filter.relations.is_empty() && bytes <= CONDITION_BYTES_MAX;
+        let is_kept = criteria.iter().all(|each| self.is_local(offered, each)) && bytes <= CONDITION_BYTES_MAX;
         is_kept.then(|| Arc::new(Condition { filter, bytes, is_empty: criteria.is_empty() }))
+    }
+
+    /// Whether the stored fields of a record decide a criterion. They decide a test of the id that a reference holds,
+    /// because the deletion of its target changes or deletes the record.
+    fn is_local(&self, collection: &Collection, criterion: &Criterion) -> bool {
+        let is_plain_reference = |path: &[FieldId]| {
+            let field = collection.field_at(self.catalog(), path).filter(|field| !field.is_by_value());
+            field.is_some_and(|field| matches!(field.kind, FieldKind::ToOne { target, .. } if self.shows_all(target)))
+        };
+        match criterion {
+            Criterion::All(parts) | Criterion::Any(parts) => parts.iter().all(|part| self.is_local(collection, part)),
+            Criterion::Related(path, inner) => is_plain_reference(path) && tests_only_ids(inner),
+            Criterion::Unrelated(path) => is_plain_reference(path),
+            Criterion::Ids(_)
+            | Criterion::OtherIds(_)
+            | Criterion::Value(..)
+            | Criterion::ContainsFolded(..)
+            | Criterion::Words(..)
+            | Criterion::WordsAt(..) => true,
+        }
     }
 
     /// Whether neither rules nor an expiry can hide records of the collection, or their fields.
@@ -187,6 +207,10 @@ impl Interactive {
                     match &tested {
                         Ok(tested) if !tested.is_met[at] => {
                             scan.reads.absorb(tested.passed.clone());
+                            // A scan may have ended at an absent target, before it has read any range of its own.
+                            if !scan.condition.filter.relations.is_empty() {
+                                scan.reads.range(Space::Document, key::documents(self.database.id(), collection));
+                            }
                             scans.push(scan);
                         }
                         _ => changed.absorb(scan.reads),
@@ -230,7 +254,7 @@ impl Interactive {
                 return Err(Error::Conflict.into());
             }
             for (scan, is_met) in scans.iter().zip(&mut is_met) {
-                *is_met = *is_met || self.meets(scan, &changed, &mut after).await?;
+                *is_met = *is_met || self.meets(scan, &changed, &mut before, &mut after).await?;
             }
             if !is_met.contains(&false) {
                 break;
@@ -244,11 +268,11 @@ impl Interactive {
         &self,
         scan: &FilteredScan,
         changed: &Changed,
-        reader: &mut Transaction,
+        older: &mut Transaction,
+        newer: &mut Transaction,
     ) -> Result<bool, TransactionError> {
         let filter = &scan.condition.filter;
-        let mut view = self.caller.view(&self.database, reader);
-        let after = view.matches(filter, &changed.after).await?;
+        let after = self.caller.view(&self.database, newer).matches(filter, &changed.after).await?;
         // The block depends on the candidates that it has locked. That another one is gone does not change its choice.
         if let Some(skipped) = &scan.skipped {
             return Ok(changed.after.iter().zip(after).any(|(record, meets)| meets && !skipped.contains(&record.id)));
@@ -256,7 +280,8 @@ impl Interactive {
         if after.contains(&true) && !mutant("changed-row-is-not-tested") {
             return Ok(true);
         }
-        Ok(view.matches(filter, &changed.before).await?.contains(&true) && !mutant("former-row-is-not-tested"))
+        let before = self.caller.view(&self.database, older).matches(filter, &changed.before).await?;
+        Ok(before.contains(&true) && !mutant("former-row-is-not-tested"))
     }
 
     fn reads_of(&self, collection: CollectionId, ids: &[DocumentId]) -> ReadSet {
@@ -267,5 +292,12 @@ impl Interactive {
             document_keys(self.database.id(), collection, ids).iter().for_each(|key| reads.key(Space::Document, key));
         }
         reads
+    }
+}
+
+fn tests_only_ids(criterion: &Criterion) -> bool {
+    match criterion {
+        Criterion::All(parts) | Criterion::Any(parts) => parts.iter().all(tests_only_ids),
+        criterion => matches!(criterion, Criterion::Ids(_) | Criterion::OtherIds(_)),
     }
 }

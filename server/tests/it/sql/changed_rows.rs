@@ -44,6 +44,37 @@ fn a_commit_fails_only_if_a_changed_row_met_or_meets_a_condition() {
 }
 
 #[test]
+fn a_condition_may_test_the_id_in_a_reference() {
+    let schema = "type Shop @collection { id: ID!  name: String! @unique }  type Note @collection { id: ID!  x: Int }
+        type Sale @collection { id: ID!  city: String  shop: Shop @relation(onDelete: CASCADE)
+                                origin: Shop @relation(onDelete: SET_NULL) }";
+    let server = SqlServer::with(schema, "");
+    let mut other = server.session("");
+    let mut block = server.session("");
+    let sell = |city| format!("INSERT INTO sales (city, shop_id) SELECT '{city}', id FROM shops WHERE name = 'a'");
+    for (condition, change, code) in [
+        ("shop_id = 'A'", sell("Lima"), ""),
+        ("shop_id = 'A'", sell("Olso"), "40001"),
+        ("shop_id = 'A'", "DELETE FROM shops WHERE name = 'a'".to_owned(), "40001"),
+        ("shop_id IS NOT NULL", sell("Lima"), ""),
+        ("shop_id IS NOT NULL", "UPDATE sales SET shop_id = NULL".to_owned(), "40001"),
+        ("origin_id IS NULL", sell("Lima"), ""),
+        ("origin_id IS NULL", sell("Olso"), "40001"),
+        ("origin_id IS NULL", "DELETE FROM shops WHERE name = 'b'".to_owned(), "40001"),
+    ] {
+        other.run(&format!(
+            "DELETE FROM sales; DELETE FROM shops; INSERT INTO shops (name) VALUES ('a'), ('b'); {}",
+            sell("Olso")
+        ));
+        other.run("UPDATE sales SET origin_id = (SELECT id FROM shops WHERE name = 'b')");
+        let condition = condition.replace("'A'", &format!("'{}'", other.rows("SELECT id FROM shops WHERE name = 'a'")));
+        block.run(&format!("BEGIN; SELECT city FROM sales WHERE city = 'Olso' AND {condition}"));
+        other.run(&change);
+        assert_eq!(block.query("INSERT INTO notes (x) VALUES (1); COMMIT").code(), code, "{condition} beside {change}");
+    }
+}
+
+#[test]
 fn a_scan_that_has_moved_depends_on_the_rows_that_it_would_have_passed() {
     let server = SqlServer::start();
     let mut other = server.session(&format!("{ORDERS}; {RESET}"));
