@@ -2,6 +2,7 @@
 //!
 //! A line omits what a visitor's or a stranger's line says already. It names the values that its finding depends on.
 
+use super::condition;
 use super::place::Place;
 use super::report::{Line, ShownRight, Step, Story};
 use super::rights::{Grant, Right, Rights};
@@ -164,11 +165,8 @@ impl<'c> Findings<'c> {
                 }
             }
         }
-        let chosen =
-            |axis: usize| BTreeSet::from_iter(fact.variations.iter().map(|each| each.get(&axis).copied().unwrap_or(0)));
-        let parts =
-            BTreeSet::from_iter(deciding.into_iter().map(|axis| variations.axes[axis].condition(&chosen(axis))));
-        if parts.is_empty() { String::new() } else { format!(" if {}", Vec::from_iter(parts).join(" and ")) }
+        let failing = tried.into_iter().filter(|variation| !fact.variations.contains(*variation));
+        condition::text(&variations.axes, &deciding, &fact.variations, failing)
     }
 }
 

@@ -6,12 +6,13 @@
 //! 4. In each such scene, the rules give Bob rights to Ann's records (`rights.rs`).
 //! 5. He tries the writes that his API offers (`candidates.rs`), each from a fresh copy of the scene. After one that can
 //!    change his rights, these are compared, and he tries those that were refused before (`search.rs`).
-//! 6. What he has, gains and writes in all scenes is condensed to lines (`findings.rs`, `wording.rs`).
+//! 6. What he has, gains and writes in all scenes is condensed to lines (`findings.rs`, `condition.rs`, `wording.rs`).
 //!
 //! Invariant: a step that fails for another reason than a rule, and whatever no step can reach (`gaps.rs`), becomes a line
 //! of the kind `untried`. Nothing is committed, and the same schema gives the same report.
 
 mod candidates;
+mod condition;
 mod findings;
 mod gaps;
 mod model;

@@ -153,10 +153,13 @@ impl Axis<'_> {
         self.field.is_none()
     }
 
-    /// The condition that it has one of these choices.
-    pub fn condition(&self, chosen: &BTreeSet<usize>) -> String {
+    /// The condition that it has one of these choices. `None` if it goes without saying.
+    pub fn condition(&self, chosen: &BTreeSet<usize>) -> Option<String> {
+        if chosen.len() == self.choices.len() {
+            return None;
+        }
         let collection = &self.collection.name;
-        let Some(field) = self.field else { return format!("Ann has no {collection}") };
+        let Some(field) = self.field else { return chosen.contains(&1).then(|| format!("Ann has no {collection}")) };
         let owner = if self.standing == Standing::Anns { "" } else { "his " };
         let name = format!("{owner}{collection}.{}", field.name);
         let text = |at: usize| match &self.choices[at] {
@@ -166,13 +169,7 @@ impl Axis<'_> {
         let has_other = chosen.iter().any(|at| text(*at).is_none());
         let listed = (0..self.choices.len()).filter(|at| chosen.contains(at) != has_other);
         let values = Vec::from_iter(BTreeSet::from_iter(listed.filter_map(text))).join(" or ");
-        if chosen.len() == self.choices.len() {
-            format!("{name} fits")
-        } else if has_other {
-            format!("{name} is not {values}")
-        } else {
-            format!("{name} is {values}")
-        }
+        Some(if has_other { format!("{name} is not {values}") } else { format!("{name} is {values}") })
     }
 
     /// Whether it overwrites the field that names Bob.

@@ -6,6 +6,7 @@ mod holes;
 mod mutations;
 mod replay;
 mod untried;
+mod widening;
 
 use crate::harness::{TestDir, vivarium};
 use serde_json::Value;
