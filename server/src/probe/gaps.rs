@@ -3,11 +3,11 @@
 use super::findings::Findings;
 use super::model::{KnownRule, Model, referred};
 use super::scene::Scene;
-use super::wording::list;
 use super::write::Standing;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
-use vivarium_schema::access::{ADMIN, PUBLIC, Parameter, Roles, USER, parameters};
+use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, Roles, USER, parameters};
+use vivarium_schema::api::literal;
 use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind, Rule};
 
 /// Embedded values that are nested deeper contain their own type.
@@ -16,7 +16,10 @@ const DEPTH_MAX: usize = 16;
 pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) {
     let model = worlds.model;
     for bucket in &model.catalog.buckets {
-        findings.untried(format!("The rules of the bucket {:?} were not tried.", bucket.bucket), None);
+        let owner = bucket.owner.as_ref().map(|owner| format!(", owner: {owner:?}")).unwrap_or_default();
+        let rule = arguments(&bucket.rule);
+        findings
+            .untried(format!("The bucket {:?} has a rule that was not tried: ({rule}{owner}).", bucket.bucket), None);
     }
     for collection in model.collections.iter().filter(|each| worlds.find(Standing::Anns, each.id).is_some()) {
         note_rules(model, collection, None, findings);
@@ -35,17 +38,32 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
         let KnownRule { rule, line, .. } = model.rule(collection.id, id, index);
         let has_held =
             findings.held_rules.contains(&(collection.id, id, index)) || findings.allowing_lines.contains(line);
-        // Another line names the roles that no user can have.
-        let is_of_users = |role: &String| role == PUBLIC || role == USER || model.role_value(role).is_some();
-        let is_for_users = rule.roles.is_empty() || rule.roles.iter().any(|role| role != ADMIN && is_of_users(role));
-        if reads_claim(rule) {
-            findings.untried(format!("The rules of {owner} that read a JWT were not tried."), None);
+        let is_of_keys = |role: &String| model.roles().contains(role) && model.role_value(role).is_none();
+        let is_for_users = rule.roles.is_empty() || rule.roles.iter().any(|role| role != ADMIN && role != MONITOR);
+        let gap = if reads_claim(rule) {
+            "that reads a JWT"
+        } else if rule.roles.iter().any(is_of_keys) {
+            "for a role that no user's record can have"
         } else if is_for_users && !has_held {
-            let operations = Vec::from_iter(rule.operations.iter().map(|operation| operation.name().to_owned()));
-            let text = format!("A rule of {owner} for {} never held.", list(&operations));
-            findings.untried(text, Some(format!("It is in line {line}.")));
-        }
+            "that never held"
+        } else if is_for_users && rule.operations.contains(&AccessOperation::History) {
+            "for old versions"
+        } else {
+            continue;
+        };
+        let text = format!("{owner} has a rule {gap}: ({}).", arguments(rule));
+        findings.untried(text, Some(format!("It is in line {line}.")));
     }
+}
+
+/// A rule as it is written, but without named conditions. A change of an untried rule thereby gives a new line.
+fn arguments(rule: &Rule) -> String {
+    let operations = Vec::from_iter(rule.operations.iter().map(|operation| operation.name()));
+    let mut arguments = vec![format!("to: [{}]", operations.join(", "))];
+    arguments.extend((!rule.roles.is_empty()).then(|| format!("role: {:?}", rule.roles)));
+    arguments.extend(rule.filter.iter().map(|filter| format!("where: {}", literal(filter))));
+    arguments.extend(rule.check.iter().map(|check| format!("check: {}", literal(check))));
+    arguments.join(", ")
 }
 
 fn note_field(model: &Model<'_>, collection: &Collection, field: &Field, findings: &mut Findings<'_>) {

@@ -54,7 +54,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
     world::promote_bob(&mut worlds)?;
     let worlds_steps = std::mem::take(&mut worlds.steps);
 
-    let places = Place::all(&worlds, &mut findings);
+    let places = Place::all(&worlds);
     let variations = Variations::new(&worlds, &places, &mut findings);
     for (index, place) in places.iter().enumerate() {
         let Some(placed) = place.enter(&worlds, &mut findings) else { continue };

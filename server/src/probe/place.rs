@@ -28,14 +28,11 @@ pub enum Place<'c> {
 
 impl<'c> Place<'c> {
     /// The visitor and the stranger come first.
-    pub fn all(worlds: &Scene<'c>, findings: &mut Findings<'_>) -> Vec<Place<'c>> {
+    pub fn all(worlds: &Scene<'c>) -> Vec<Place<'c>> {
         let model = worlds.model;
         let mut places = vec![Place::Visitor, Place::Stranger];
         for role in model.roles() {
-            match model.role_value(&role) {
-                Some((field, value)) => places.push(Place::Role(role, field, value)),
-                None => findings.untried(format!("No user's record can have the role {role}."), None),
-            }
+            places.extend(model.role_value(&role).map(|(field, value)| Place::Role(role, field, value)));
         }
         if worlds.user(Standing::Bobs).is_none() || mutant("probe-tries-only-strangers") {
             return places;

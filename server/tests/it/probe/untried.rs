@@ -62,11 +62,11 @@ fn claims_roles_of_keys_buckets_and_rules_that_never_hold_are_untried() {
           meta: JSON
         }"#;
     let expected = [
-        "A rule of Page for READ and DELETE never held.",
         "A rule tests a pattern, a size or a part of Page.meta, which was not varied.",
-        "No user's record can have the role importer.",
-        "The rules of Page that read a JWT were not tried.",
-        "The rules of the bucket \"flags\" were not tried.",
+        r#"Page has a rule for a role that no user's record can have: (to: [READ], role: ["importer"])."#,
+        r#"Page has a rule that never held: (to: [READ, DELETE], role: ["user"], where: { meta: { hasKey: "open" } })."#,
+        r#"Page has a rule that reads a JWT: (to: [READ], role: ["user"], where: { org: { eq: "$jwt.org" } })."#,
+        r#"The bucket "flags" has a rule that was not tried: (to: [READ], role: ["public"])."#,
     ];
     assert_eq!(untried(types), expected);
 }

@@ -24,3 +24,24 @@ fn each_alternative_of_a_rule_has_its_own_condition() {
         ["sees A visitor has READ of Page if Page.isShared is true, or if Page.status is LIVE or REVIEW."]
     );
 }
+
+#[test]
+fn a_rule_that_is_not_tried_must_be_accepted_again() {
+    let types = r#"
+        extend schema @bucket(name: "carts", to: [READ], owner: "$user.id")
+        type Page @collection
+          @access(to: [READ], where: { org: { eq: "$jwt.org" } })
+          @access(to: [CREATE], role: "importer")
+          @access(to: [READ], role: "public") {
+          id: ID!
+          org: String!
+        }"#;
+    for (from, to) in [
+        (r#"owner: "$user.id""#, r#"role: "user""#),
+        ("org: { eq", "org: { ne"),
+        ("[CREATE]", "[CREATE, DELETE]"),
+        (r#"[READ], role: "public""#, r#"[READ, HISTORY], role: "public""#),
+    ] {
+        assert_eq!(new_lines(types, from, to).len(), 1, "{to}");
+    }
+}
