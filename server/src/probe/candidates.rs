@@ -36,6 +36,7 @@ impl<'c> Candidates<'_, 'c> {
             for record in self.scene.records.iter().copied().filter(|record| record.id.collection == collection.id) {
                 if offered.operations.update && self.rights.admits(model, record, Update) {
                     writes.extend(self.updates(record, offered));
+                    writes.extend(self.takeovers(record, offered));
                 }
                 if offered.operations.delete && self.rights.admits(model, record, Delete) {
                     writes.push(Write::delete(model, record));
@@ -116,6 +117,32 @@ impl<'c> Candidates<'_, 'c> {
             let changes =
                 self.values(collection, field).into_iter().filter(|given| !self.scene.has(record, field, given));
             writes.extend(changes.map(|given| Write::update(self.model(), record, vec![(field, given)])));
+        }
+        writes
+    }
+
+    /// For a `check` that reads several references of Ann's record: the update that turns them all to Bob's world.
+    fn takeovers(&self, record: Record, offered: &Collection) -> Vec<Write<'c>> {
+        let model = self.model();
+        let collection = model.collection(record.id.collection);
+        let is_bobs = |given: &Given<'_>| matches!(given, Given::Connect(it) | Given::OfUser(it, _) if it.standing == Standing::Bobs);
+        let mut writes = Vec::new();
+        for (index, rule) in collection.rules.iter().enumerate() {
+            if record.standing != Standing::Anns || rule.check.is_none() || !rule.operations.contains(&Update) {
+                continue;
+            }
+            let reads = &model.rule(collection.id, None, index).reads;
+            let mut data = Data::new();
+            for field in collection.fields.iter().filter(|field| reads.tests(collection, field).is_some()) {
+                if field.is_stored() && offered.field(field.id).is_some_and(Field::is_updated) {
+                    data.extend(self.values(collection, field).into_iter().find(is_bobs).map(|given| (field, given)));
+                }
+            }
+            data.retain(|(field, given)| !self.scene.has(record, field, given));
+            data.sort_by_key(|(field, _)| field.name.clone());
+            if data.len() > 1 {
+                writes.push(Write::update(model, record, data));
+            }
         }
         writes
     }

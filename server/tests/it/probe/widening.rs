@@ -45,3 +45,19 @@ fn a_rule_that_is_not_tried_must_be_accepted_again() {
         assert_eq!(new_lines(types, from, to).len(), 1, "{to}");
     }
 }
+
+#[test]
+fn a_check_of_two_references_without_a_where_lets_a_stranger_take_a_record() {
+    let types = r#"
+        type Folder @collection @access(to: [READ], where: { owner: { _is: "me" } }) { id: ID! owner: User! }
+        type Page @collection
+          @access(to: [READ], role: "user")
+          @access(to: [UPDATE], where: { owner: { _is: "me" }, folder: { owner: { _is: "me" } } }) {
+          id: ID!
+          owner: User!
+          folder: Folder!
+        }"#;
+    let lines = new_lines(types, "[UPDATE], where", "[UPDATE], check");
+    let theft = "gains A stranger can use updatePage(folder, owner) to gain UPDATE of Page.";
+    assert!(lines.iter().any(|line| line == theft), "{lines:?}");
+}
