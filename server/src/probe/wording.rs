@@ -79,7 +79,11 @@ pub fn rights(catalog: &Catalog, rights: &BTreeSet<Right<'_>>) -> String {
                 let collection = catalog.collection_named(right.collection).expect("the right is of this catalog");
                 let fields = guarded(collection, right.operation).map(|field| field.name.as_str());
                 let lacks = |field: &&str| !rights.iter().any(|other| *other == Right { field: Some(field), ..*right });
-                let lacking = Vec::from_iter(BTreeSet::from_iter(fields.filter(lacks)));
+                let mut lacking = Vec::from_iter(fields.filter(lacks).map(str::to_owned));
+                if right.operation == AccessOperation::Read {
+                    lacking.extend(hidden_members(catalog, &collection.fields, &[]));
+                }
+                lacking.sort();
                 if lacking.is_empty() { name } else { format!("{name} (except {})", lacking.join(", ")) }
             }
         };
@@ -103,6 +107,24 @@ pub fn list(items: &[String]) -> String {
         [earlier @ .., last] if !earlier.is_empty() => format!("{} and {last}", earlier.join(", ")),
         _ => items.concat(),
     }
+}
+
+/// The paths of the `@hidden` members of embedded values. `outer` has the fields that hold these `fields`.
+fn hidden_members(catalog: &Catalog, fields: &[Field], outer: &[&Field]) -> Vec<String> {
+    let mut paths = Vec::new();
+    for field in fields {
+        let path = [outer, &[field]].concat();
+        if field.hidden && !outer.is_empty() {
+            paths.push(Vec::from_iter(path.iter().map(|each| each.name.as_str())).join("."));
+        } else if let FieldKind::Embedded(id) = field.kind
+            && let Some(embedded) = catalog.embedded(id)
+            && !field.is_file()
+            && outer.iter().all(|each| each.kind != field.kind)
+        {
+            paths.extend(hidden_members(catalog, &embedded.fields, &path));
+        }
+    }
+    paths
 }
 
 fn holder_of(record: Record) -> Holder {

@@ -61,3 +61,11 @@ fn a_check_of_two_references_without_a_where_lets_a_stranger_take_a_record() {
     let theft = "gains A stranger can use updatePage(folder, owner) to gain UPDATE of Page.";
     assert!(lines.iter().any(|line| line == theft), "{lines:?}");
 }
+
+#[test]
+fn a_member_of_an_embedded_value_is_no_longer_hidden() {
+    let types = r#"
+        type Login { name: String token: String @hidden }
+        type Calendar @collection @access(to: [READ], role: "public") { id: ID! login: Login }"#;
+    assert_eq!(new_lines(types, " @hidden", ""), ["sees A visitor has READ of Calendar."]);
+}
