@@ -3,6 +3,7 @@
 use super::findings::Findings;
 use super::model::{KnownRule, Model, referred};
 use super::scene::Scene;
+use super::wording::list;
 use super::write::Standing;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
@@ -28,6 +29,41 @@ pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) {
             note_field(model, collection, field, findings);
         }
     }
+    note_published(model, findings);
+}
+
+/// What a user writes to his own record gains him nothing of Ann's, but it can publish or approve that record.
+fn note_published(model: &Model<'_>, findings: &mut Findings<'_>) {
+    let roles = plain_roles(model);
+    let mut published = Vec::new();
+    for collection in model.collections.iter().filter(|each| model.is_owned(each.id)) {
+        let rules = |operation: AccessOperation| {
+            Vec::from_iter(collection.rules.iter().filter(|it| roles.applies(it) && it.operations.contains(&operation)))
+        };
+        let is_for_all = |rule: &Rule| rule.filter.iter().all(|filter| parameters(filter).is_empty());
+        if !rules(AccessOperation::Read).into_iter().any(is_for_all) {
+            continue;
+        }
+        for operation in [AccessOperation::Create, AccessOperation::Update] {
+            if rules(operation).is_empty() {
+                continue;
+            }
+            let fields = collection.fields.iter().filter(|field| field.is_stored() && field.computed.is_none());
+            let closed = fields.filter(|it| !it.defaults_to_caller() && !roles.writes(model.catalog, it, operation));
+            let closed = Vec::from_iter(BTreeSet::from_iter(closed.map(|field| field.name.as_str()))).join(", ");
+            let except = if closed.is_empty() { closed } else { format!(" (except {closed})") };
+            published.push(format!("{} of {}{except}", operation.name(), collection.name));
+        }
+    }
+    if !published.is_empty() {
+        findings
+            .untried(format!("What users publish in their own records was not judged: {}.", list(&published)), None);
+    }
+}
+
+/// The roles of a user who has no special one.
+fn plain_roles(model: &Model<'_>) -> Roles {
+    Roles::new(model.catalog, BTreeSet::from([PUBLIC.to_owned(), USER.to_owned()]))
 }
 
 /// A rule that has held in no scene may hold in one that the probe cannot build.
@@ -78,7 +114,7 @@ fn note_field(model: &Model<'_>, collection: &Collection, field: &Field, finding
     }
 
     // What a user can also update is tried as an update.
-    let roles = Roles::new(model.catalog, BTreeSet::from([PUBLIC.to_owned(), USER.to_owned()]));
+    let roles = plain_roles(model);
     let writes = |operation| {
         let has_rule = collection.rules.iter().any(|rule| roles.applies(rule) && rule.operations.contains(&operation));
         has_rule && roles.writes(model.catalog, field, operation)

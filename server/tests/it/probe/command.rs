@@ -34,8 +34,8 @@ fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
     assert!(!dir.path("vivarium/access.txt").exists());
 
     assert_eq!(cli(&dir, "access probe --accept").succeed(), printed);
-    assert!(std::fs::read_to_string(dir.path("vivarium/access.txt")).unwrap().ends_with(&format!("\n{line}\n")));
-    assert!(cli(&dir, "access probe vivarium").succeed().starts_with("Lines: 0 new, 1 accepted."));
+    assert!(std::fs::read_to_string(dir.path("vivarium/access.txt")).unwrap().contains(&format!("\n{line}\n")));
+    assert!(cli(&dir, "access probe vivarium").succeed().starts_with("Lines: 0 new, 2 accepted."));
 
     dir.write("vivarium/schema.graphql", "type Note @collection { id: ID! text: String }");
     assert!(cli(&dir, "access probe").succeed().starts_with(&format!("GONE {line}\n")));

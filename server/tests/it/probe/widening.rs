@@ -69,3 +69,20 @@ fn a_member_of_an_embedded_value_is_no_longer_hidden() {
         type Calendar @collection @access(to: [READ], role: "public") { id: ID! login: Login }"#;
     assert_eq!(new_lines(types, " @hidden", ""), ["sees A visitor has READ of Calendar."]);
 }
+
+#[test]
+fn an_author_approves_his_own_article_or_any_user_writes_one() {
+    let types = r#"
+        type Article @collection
+          @access(to: [READ], role: "public", where: { isApproved: { eq: true } })
+          @access(to: [CREATE], role: "user") {
+          id: ID!
+          isApproved: Boolean! @default(value: false) @readOnly
+          author: User! @default(value: "$user.id") @readOnly
+        }"#;
+    let line = "untried What users publish in their own records was not judged: CREATE of Article";
+    assert_eq!(new_lines(types, "false) @readOnly", "false)"), [format!("{line}.")]);
+
+    let for_admins = types.replace(r#"role: "user""#, r#"role: "admin""#);
+    assert_eq!(new_lines(&for_admins, "admin", "user"), [format!("{line} (except isApproved).")]);
+}
