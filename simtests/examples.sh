@@ -2,6 +2,8 @@
 # examples.sh: `vivarium sim` as a user meets it. Each application of examples/sim fails as its README says, and its
 # mend passes. `examples.sh mends FIRST-SEED SEEDS` runs only the mends, each on those seeds.
 # VIVARIUM_SIM names a simulator that is already built. What a failing check printed and saved stays in sim-failures/.
+# The single quotes keep the variables of GraphQL from the shell.
+# shellcheck disable=SC2016
 set -euo pipefail
 readonly FIRST_SEED=1001 SEEDS_PER_MEND=2
 only=${1:-}
@@ -21,6 +23,7 @@ exits() { # exits CODE ARGUMENTS...
   [ $code = "$1" ] || fail "${*:2} exited with $code, not $1"
 }
 says() { for pattern in "$@"; do grep -Eq -- "$pattern" out || fail "the output lacks $pattern"; done; }
+lacks() { ! grep -Eq -- "$1" out || fail "the output has $1"; }
 junit() { # junit CASES: exactly these cases failed
   local failed
   failed=$(python3 -c 'import xml.etree.ElementTree as x
@@ -298,6 +301,117 @@ generated "$root"/examples/chat/vivarium/{functions.js,schema.graphql}
 sed -E "/^import type /d; s/: Functions\['\w+'\]//" "$root"/server/template/app/vivarium/functions.ts > template.js
 generated template.js "$root"/server/template/app/vivarium/schema.graphql
 succeeds AddTaskAsUser
+
+# Checks of access rules must be able to fail.
+rules=("${calm[@]}" --minimise-s 0 --failures rules)
+own='where: { owner: { id: { eq: "$user.id" } } }'
+notes() { # notes READ-RULE: users can read only their own User
+  echo 'type User @collection @account(login: "name", role: "role") @access(to: [READ], where: { id: { eq: "$user.id" } })'
+  echo '  { id: ID! name: String! @unique role: String }'
+  echo "type Note @collection @access(to: [READ], $1) @access(to: [READ], role: \"auditor\") @access(to: [CREATE], $own)"
+  echo '  { id: ID! owner: User! @default(value: "$user.id") @readOnly }'
+  echo 'mutation Write @step(as: "user") { createNote(data: {}) { commit { version } } }'
+}
+own_only() { echo "query OwnOnly(\$me: ID!) @invariant(as: \"user\", expr: \"notes.totalCount == 0\") { notes(where: $1) { totalCount } }"; }
+notes 'role: "user"' > leaking.graphql && notes "$own" > private.graphql
+own_only '{ owner: { id: { ne: $me } } }' > blind.graphql && own_only '{ not: { owner: { id: { eq: $me } } } }' > seeing.graphql
+exits 1 run leaking.graphql blind.graphql "${rules[@]}"
+says '^FAIL coverage: OwnOnly .* is blind: user [0-9] can read .* hide their Note.owner'
+exits 0 run private.graphql blind.graphql "${rules[@]}"
+lacks warning
+own_only '{ owner: { isNull: false, id: { ne: $me } } }' > anonymous.graphql
+exits 0 run leaking.graphql anonymous.graphql "${rules[@]}"
+exits 0 run "$root"/simtests/workloads/guards.graphql "${few[@]}"
+# An invariant that also sees records may mean what the caller sees, so it only gets a warning.
+sed 's/{ notes(/{ users { totalCount } notes(/' blind.graphql > mixed.graphql
+exits 0 run leaking.graphql mixed.graphql "${rules[@]}"
+says '^warning: OwnOnly .* is blind'
+
+echo 'mutation Ann @setup { createUser(data: { name: "ann" }) { user { id } } }' > ann.graphql
+sign_up() { echo "mutation $1(\$name: String! @draw(unique: true)) { createUser(data: { name: \$name, role: $2 }) { user { id } } }"; }
+sign_up SignUp null > later.graphql && sign_up Appoint '"auditor"' > auditors.graphql
+exits 0 run leaking.graphql seeing.graphql ann.graphql "${rules[@]}"
+says '^warning: OwnOnly .* only one user'
+exits 1 run leaking.graphql seeing.graphql ann.graphql later.graphql "${rules[@]}"
+says '^FAIL OwnOnly .*got the role after the setup' 'answer +to user [2-9]'
+exits 0 run private.graphql seeing.graphql ann.graphql later.graphql auditors.graphql "${rules[@]}"
+lacks warning
+
+wallet() { # wallet TYPE-RULE FIELD-RULE
+  echo "type Wallet @collection @access(to: [READ], role: \"thief\") @access(to: [UPDATE], role: \"thief\" $1)"
+  echo "  { id: ID! name: String! @unique cents: Int! $2 }"
+  echo 'mutation Fill @setup { createWallet(data: { name: "bank", cents: 9 }) { wallet { id } } }'
+}
+steal() { echo "mutation Steal @step(as: \"thief\", $1) { updateWallet(by: { name: \"bank\" }, data: { $2: 0 }) { commit { version } } }"; }
+wallet '' '' > open.graphql && wallet 'where: { name: { ne: "bank" } }' '' > shut.graphql
+wallet '' '@access(to: [READ])' > closed.graphql
+steal 'refused: true, refusals: ["FORBIDDEN"]' cents > steal.graphql
+exits 1 run open.graphql steal.graphql "${rules[@]}"
+says '^FAIL expect:Steal .*must be refused, but it succeeded'
+exits 0 run shut.graphql steal.graphql "${rules[@]}"
+exits 0 run closed.graphql steal.graphql "${rules[@]}"
+says 'warning: Steal tests only that the API refuses this: .*cents'
+wallet '' 'pin: Int @access(to: [UPDATE])' > pin.graphql && sed -i 's/commit { version }/wallet { pin }/' steal.graphql
+exits 2 run pin.graphql steal.graphql
+says '^steal.graphql:1:.*pin'
+steal 'refused: true, if: "false"' cents > steal.graphql
+exits 1 run open.graphql steal.graphql "${rules[@]}"
+says '^FAIL coverage: Steal .* was never refused'
+steal 'refusals: ["FORBIDDEN"]' cents > steal.graphql
+exits 0 run open.graphql steal.graphql "${rules[@]}" --allow coverage:Steal
+says '^warning: --allow coverage:Steal was not needed.*refused: true'
+
+# Generated steps write each field, or the table names it. It takes some seeds to reach them all.
+many=(--seeds 8 --time 5s --nodes 1 --profile cluster-calm --minimise-s 0)
+task() { echo "type Task @collection @trigger(run: \"changed\", on: [$1]) { id: ID! title: String! notes: String done: Boolean }"; }
+changed() { echo "export function changed(changes, tx) { for (const { after } of changes) if ($1) $2; }"; }
+changed after.done 'throw new Error("done")' > done.js
+for kind in CREATED UPDATED; do
+  task $kind > task.graphql
+  exits 1 run task.graphql --functions done.js "${many[@]}" --failures fields
+  says '^FAIL exception:changed '
+done
+echo 'type Task @collection @trigger(run: "changed") { id: ID! title: String! parent: Task twin: Task }' > task.graphql
+changed 'after?.twin' 'tx.fail("TWIN", "A task has no twin.")' > twin.js
+exits 0 run task.graphql --functions twin.js "${many[@]}"
+says '^  no step wrote Task.twin$'
+
+# The generated setup creates what a default names, and does without a trigger that refuses it.
+cat > expense.graphql << 'END'
+type Expense @collection @trigger(run: "changed", on: [CREATED]) { id: ID! cents: Int! category: Category @default(key: { name: "General" }) }
+type Category @collection { id: ID! name: String! @unique }
+END
+changed 'after.cents >= 0' 'tx.fail("SHARES", "An expense needs a share.")' > shares.js
+exits 0 run expense.graphql --functions shares.js "${many[@]}" --allow coverage:CreateExpense
+says '^note: .*SetUpExpense fails .*needs a share. It runs with @withoutTriggers'
+succeeds UpdateExpense
+
+# In an app's root, the schema, the seed and the functions are found.
+mkdir -p app/vivarium/seed && cd app
+cp "$root"/server/template/app/vivarium/schema.graphql vivarium && cp ../template.js vivarium/functions.js
+echo 'type Query { generated: Int }' > vivarium/api.graphql
+echo '{"email": "ada@example.com"}' > vivarium/seed/users.jsonl
+echo '{"text": "imported", "owner": {"email": "ada@example.com"}}' > vivarium/seed/Task.jsonl
+cat > vivarium/seed.graphql << 'END'
+query Look { tasks { totalCount } }
+mutation Add($text: String = "seeded") { createTask(data: { text: $text, owner: { connect: { email: "ada@example.com" } } }) { task { id } } }
+END
+exits 0 run "${many[@]}"
+says '^Using vivarium/schema.graphql, .*users.jsonl, vivarium/seed.graphql, vivarium/functions.js'
+succeeds AddTaskAsUser UpdateTaskAsUser
+exits 0 init
+says '^query PrepareUpdateTaskAsUser'
+cat > workload.graphql << 'END'
+query Seeded @step(expect: "tasks.totalCount == 2") { tasks(where: { text: { in: ["imported", "seeded"] } }) { totalCount } }
+END
+exits 0 run workload.graphql "${calm[@]}" --allow coverage:read-only --allow coverage:addTask
+exits 0 run vivarium/*.graphql workload.graphql "${calm[@]}" --allow coverage:read-only --allow coverage:addTask
+exits 1 run vivarium/schema.graphql workload.graphql "${rules[@]}"
+says '^FAIL expect:Seeded .*0 is not 2'
+echo '{"text": "lost", "owner": {"email": "nobody@example.com"}}' >> vivarium/seed/Task.jsonl
+exits 2 run
+says '^vivarium/seed/Task.jsonl:2:1: The record is refused'
+cd ..
 
 # What `vivarium sim init --from` fetches becomes a workload, which a schema change then breaks.
 python3 -c 'import json

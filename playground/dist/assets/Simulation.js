@@ -18,6 +18,8 @@ directive @step(
   expect: String
   "The error codes, and reasons of \`tx.fail\`, with which it may be refused. Without the list, it may get any refusal."
   refusals: [String!]
+  "Whether it must always be refused. Its first success fails the run, and its flow goes on after a refusal."
+  refused: Boolean! = false
 ) on QUERY | MUTATION | SUBSCRIPTION
 
 "Makes a step a provider's request to a \`@hook\`, which is at times late or repeated. The step selects only \`__typename\`."

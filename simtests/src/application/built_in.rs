@@ -33,13 +33,15 @@ const ROOMS: &[File] =
 const BOOKING: &[File] =
     &[embedded!("examples/sim/booking/fixed/schema.graphql"), embedded!("examples/sim/booking/fixed/workload.graphql")];
 
-const ALL: [Entry; 12] = [
+const ALL: [Entry; 13] = [
     Entry { weight: 3, ..entry("rooms", ROOMS) },
     Entry {
         weight: 3,
         migration: Some(embedded!("simtests/workloads/rooms/next.graphql")),
         ..entry("rooms-migrated", ROOMS)
     },
+    // Only planted bugs run it.
+    Entry { weight: 0, ..entry("guards", &[embedded!("simtests/workloads/guards.graphql")]) },
     entry("safe", &[embedded!("simtests/workloads/safe.graphql")]),
     entry("wallets", &[embedded!("simtests/workloads/wallets.graphql")]),
     Entry {

@@ -97,10 +97,14 @@ impl Loaded {
         &self.workload
     }
 
-    /// What a run cannot tell about the module, in lines for the user.
+    /// What a run cannot tell about the module and the seed, in lines for the user.
     pub fn module_notes(&self) -> Vec<String> {
         let module = self.given.functions.as_ref().map(|source| Module::of(source, &self.workload));
-        module.map(|module| module.notes(&self.workload)).unwrap_or_default()
+        let mut notes = module.map(|module| module.notes(&self.workload)).unwrap_or_default();
+        if !self.workload.records.is_empty() {
+            notes.push("note: records are imported, so the checker `replay` is skipped.".to_owned());
+        }
+        notes
     }
 
     /// The plan of a seed. Where the profile draws no cluster for clients, that of `application` stands in.

@@ -18,12 +18,25 @@ pub const EXCEPTION: &str = "exception";
 pub const INPUT: &str = "input";
 /// The caller of a webhook.
 pub const PROVIDER: &str = "provider";
+/// Any step may be refused with these codes, because faults cause them, or because `exception` reports them.
+pub const ALWAYS_ALLOWED: [&str; 7] = [
+    "TRANSACTION_CONFLICT",
+    "DEADLINE_EXCEEDED",
+    "UNAVAILABLE",
+    "CANCELLED",
+    "RATE_LIMITED",
+    "DISK_FULL",
+    "FUNCTION_FAILED",
+];
 
 /// One run of an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// When the set-up was done and the clients began.
     pub began_micros: u64,
+    /// For each generated setup that was refused, why, and what was done instead.
+    #[serde(default)]
+    pub setup_notes: BTreeMap<String, String>,
     /// Every step of the workload in file order, also those that this run did not reach.
     pub operations: Vec<OperationCounts>,
     /// The steps that clients reached, in the order in which they began.
@@ -63,6 +76,9 @@ pub struct OperationCounts {
     pub flow: String,
     /// Where it is declared, as `file:line`.
     pub location: String,
+    /// `refused: true`.
+    #[serde(default)]
+    pub must_be_refused: bool,
     /// How often it was answered without an error.
     pub succeeded: u64,
     /// How often its `if` was false.
@@ -192,6 +208,15 @@ pub struct InvariantRecord {
     /// False if every answer had nothing but nulls, empty lists and counts of 0, and a collection that it reads stayed
     /// empty.
     pub saw_data: bool,
+    /// True if an answer had more than nulls, empty lists and counts of 0.
+    #[serde(default)]
+    pub has_matched: bool,
+    /// The number of users for whom it was checked. It is 0 if its caller is no user.
+    #[serde(default)]
+    pub users: usize,
+    /// If it held only because rules hide a reference from its filter: for whom, and which reference.
+    #[serde(default)]
+    pub blindness: Option<String>,
     /// The commits at which its verdict changed. It holds before the first, so the first is a failure.
     pub verdicts: Vec<InvariantVerdict>,
 }
@@ -305,6 +330,15 @@ impl Record {
 }
 
 impl OperationCounts {
+    /// Whether it has ended as it is meant to at least once: with a success, or with a refusal that no fault explains.
+    pub fn is_exercised(&self) -> bool {
+        if self.must_be_refused {
+            self.refusals.keys().any(|code| !ALWAYS_ALLOWED.contains(&code.as_str()))
+        } else {
+            self.succeeded > 0
+        }
+    }
+
     /// Counts one run of the step.
     pub fn add(&mut self, outcome: &Outcome) {
         match outcome {
@@ -316,6 +350,13 @@ impl OperationCounts {
             }
             Outcome::Unknown { .. } => {}
         }
+    }
+}
+
+impl StepRecord {
+    /// Also true if its answer was lost.
+    pub fn has_succeeded(&self) -> bool {
+        self.outcome.version().is_some() || self.attempts.iter().any(|attempt| attempt.committed.is_some())
     }
 }
 

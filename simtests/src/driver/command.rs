@@ -1,10 +1,11 @@
 //! The command line's subcommands and options.
 
-use super::application::{ApplicationOptions, Init, output_path};
+use super::application::{ApplicationOptions, Init, output_path, project};
 use crate::plan::{Plan, Profile, RunOptions, TIME_S, TIME_S_MAX};
 use crate::workload::Workloads;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// The default number of seeds of an application.
@@ -28,7 +29,7 @@ pub struct Arguments {
 impl Arguments {
     /// Parses the command line of this process, or exits. A run of an application has other defaults.
     pub fn read() -> Arguments {
-        let matches = Arguments::command().bin_name(super::program()).get_matches();
+        let matches = Arguments::command().bin_name(super::program()).get_matches_from(words_with_project());
         let mut arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
         if let (Command::Run { run, application }, Some((_, matches))) = (&mut arguments.command, matches.subcommand())
             && application.is_given()
@@ -51,10 +52,31 @@ impl Arguments {
     }
 }
 
+/// The words of the command line. In an app's root, `run` and `init` get its folder if they have no other input.
+fn words_with_project() -> Vec<OsString> {
+    let mut words = Vec::from_iter(std::env::args_os());
+    if !project::is_here() {
+        return words;
+    }
+
+    // The options of applications are errors as long as there are no files.
+    let Ok(matches) = Arguments::command().ignore_errors(true).try_get_matches_from(&words) else { return words };
+    let (inputs, given): (&[&str], _) = match matches.subcommand() {
+        Some(("run", given)) => (&["files", "stdin", "workload", "black_box", "images"], given),
+        Some(("init", given)) => (&["files", "from", "statistics"], given),
+        _ => return words,
+    };
+    if inputs.iter().all(|id| given.value_source(id) != Some(ValueSource::CommandLine)) {
+        words.insert(2, project::FOLDER.into());
+    }
+    words
+}
+
 /// What to do.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Run seeds of an application's GraphQL files; without files, of Vivarium's own workloads.
+    /// Run seeds of an application's GraphQL files. Without files, run the app in this folder, or else Vivarium's own
+    /// workloads.
     Run {
         /// The seeds.
         #[command(flatten)]

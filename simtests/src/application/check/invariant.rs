@@ -2,8 +2,10 @@
 //!
 //! An invariant that is refused is not true.
 
+use super::blindness::HidingFilters;
 use super::buckets::reads_bucket;
 use super::cause;
+use super::later_users::LaterUsers;
 use super::past::{Answer, Past, epoch};
 use super::replay::is_replayable;
 use crate::application::file::{Invariant, ME, Users, Variables};
@@ -28,6 +30,9 @@ struct Viewer {
     /// Its last answer, and why the invariant is false of that.
     answer: Value,
     failure: Option<String>,
+    /// Whether any of its answers was judged.
+    is_checked: bool,
+    hiding_filters: HidingFilters,
 }
 
 /// A version to check, with its step and its time.
@@ -41,8 +46,8 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
             return Err(input(operation, "An invariant is read after every commit: leave out @asOf."));
         }
         if reads_bucket(operation) && !is_replayable(log) {
-            let message =
-                "Buckets keep no history, so an invariant can read one only without expiry, jobs and --migrate.";
+            let message = "Buckets keep no history, so an invariant can read one only without expiry, jobs, \
+                           .jsonl files and --migrate.";
             return Err(input(operation, message));
         }
         if log.module.as_ref().is_some_and(|module| module.is_action(operation)) {
@@ -108,69 +113,100 @@ async fn follow(
     (invariant, record): (&Invariant, &mut InvariantRecord),
     moments: &[Moment],
 ) -> Result<Vec<(u64, Finding)>, Violation> {
-    let (operation, mut viewers, mut findings) = (&invariant.operation, viewers(log, invariant), Vec::new());
+    let operation = &invariant.operation;
+    let mut viewers = viewers(log, invariant);
+    let first_later = viewers.len();
+    let versions = Vec::from_iter(moments.iter().map(|(version, ..)| *version));
+    let later = LaterUsers::find(past, log, operation, &versions).await?;
+    viewers.extend(later.senders.iter().map(|sender| Viewer::new(log, invariant, sender.clone())));
+
+    let mut findings = Vec::new();
     for (nth, &(version, step, micros)) in moments.iter().enumerate() {
         let (held, mut changed) = (viewers.iter().all(|viewer| viewer.failure.is_none()), Vec::new());
         let mut is_checked = false;
         for (index, viewer) in viewers.iter_mut().enumerate() {
-            let answer = past.answer(version, &viewer.request, &viewer.session).await?;
-            let is_judged = match &answer {
-                Answer::Data(_) => true,
-                Answer::Refused { code, .. } => !is_excused(past, log, invariant, viewer, version, code).await?,
-                // The replay has ended early, and a bucket has no other past.
-                Answer::Unknown => continue,
-            };
-            is_checked |= is_judged;
-            let before = match answer {
-                _ if !is_judged => {
-                    viewer.answer = Value::Null;
-                    viewer.failure = None;
-                    continue;
-                }
-                Answer::Data(data) if data == viewer.answer => continue,
-                answer => viewer.see(invariant, answer),
-            };
-            match before {
+            if index >= first_later && !later.is_present(index - first_later, nth) {
+                viewer.excuse();
+                continue;
+            }
+            let Some(answer) = viewer.ask(past, log, invariant, version).await? else { continue };
+            is_checked = true;
+            if matches!(&answer, Answer::Data(data) if *data == viewer.answer) {
+                continue;
+            }
+            match viewer.see(invariant, answer) {
                 Ok(before) => changed.push((index, before)),
                 Err(finding) => return Ok([findings, vec![(version, *finding)]].concat()),
             }
-            record.saw_data |= !operation.is_empty(&viewer.answer);
+            record.has_matched |= !operation.is_empty(&viewer.answer);
         }
+        if record.blindness.is_none() {
+            record.blindness = blindness(past, invariant, &viewers, version).await?;
+        }
+
         let is_background = past.background.contains(&version) && nth > 0 && moments[nth - 1].0 != version;
         record.commits += u64::from(is_checked && (step.is_some() || is_background || invariant.is_final));
         let holds = viewers.iter().all(|viewer| viewer.failure.is_none());
         let cause = changed.into_iter().find(|(index, _)| viewers[*index].failure.is_none() == holds);
         let Some((index, before)) = cause.filter(|_| holds != held) else { continue };
-        let Viewer { name, answer, failure, request, session, scope } = &viewers[index];
+        let viewer = &viewers[index];
         let step = step.filter(|_| !invariant.is_final);
         let (version, (cause, micros)) = match step {
             _ if invariant.is_final => (past.last_version, (Cause::End, trace::micros())),
             Some(step) => (version, (Cause::Step(step), micros)),
             None => {
                 let (since, _, earliest) = moments[nth.saturating_sub(1)];
-                let has_changed = |answer: Answer| match answer {
-                    Answer::Data(data) => invariant.expression.check(&data, scope).is_ok() == holds,
-                    Answer::Refused { .. } => !holds,
-                    Answer::Unknown => false,
-                };
-                let version = cause::first_version(past, (request, session), (since, version), &has_changed).await?;
+                // A user who has just come had no verdict before.
+                let is_new = index >= first_later && before.is_null();
+                let version = if is_new { version } else { viewer.changed_at(past, invariant, since, version).await? };
                 (version, cause::of(past, log, version, (earliest, micros)).await?)
             }
         };
-        if let Some(mut message) = failure.clone() {
-            if invariant.is_final {
-                message += " at the end";
-                message
-                    .extend(log.unfinished_jobs.iter().map(|(name, why)| format!("; a job of {name} is left: {why}")));
+        if let Some(failure) = &viewer.failure {
+            let mut finding = Finding { step, ..finding(log, invariant, failure) };
+            if index >= first_later {
+                finding.message += &format!("; {} got the role after the setup", viewer.name);
             }
-            findings.push((version, Finding { step, ..Finding::about("invariant", operation, message) }));
+            findings.push((version, finding));
         }
         if record.verdicts.len() < VERDICTS_MAX {
-            let (caller, after) = (name.clone(), answer.clone());
+            let (caller, after) = (viewer.name.clone(), viewer.answer.clone());
             record.verdicts.push(InvariantVerdict { holds, version, micros, cause, caller, before, after });
         }
     }
+
+    record.saw_data = record.has_matched;
+    record.users = viewers.iter().filter(|viewer| viewer.is_checked && operation.caller.is_user()).count();
     Ok(findings)
+}
+
+fn finding(log: &Log, invariant: &Invariant, failure: &str) -> Finding {
+    let mut message = failure.to_owned();
+    if invariant.is_final {
+        message += " at the end";
+        message.extend(log.unfinished_jobs.iter().map(|(name, why)| format!("; a job of {name} is left: {why}")));
+    }
+    Finding::about("invariant", &invariant.operation, message)
+}
+
+/// Says for whom the invariant holds at `version` only because its filters miss records.
+async fn blindness(
+    past: &Past<'_>,
+    invariant: &Invariant,
+    viewers: &[Viewer],
+    version: u64,
+) -> Result<Option<String>, Violation> {
+    for viewer in viewers.iter().filter(|viewer| viewer.failure.is_none() && !viewer.answer.is_null()) {
+        let Viewer { name, hiding_filters, request, session, scope, .. } = viewer;
+        let Some(whole) = hiding_filters.whole_answer(past, version, request, session).await? else { continue };
+        if let Err(failure) = invariant.expression.check(&whole, scope) {
+            return Ok(Some(format!(
+                "{name} can read records that its filter misses, because rules hide their {}. With them, {failure}",
+                hiding_filters.references()
+            )));
+        }
+    }
+    Ok(None)
 }
 
 /// True for a user who is gone at that version or has lost the role, and for a query that a migration made invalid, which
@@ -197,12 +233,9 @@ async fn is_excused(
     })
 }
 
+/// Those that exist after the setup.
 fn viewers(log: &Log, invariant: &Invariant) -> Vec<Viewer> {
-    let viewer = |Sender { name, session, mut scope }: Sender| {
-        let request = request(log, invariant, &mut scope);
-        Viewer { name, session, request, scope, answer: Value::Null, failure: None }
-    };
-    log.senders(&invariant.operation).into_iter().map(viewer).collect()
+    log.senders(&invariant.operation).into_iter().map(|sender| Viewer::new(log, invariant, sender)).collect()
 }
 
 /// The query of an invariant. Its variables are those of its caller or have defaults, so nothing is drawn.
@@ -213,6 +246,59 @@ pub(super) fn request(log: &Log, invariant: &Invariant, scope: &mut Variables) -
 }
 
 impl Viewer {
+    fn new(log: &Log, invariant: &Invariant, Sender { name, session, mut scope }: Sender) -> Viewer {
+        let request = request(log, invariant, &mut scope);
+        let hiding_filters = HidingFilters::of(&log.workload.catalog, invariant, &scope);
+        Viewer { name, session, request, scope, answer: Value::Null, failure: None, is_checked: false, hiding_filters }
+    }
+
+    /// Its answer at a version, unless that is not to be judged.
+    async fn ask(
+        &mut self,
+        past: &Past<'_>,
+        log: &Log,
+        invariant: &Invariant,
+        version: u64,
+    ) -> Result<Option<Answer>, Violation> {
+        let answer = past.answer(version, &self.request, &self.session).await?;
+        if let Answer::Refused { code, .. } = &answer
+            && is_excused(past, log, invariant, self, version, code).await?
+        {
+            self.excuse();
+            return Ok(None);
+        }
+        // The replay has ended early, and a bucket has no other past.
+        if answer == Answer::Unknown {
+            return Ok(None);
+        }
+
+        self.is_checked = true;
+        Ok(Some(answer))
+    }
+
+    /// The invariant need not hold for it at the current version.
+    fn excuse(&mut self) {
+        self.answer = Value::Null;
+        self.failure = None;
+    }
+
+    /// The first version after `since` with the verdict that it has at `version`.
+    async fn changed_at(
+        &self,
+        past: &Past<'_>,
+        invariant: &Invariant,
+        since: u64,
+        version: u64,
+    ) -> Result<u64, Violation> {
+        let holds = self.failure.is_none();
+        let has_changed = |answer: Answer| match answer {
+            Answer::Data(data) => invariant.expression.check(&data, &self.scope).is_ok() == holds,
+            Answer::Refused { .. } => !holds,
+            Answer::Unknown => false,
+        };
+        cause::first_version(past, (&self.request, &self.session), (since, version), &has_changed).await
+    }
+
     /// Judges an answer, and returns the one before.
     ///
     /// # Errors

@@ -32,7 +32,7 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
     let firsts = firsts.filter(|step| tried.insert(log.steps[*step].place));
     let candidates: Vec<usize> = (0..log.steps.len()).filter(is_refused).chain(firsts).collect();
     let mut findings = Vec::new();
-    for index in candidates {
+    for index in candidates.into_iter().filter(|step| !log.declared(*step).must_be_refused) {
         let step = &log.steps[index];
         let Some(call) = step.calls.first() else { continue };
         if let Some(message) = invalidity(past, before, &call.request, &step.session).await? {

@@ -2,6 +2,7 @@
 //!
 //! They look no further than the version that is newest when they begin, so a commit that arrives later changes nothing.
 
+mod blindness;
 mod buckets;
 mod cause;
 mod coverage;
@@ -10,6 +11,7 @@ mod entries;
 mod events;
 mod exception;
 mod invariant;
+mod later_users;
 mod lost_update;
 mod meetings;
 mod migration;
@@ -23,6 +25,7 @@ mod stale_read;
 
 pub(super) use exception::collect_exceptions;
 pub(super) use invariant::first_state;
+pub(super) use later_users::LATER_USERS_MAX;
 pub(super) use past::newest_version;
 
 use super::drawn;

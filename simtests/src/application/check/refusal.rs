@@ -1,24 +1,18 @@
-//! The part of the checker `expect` that finds refusals which a step's `refusals` do not list.
+//! The part of the checker `expect` that finds refusals which a step's `refusals` do not list, and successes of a step
+//! that must be refused.
 
 use super::migration::INVALID;
-use crate::application::record::{Finding, Outcome};
+use crate::application::record::{ALWAYS_ALLOWED, Finding, Outcome};
 use crate::application::run::Log;
 
-/// Any step may meet these, because faults cause them, or because `exception` reports them.
-const ALWAYS_ALLOWED: [&str; 7] = [
-    "TRANSACTION_CONFLICT",
-    "DEADLINE_EXCEEDED",
-    "UNAVAILABLE",
-    "CANCELLED",
-    "RATE_LIMITED",
-    "DISK_FULL",
-    "FUNCTION_FAILED",
-];
-
-/// A finding for each such refusal.
+/// A finding for each such refusal or success.
 pub(super) fn check(log: &Log) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, step) in log.steps.iter().enumerate() {
+        if log.declared(index).must_be_refused && step.record.has_succeeded() {
+            findings.push(log.finding("expect", index, "it must be refused, but it succeeded".to_owned()));
+        }
+
         let Outcome::Refused { code, message } = &step.record.outcome else { continue };
         let Some(listed) = &log.declared(index).refusals else { continue };
         let is_migrated = log.migration.as_ref().is_some_and(|it| it.begun_micros <= step.record.ended_micros);

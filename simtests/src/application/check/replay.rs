@@ -38,14 +38,14 @@ struct Replay {
 /// The step at which the replay first differs, and how.
 type Difference = (Option<usize>, String);
 
-/// False if a migration, an expiry or a job commits too, which a replay cannot repeat.
+/// False if a migration, an expiry, a job or the import of a seed commits too, which a replay cannot repeat.
 pub(super) fn is_replayable(log: &Log) -> bool {
-    let file::Application { catalog, setup, .. } = &*log.workload;
+    let file::Application { catalog, setup, records, .. } = &*log.workload;
     let steps = log.workload.steps().map(|step| &step.operation);
     let has_ttl = |operation: &Operation| operation.arguments.iter().any(|argument| argument.name == "ttl");
     let expires = steps.chain(setup.iter().map(|setup| &setup.operation)).any(has_ttl)
         || catalog.collections.iter().any(|collection| catalog.may_expire(collection.id));
-    !expires && !log.has_jobs() && log.plan.migration.is_none()
+    !expires && !log.has_jobs() && log.plan.migration.is_none() && records.is_empty()
 }
 
 /// Replays on a machine of its own, with its data in `dir`, and gives the past its answers about buckets.

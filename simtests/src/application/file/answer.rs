@@ -1,5 +1,6 @@
 //! The shape of an operation's answer, with fragments expanded, and what is read from an answer by it.
 
+use super::caller::Api;
 use super::definitions::{Definitions, Located};
 use super::directive::Use;
 use super::operation::{Argument, Operation};
@@ -74,6 +75,17 @@ impl Operation {
     /// Whether an answer shows no data: it has only nulls, empty lists and aggregates that are zero.
     pub fn is_empty(&self, data: &Json) -> bool {
         is_empty(&self.selected, data)
+    }
+
+    /// Whether it is a mutation that `api` has, but selects what that API lacks. Its refusal says nothing about the write.
+    pub(super) fn has_closed_payload(&self, api: &Api) -> bool {
+        fn has(api: &Api, field: &Selected) -> bool {
+            api.0.type_field(&field.owner, &field.field).is_ok()
+        }
+        fn lacks_any(api: &Api, fields: &[Selected]) -> bool {
+            fields.iter().any(|field| !has(api, field) || lacks_any(api, &field.below))
+        }
+        self.kind == OperationKind::Mutation && self.selected.iter().any(|it| has(api, it) && lacks_any(api, &it.below))
     }
 
     /// The error for an export where no step can follow.

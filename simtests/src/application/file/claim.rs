@@ -80,6 +80,12 @@ impl Claim {
         self.fields.iter().find(|(owner, _)| *owner == users.name).map(|(_, field)| field.as_str())
     }
 
+    /// The value that the record of a user has for it.
+    pub fn value_in<'r>(&self, catalog: &Catalog, record: &'r Json) -> Option<&'r Json> {
+        let value = &record[self.account_field(catalog)?];
+        (!value.is_null() && !value.is_array()).then_some(value)
+    }
+
     /// Parses the words after the role in `as`, such as `org=acme`. Returns the values by their paths.
     pub(super) fn named<'w>(claims: &[Claim], words: impl Iterator<Item = &'w str>) -> Result<Variables, String> {
         let parse = |word: &str| {

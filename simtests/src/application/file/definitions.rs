@@ -3,7 +3,7 @@
 use super::destination::Route;
 use super::directive::{self, Use};
 use super::source::{Error, Errors, Excerpt, Position, Source, range};
-use super::{BYTES_MAX, GENERATED, OPERATIONS_MAX};
+use super::{BYTES_MAX, GENERATED, OPERATIONS_MAX, SEED_OPERATIONS};
 use apollo_compiler::Node;
 use apollo_compiler::ast::{
     Definition, Directive, DirectiveLocation, Document, FragmentDefinition, OperationDefinition,
@@ -11,6 +11,7 @@ use apollo_compiler::ast::{
 use apollo_compiler::diagnostic::ToCliReport;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 use vivarium_schema::{Catalog, plan, sdl};
 
 const DESTINATION: &str = "destination";
@@ -73,6 +74,9 @@ impl<'a> Definitions<'a> {
                 errors.push(source.error(None, "This file is given twice."));
                 continue;
             }
+            if source.has_records() {
+                continue;
+            }
             match document(source) {
                 Ok(document) => found.add(source, document, &mut errors),
                 Err(error) => errors.push(error),
@@ -104,6 +108,13 @@ impl<'a> Definitions<'a> {
             Error::new(&self.schema.position((error.line, error.column), |_| 1), error.message)
         };
         sdl::declare(&self.schema.text, previous).map_err(|errors| Errors(errors.into_iter().map(located).collect()))
+    }
+
+    /// Whether there are no operations, except for the setup of a project's seed.
+    pub(super) fn lacks_workload(&self) -> bool {
+        self.operations.iter().all(|operation| {
+            Path::new(&operation.source.name).ends_with(SEED_OPERATIONS) && operation.node.directives.has("setup")
+        })
     }
 
     fn add(&mut self, source: &'a Source, document: Document, errors: &mut Vec<Error>) {

@@ -220,6 +220,36 @@ fn bounds_and_missing_parts_are_errors() {
 }
 
 #[test]
+fn a_step_that_must_be_refused_may_use_what_only_an_admin_has() {
+    let step =
+        |arguments: &str, field: &str| format!("query Peek @step(as: \"user\", {arguments}) {{ sales {{ {field} }} }}");
+    let found = |arguments: &str, field: &str| errors(&[("s", SCHEMA), ("w", &step(arguments, field))]);
+    let application = workload(&step("refused: true, refusals: [\"FORBIDDEN\"]", "totalCount"));
+    let peek = &application.flows[0].steps[0];
+    assert!(peek.must_be_refused && peek.refusals.is_none() && peek.operation.caller.is_user());
+    assert!(found("refused: false", "totalCount").contains("In the API of \"user\""));
+    assert!(found("refused: true", "totalCuont").contains("totalCuont"));
+    assert!(found("refused: true, expect: \"true\"", "totalCount").contains("has no answer"));
+}
+
+#[test]
+fn a_seed_becomes_a_setup_on_its_own_lines_and_leaves_the_steps_to_be_generated() {
+    let text = "query Look {\n sales { totalCount } }\n\
+                mutation Add($sku: String = \"#1\", $size: Size) { createProduct(data: { sku: $sku, stock: 1, size: $size }) { product { id } } }\n\
+                mutation Sell { # {\n createSale(data: { quantity: 1 }) { sale { id } } }";
+    let seed = Source { name: "vivarium/seed.graphql".to_owned(), text: text.to_owned() }.as_setup();
+    let application = parse(&[("s", SCHEMA), (&seed.name, &seed.text), ("seed/sales.jsonl", "\n{\"quantity\": 2}\n")]);
+    let application = application.unwrap_or_else(|errors| panic!("{errors}\n{}", seed.text));
+    let own = application.setup[..2].iter().map(|it| (it.operation.name.as_str(), it.operation.position.line));
+    assert_eq!(Vec::from_iter(own), [("Add", 3), ("Sell", 4)]);
+    assert!(application.steps().all(|step| step.operation.position.file == GENERATED));
+    let [record] = &application.records[..] else { panic!("the file has one record") };
+    assert_eq!((record.collection.as_str(), record.position.line), ("Sale", 2));
+    assert!(errors(&[("s", SCHEMA), ("Sale.jsonl", "[]")]).starts_with("Sale.jsonl:1:1: This line is no JSON object."));
+    assert!(errors(&[("s", SCHEMA), ("Sold.jsonl", "{}")]).contains("the name of a collection"));
+}
+
+#[test]
 fn a_migration_is_a_successor_of_the_schema() {
     let application = workload(STOCK);
     let next = |text: &str| application.migration(&Source { name: "next".into(), text: text.into() });

@@ -52,6 +52,10 @@ pub struct Step {
     pub expect: Option<Expression>,
     /// The codes and reasons with which it may be refused. `None` allows all.
     pub refusals: Option<Vec<String>>,
+    /// `refused: true`.
+    pub must_be_refused: bool,
+    /// If it must be refused, and is valid only for an admin: why the API of its caller refuses it.
+    pub invalidity: Option<Error>,
     /// What is sent in place of the operation.
     pub webhook: Option<Webhook>,
     /// What follows an unknown outcome.
@@ -121,6 +125,8 @@ struct Valid<'a> {
     written: Written<'a>,
     operation: Operation,
     sent: BTreeSet<String>,
+    /// As [`Step::invalidity`].
+    invalidity: Option<Error>,
 }
 
 impl<'c> Compiler<'c> {
@@ -277,8 +283,21 @@ impl<'c> Compiler<'c> {
         written: Written<'a>,
         Identity { caller, claims }: &Identity,
     ) -> Result<Valid<'a>, Errors> {
-        let (operation, sent) = Operation::compile(all, written, caller, &self.api(caller))?;
-        Ok(Valid { written, operation: Operation { claims: claims.clone(), ..operation }, sent })
+        let api = self.api(caller);
+        // A rule that closes a hole may take the field out of the caller's API, and the step must stay as a test.
+        let ((operation, sent), invalidity) = match Operation::compile(all, written, caller, &api) {
+            Err(errors) if must_be_refused(used(written, "step")) => {
+                let (operation, sent) = Operation::compile(all, written, &Caller::Admin, &self.api(&Caller::Admin))?;
+                if operation.has_closed_payload(&api) {
+                    return Err(errors);
+                }
+                ((operation, sent), errors.0.into_iter().next())
+            }
+            compiled => (compiled?, None),
+        };
+
+        let operation = Operation { caller: caller.clone(), claims: claims.clone(), ..operation };
+        Ok(Valid { written, operation, sent, invalidity })
     }
 }
 
@@ -286,7 +305,14 @@ impl Valid<'_> {
     fn step(self, at: usize, scope: &mut Scope, catalog: &Catalog) -> Result<Step, Errors> {
         let step = used(self.written, "step");
         let webhook = used(self.written, "webhook");
+        let invalidity = self.invalidity.clone();
         let operation = self.resolve(scope)?;
+        if let Some(step) = step.filter(|step| must_be_refused(Some(*step)))
+            && (step.given("expect").is_some() || !operation.exports.is_empty())
+        {
+            let message = "A step that must be refused has no answer, so it can have neither `expect` nor @export.";
+            return Err(step.error("refused", message).into());
+        }
         let webhook = webhook.map(|webhook| Webhook::compile(webhook, &operation, catalog)).transpose()?;
         if let Some(step) = step.filter(|step| webhook.is_some() && step.given("expect").is_some()) {
             return Err(step
@@ -318,7 +344,10 @@ impl Valid<'_> {
             operation,
             condition: condition?,
             expect: expect?,
-            refusals: step.map_or(Ok(None), refusals)?,
+            // No rule gets to see a request that the caller's API refuses.
+            refusals: step.map_or(Ok(None), refusals)?.filter(|_| invalidity.is_none()),
+            must_be_refused: must_be_refused(step),
+            invalidity,
             webhook,
             retry,
             derives_from: Vec::from_iter(derives_from),
@@ -327,7 +356,7 @@ impl Valid<'_> {
 
     /// Adds the variables to the operation and to the scope.
     fn resolve(self, scope: &mut Scope) -> Result<Operation, Errors> {
-        let Valid { written, mut operation, sent } = self;
+        let Valid { written, mut operation, sent, .. } = self;
         let is_annotated = written.node.directives.iter().any(|each| directive::is_ours(each));
         let exported_later = scope.later.clone();
         let declared = written.node.variables.iter().map(|each| (each.name.to_string(), "its declaration".to_owned()));
@@ -365,6 +394,10 @@ impl Valid<'_> {
 
 fn used<'a>(written: Written<'a>, name: &str) -> Option<Use<'a>> {
     Use::find(written.source, &written.node.directives, name)
+}
+
+fn must_be_refused(step: Option<Use<'_>>) -> bool {
+    directive::argument(step, "step", "refused").to_bool() == Some(true)
 }
 
 fn refusals(step: Use<'_>) -> Result<Option<Vec<String>>, Error> {

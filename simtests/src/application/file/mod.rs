@@ -13,6 +13,7 @@ mod exported_field;
 mod expression;
 mod flow;
 mod operation;
+mod seed;
 mod source;
 mod variable;
 mod warning;
@@ -25,6 +26,7 @@ pub use destination::{Answer, Route};
 pub use expression::Expression;
 pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
 pub use operation::Operation;
+pub use seed::{SEED_OPERATIONS, SeedRecord};
 pub use source::{Error, Errors, Position, Source};
 pub use variable::Variable;
 pub use warning::Warning;
@@ -57,7 +59,7 @@ pub const DIRECTIVES: &str = include_str!("directives.graphql");
 pub const ME: &str = "me";
 
 /// The name of the source that stands in for a missing workload.
-const GENERATED: &str = "generated.graphql";
+pub const GENERATED: &str = "generated.graphql";
 
 /// Values by name: those of a flow, or those of a request.
 pub type Variables = serde_json::Map<String, Json>;
@@ -73,6 +75,8 @@ pub struct Application {
     pub catalog: Arc<Catalog>,
     /// Those that a caller with a JWT has.
     pub claims: Vec<Claim>,
+    /// Those of the `.jsonl` files, which are imported before the setup.
+    pub records: Vec<SeedRecord>,
     /// In file order.
     pub setup: Vec<Setup>,
     /// One for each caller that is a user.
@@ -89,6 +93,8 @@ pub struct Application {
     pub env: BTreeMap<String, String>,
     /// `@guessed`: the calls of functions, and the answers of destinations, are guesses.
     pub is_guessed: bool,
+    /// If the workload is generated: the names of the steps that the application may rightly always refuse.
+    pub tentative_steps: Vec<String>,
     /// As [`Definitions::types`].
     types: BTreeMap<String, Option<String>>,
 }
@@ -100,6 +106,8 @@ pub struct Users {
     pub caller: Caller,
     /// Lists them.
     pub list: Operation,
+    /// Lists the newest of them, each with its roles. `None` if the API hides the roles.
+    pub newest: Option<Operation>,
     /// Creates one.
     pub create: Operation,
 }
@@ -112,12 +120,24 @@ impl Application {
     pub fn parse(sources: &[Source]) -> Result<Application, Errors> {
         let definitions = Definitions::parse(sources)?;
         let catalog = Arc::new(definitions.catalog(None)?);
-        if !definitions.operations.is_empty() {
+        if !definitions.lacks_workload() {
             return Application::compile(sources, &definitions, catalog);
         }
-        let generated = Source { name: GENERATED.to_owned(), text: init::workload(&catalog) };
-        let sources = [sources, &[generated]].concat();
-        Application::compile(&sources, &Definitions::parse(&sources)?, catalog)
+        let init::Generated { text, tentative_steps } = init::workload(&catalog, definitions.operations.len());
+        let sources = [sources, &[Source { name: GENERATED.to_owned(), text }]].concat();
+        let application = Application::compile(&sources, &Definitions::parse(&sources)?, catalog)?;
+        Ok(Application { tentative_steps, ..application })
+    }
+
+    /// Whether the files are valid GraphQL without type definitions.
+    pub fn lacks_schema(sources: &[Source]) -> bool {
+        Definitions::parse(sources).is_ok_and(|definitions| definitions.schema.text.is_empty())
+    }
+
+    /// Whether the files have a valid schema that names a function.
+    pub fn needs_module(sources: &[Source]) -> bool {
+        let catalog = Definitions::parse(sources).and_then(|definitions| definitions.catalog(None));
+        catalog.is_ok_and(|catalog| catalog.logic.named_exports().next().is_some())
     }
 
     /// The SDL of the schema that follows this one.
@@ -207,7 +227,9 @@ impl Application {
                 Error::new(&operation.position, format!("{message} {}", errors.0[0].message))
             };
             let (list, create) = (list.map_err(refused)?, create.map_err(refused)?);
-            users.push(Users { caller: operation.caller.clone(), list, create });
+            let newest = init::newest_users(&catalog, &api, role.as_deref()).map(|text| compiler.generated(text));
+            let newest = newest.transpose().map_err(refused)?;
+            users.push(Users { caller: operation.caller.clone(), list, newest, create });
         }
         let surveys = init::surveys(&catalog, &api).into_iter().map(|text| compiler.generated(text));
         let surveys = surveys.collect::<Result<_, _>>()?;
@@ -217,6 +239,8 @@ impl Application {
             routes,
             env: definitions.env.clone(),
             is_guessed: definitions.is_guessed,
+            tentative_steps: Vec::new(),
+            records: seed::records(sources, &catalog)?,
             types: definitions.types.clone(),
             claims: Claim::all(&catalog),
             catalog,
@@ -234,6 +258,15 @@ impl Users {
     pub fn ids(data: &Json) -> Vec<String> {
         let nodes = data["users"]["nodes"].as_array().into_iter().flatten();
         nodes.filter_map(|node| node["id"].as_str().map(str::to_owned)).collect()
+    }
+
+    /// The roles of a user in an answer of [`Users::newest`].
+    pub fn roles(record: &Json) -> &[Json] {
+        match &record[init::ROLES_ALIAS] {
+            Json::Null => &[],
+            Json::Array(roles) => roles,
+            role => std::slice::from_ref(role),
+        }
     }
 }
 

@@ -165,7 +165,57 @@ impl Operation {
     }
 }
 
+#[cfg(madsim)]
+impl Operation {
+    /// Each argument `where`, with the place of its value in the text, in the order of those places.
+    pub(crate) fn filters(&self) -> Vec<(&Argument, Range<usize>)> {
+        let document = ast::Document::parser().parse_ast(self.text.as_str(), "query").ok();
+        let mut filters = Vec::new();
+        for definition in document.iter().flat_map(|document| &document.definitions) {
+            match definition {
+                ast::Definition::OperationDefinition(it) => self.find_filters(&it.selection_set, &mut filters),
+                ast::Definition::FragmentDefinition(it) => self.find_filters(&it.selection_set, &mut filters),
+                _ => {}
+            }
+        }
+        filters
+    }
+
+    fn find_filters<'o>(&'o self, set: &[Selection], filters: &mut Vec<(&'o Argument, Range<usize>)>) {
+        for selection in set {
+            match selection {
+                Selection::Field(field) => {
+                    if let Some(given) = field.arguments.iter().find(|given| given.name == "where") {
+                        let value = template(&given.value);
+                        let is_given = |it: &&Argument| it.parent == field.name.as_str() && it.value == value;
+                        filters
+                            .extend(self.arguments.iter().find(is_given).map(|it| (it, range(given.value.location()))));
+                    }
+                    self.find_filters(field.selection_set.as_deref().unwrap_or_default(), filters);
+                }
+                Selection::InlineFragment(fragment) => self.find_filters(&fragment.selection_set, filters),
+                Selection::FragmentSpread(_) => {}
+            }
+        }
+    }
+}
+
 impl Argument {
+    /// Its value, with the values of its variables.
+    pub(crate) fn with_values(&self, scope: &Variables) -> Json {
+        fn fill(template: &Json, scope: &Variables) -> Json {
+            match template {
+                Json::Array(items) => items.iter().map(|item| fill(item, scope)).collect(),
+                Json::Object(members) => match members.get(VARIABLE_MARK).and_then(Json::as_str) {
+                    Some(name) => scope.get(name).cloned().unwrap_or_default(),
+                    None => members.iter().map(|(name, member)| (name.clone(), fill(member, scope))).collect(),
+                },
+                other => other.clone(),
+            }
+        }
+        fill(&self.value, scope)
+    }
+
     /// The names of the variables in its value.
     pub(super) fn variables(&self) -> Vec<&str> {
         Argument::variables_in(&self.value)

@@ -37,6 +37,7 @@ impl Application {
                 let unused = step.operation.exports.iter().filter(|export| !is_used(flow, at, export));
                 warnings.extend(unused.map(|export| unused_export(flow, at, export, &drawn)));
                 warnings.extend(self.unfollowed_exports(flow, step));
+                warnings.extend(invalid_step(step));
             }
         }
         for invariant in self.invariants.iter().filter(|invariant| !invariant.expression.reads_answer()) {
@@ -45,10 +46,20 @@ impl Application {
             let error = Error::new(&invariant.expression.position, message);
             warnings.push(Warning { error, voids: Some(name.clone()) });
         }
+        warnings.extend(self.invariants.iter().filter_map(|invariant| self.hidden_roles(&invariant.operation)));
         warnings.extend(self.claims.iter().filter_map(|claim| self.single_tenant(claim)));
         warnings.sort();
         warnings.dedup();
         warnings
+    }
+
+    /// An invariant whose later users cannot be told from those with other roles.
+    fn hidden_roles(&self, invariant: &Operation) -> Option<Warning> {
+        self.users.iter().find(|users| users.caller == invariant.caller && users.newest.is_none())?;
+        let name = &invariant.name;
+        let message =
+            format!("The field of the roles is @hidden, so {name} is checked only for the users of the setup.");
+        Some(Warning { error: Error::new(&invariant.position, message), voids: None })
     }
 
     /// A claim for which all callers with claims name the same value.
@@ -97,6 +108,13 @@ impl Application {
         }
         warnings
     }
+}
+
+/// A step that must be refused, and that its caller's API refuses before any rule is asked.
+fn invalid_step(step: &Step) -> Option<Warning> {
+    let Error { position, message } = step.invalidity.as_ref()?;
+    let message = format!("{} tests only that the API refuses this: {message}", step.operation.name);
+    Some(Warning { error: Error::new(position, message), voids: None })
 }
 
 /// It voids the step that was evidently meant to use it.

@@ -4,7 +4,7 @@
 //! so a function gets one step with values that exist, and one with new values.
 
 use super::shape::free_name;
-use super::writer::{Draft, Writer};
+use super::writer::{Draft, Writer, exporting_list};
 use crate::application::file::{Api, Caller, ME};
 use apollo_compiler::ast::{FieldDefinition, InputValueDefinition};
 use std::collections::BTreeSet;
@@ -123,8 +123,7 @@ impl<'a> Call<'a> {
             if !Writer::new(self.catalog, collection, caller, api).can_list(field) {
                 return None;
             }
-            let plural = &collection.plural;
-            lists.push(format!("{name}: {plural}(first: 20) {{ nodes {{ {field} @export(as: \"{name}\") }} }}"));
+            lists.push(exporting_list(collection, field, name));
         }
         let name = format!("Prepare{}", capitalize(&self.function.field.name));
         (!lists.is_empty()).then(|| Draft { kind: "query", name, body: lists.join("\n  "), ..Draft::default() })

@@ -29,7 +29,7 @@ fn a_caller_gets_only_the_operations_that_a_rule_can_allow() {
     assert_eq!(
         names.collect::<Vec<_>>().join(" "),
         "ReadUser ListUsers WatchUsers CreateTodo UpdateTodo ReadTodo DeleteTodo ListTodos WatchTodos \
-         ListTodosByOwner ListTodosByOwnerAndCreatedAt"
+         ListTodosByOwner ListTodosByOwnerAndCreatedAt CreateTodoWithAllFields"
     );
     assert!(application.flows.iter().all(|flow| !flow.name.ends_with("AsPublic")));
 }
@@ -64,6 +64,34 @@ fn a_function_is_called_with_values_that_exist_and_with_new_ones() {
     ] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
+}
+
+#[test]
+fn the_fields_that_the_basic_steps_leave_out_get_tentative_steps() {
+    let schema = "type Tag @collection { id: ID! }
+        type Task @collection { id: ID! title: String! notes: String done: Boolean main: Tag other: Tag }";
+    let application = Application::parse(&sources(schema)).unwrap();
+    assert_eq!(application.tentative_steps, ["ConnectTaskOther", "CreateTaskWithAllFields", "UpdateTaskAnyFields"]);
+    assert!(application.sources[1].text.contains("data: { title: $title, notes: $notes, done: $done }"));
+}
+
+#[test]
+fn a_users_write_first_lists_the_records_that_rules_let_it_read() {
+    let application = Application::parse(&sources(include_str!("../../../../examples/todos/schema.graphql"))).unwrap();
+    let steps = |name: &str| &application.flows.iter().find(|flow| flow.name == name).unwrap().steps;
+    assert!(steps("UpdateTodoAsUser")[0].operation.text.contains("id: todos(first: 20)"));
+    assert_eq!((steps("UpdateTodoAsUser").len(), steps("UpdateTodo").len()), (2, 1));
+}
+
+#[test]
+fn the_setup_creates_the_records_that_defaults_name_before_those_that_need_them() {
+    let schema = r#"type Expense @collection {
+          id: ID! category: Category @default(key: { name: "General" }) other: Category @default(key: { name: "General" }) }
+        type Category @collection { id: ID! name: String! @unique }"#;
+    let application = Application::parse(&sources(schema)).unwrap();
+    let names = Vec::from_iter(application.setup.iter().map(|setup| setup.operation.name.as_str()));
+    assert_eq!(names, ["SetUpCategory", "SetUpDefaultCategory_1", "SetUpExpense"]);
+    assert!(application.setup[1].operation.text.contains(r#"upsertCategory(by: { name: "General" }"#));
 }
 
 #[test]

@@ -10,8 +10,8 @@ pub use traffic::{Sent, Traffic, Written, from_traffic};
 
 use super::file::{Api, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use std::collections::BTreeSet;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, RootFunction, capitalize};
-use vivarium_schema::{Catalog, counted};
+use vivarium_schema::catalog::{Collection, Default as FieldDefault, Field, FieldKind, RootFunction, capitalize};
+use vivarium_schema::{Catalog, Input, counted};
 use vivarium_storage::CollectionId;
 use writer::{Draft, Writer};
 
@@ -21,6 +21,10 @@ const SETUP_RECORDS: usize = 3;
 const SETUP_MAX: usize = OPERATIONS_MAX / 4;
 /// The most users, and records of a collection, that are looked up after the setup.
 const SURVEYED_MAX: usize = 100;
+/// The rank of the first tentative step of a collection and caller. It is above that of all other steps.
+const TENTATIVE_RANK: usize = OPERATIONS_MAX;
+/// The name under which [`newest_users`] selects the roles of a user.
+pub(super) const ROLES_ALIAS: &str = "_roles";
 
 const HEADER: &str = "\
 # A workload generated from the schema. Edit it: join operations into flows, and add invariants.
@@ -38,23 +42,42 @@ const GUESSES: &str = "
 extend schema @guessed
 ";
 
+/// A generated workload.
+pub(super) struct Generated {
+    pub(super) text: String,
+    /// The names of the steps that write the remaining fields, which an application may rightly always refuse.
+    pub(super) tentative_steps: Vec<String>,
+}
+
+/// Which steps a collection gets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// One of each kind.
+    Basic,
+    /// Also those that write the remaining fields, and those that list what a caller can read.
+    Full,
+}
+
 /// The workload for the schema in these files. Their own operations are ignored.
 ///
 /// # Errors
 /// The files or the schema are invalid.
 pub fn generate(sources: &[Source]) -> Result<String, Errors> {
-    Ok(workload(&Definitions::parse(sources)?.catalog(None)?))
+    Ok(workload(&Definitions::parse(sources)?.catalog(None)?, 0).text)
 }
 
-/// Only the steps of collections, for a workload that has its own for the functions.
+/// Only the basic steps of collections, for a workload that has its own for the functions and the other fields.
 pub(super) fn of_collections(sources: &[Source]) -> Result<String, Errors> {
-    Ok(HEADER.to_owned() + &operations(&Definitions::parse(sources)?.catalog(None)?, &[]))
+    let catalog = Definitions::parse(sources)?.catalog(None)?;
+    Ok(HEADER.to_owned() + &operations(&catalog, &[], Extent::Basic, OPERATIONS_MAX).text)
 }
 
-pub(super) fn workload(catalog: &Catalog) -> String {
+/// `others` is the number of operations that the files already have.
+pub(super) fn workload(catalog: &Catalog, others: usize) -> Generated {
     let logic = &catalog.logic;
     let guesses = if logic.is_empty() { "" } else { GUESSES };
-    let mut text = format!("{HEADER}{guesses}{}", operations(catalog, &logic.functions));
+    let generated = operations(catalog, &logic.functions, Extent::Full, OPERATIONS_MAX - others);
+    let mut text = format!("{HEADER}{guesses}{}", generated.text);
     for hook in &logic.hooks {
         text += &format!(
             "\n# To call the hook {name}, fill in the body and the signature's header of its sender:\n\
@@ -64,10 +87,10 @@ pub(super) fn workload(catalog: &Catalog) -> String {
             operation = capitalize(&hook.run),
         );
     }
-    text
+    Generated { text, ..generated }
 }
 
-fn operations(catalog: &Catalog, functions: &[RootFunction]) -> String {
+fn operations(catalog: &Catalog, functions: &[RootFunction], extent: Extent, operations_max: usize) -> Generated {
     let callers: Vec<_> = Caller::all(catalog).into_iter().map(|caller| (caller.api(catalog), caller)).collect();
     // The operations of each flow with its section, and its rank: the lowest are kept if there are too many.
     let mut all: Vec<(String, usize, Vec<String>)> = Vec::new();
@@ -77,12 +100,24 @@ fn operations(catalog: &Catalog, functions: &[RootFunction]) -> String {
     for (draft, caller) in functions.iter().flat_map(|function| calls::steps(catalog, function, &callers)) {
         all.push(("Functions".to_owned(), 0, flow(draft, caller, &mut names)));
     }
+    let mut tentative_steps = Vec::new();
     for collection in &catalog.collections {
         let has_records = order.iter().any(|each| each.id == collection.id);
         for (api, caller) in &callers {
-            let drafts = Writer::new(catalog, collection, caller, api).steps().into_iter();
-            for (rank, draft) in drafts.filter(|draft| has_records || draft.kind != "mutation").enumerate() {
-                all.push((format!("{}, as {caller}", collection.name), rank, flow(draft, caller, &mut names)));
+            let writer = Writer::new(catalog, collection, caller, api);
+            let section = format!("{}, as {caller}", collection.name);
+            let drafts = writer.steps().into_iter().filter(|draft| has_records || draft.kind != "mutation");
+            for (rank, draft) in drafts.enumerate() {
+                let draft = if extent == Extent::Full { writer.with_lookup(draft) } else { draft };
+                all.push((section.clone(), rank, flow(draft, caller, &mut names)));
+            }
+
+            if has_records && extent == Extent::Full {
+                let earlier = names.clone();
+                for (rank, draft) in (TENTATIVE_RANK..).zip(writer.remaining_writes()) {
+                    all.push((section.clone(), rank, flow(writer.with_lookup(draft), caller, &mut names)));
+                }
+                tentative_steps.extend(names.difference(&earlier).cloned());
             }
         }
     }
@@ -91,7 +126,7 @@ fn operations(catalog: &Catalog, functions: &[RootFunction]) -> String {
     let mut operations = 0;
     kept.retain(|at| {
         operations += all[*at].2.len();
-        operations <= OPERATIONS_MAX
+        operations <= operations_max
     });
     kept.sort_unstable();
     let mut text = String::new();
@@ -107,7 +142,7 @@ fn operations(catalog: &Catalog, functions: &[RootFunction]) -> String {
         }
         text += &format!("\n{}", texts.join("\n"));
     }
-    text
+    Generated { text, tentative_steps }
 }
 
 /// The mutations that fill the collections. `api` is that of an admin.
@@ -120,11 +155,30 @@ fn setups(catalog: &Catalog, api: &Api) -> Vec<String> {
             writer.has_few_keys() || targets(catalog, &collection.fields, 0).iter().any(|id| single.contains(id));
         single.extend(is_single.then_some(collection.id));
         let setup = if is_single { " @setup".to_owned() } else { format!(" @setup(times: {SETUP_RECORDS})") };
-        let draft = Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) };
+        let draft = Draft { name: format!("SetUp{}", collection.name), ..writer.creation(&[]) };
         texts.push(draft.text(&setup));
         texts.extend(second_members(catalog, collection, draft).filter(|_| !is_single).map(|it| it.text(&setup)));
+        let named = default_keys(catalog, collection).into_iter().filter_map(|key| writer.named_creation(key));
+        for (number, draft) in (1..).zip(named) {
+            texts.push(Draft { name: format!("SetUpDefault{}_{number}", collection.name), ..draft }.text(" @setup"));
+        }
     }
     texts
+}
+
+/// The keys of the records of a collection that the defaults of references name.
+fn default_keys<'c>(catalog: &'c Catalog, collection: &Collection) -> Vec<&'c Input> {
+    let mut keys = Vec::new();
+    let embedded = catalog.embedded.iter().flat_map(|each| &each.fields);
+    for field in catalog.collections.iter().flat_map(|each| &each.fields).chain(embedded) {
+        if let Some(FieldDefault::Key(key)) = &field.default
+            && field.relation().is_some_and(|(target, _)| target == collection.id)
+            && !keys.contains(&key)
+        {
+            keys.push(key);
+        }
+    }
+    keys
 }
 
 /// If the only key of a collection pairs a user with a group, the setup that gives each group a second member. Many rules
@@ -178,24 +232,43 @@ fn flow(mut draft: Draft, caller: &Caller, names: &mut BTreeSet<String>) -> Vec<
 
 /// The query that lists the users with a role and the fields of their claims, and the mutation that creates one.
 pub(super) fn users(catalog: &Catalog, api: &Api, role: Option<&str>) -> [String; 2] {
-    let (users, account) = catalog.users().zip(catalog.account).expect("a user has an account");
+    let users = catalog.users().expect("a user has an account");
     let writer = Writer::new(catalog, users, &Caller::Admin, api);
-    let given = role.zip(account.role.and_then(|id| users.field(id))).map(|(role, field)| match field.kind {
-        FieldKind::Enum(_) => (field, role.to_owned()),
-        _ => (field, serde_json::Value::from(role).to_string()),
-    });
-    let filter = given.as_ref().map_or_else(String::new, |(field, role)| {
+    let creation = writer.creation(role_literal(catalog, role).as_slice());
+    [users_query(catalog, api, role, "first", ""), creation.text(" @setup")]
+}
+
+/// The query that lists the newest users with a role, and also selects all their roles. `None` if the API hides those.
+pub(super) fn newest_users(catalog: &Catalog, api: &Api, role: Option<&str>) -> Option<String> {
+    let Some(field) = role_field(catalog) else { return Some(users_query(catalog, api, role, "last", "")) };
+    api.0.type_field(&catalog.users()?.name, &field.name).ok()?;
+    Some(users_query(catalog, api, role, "last", &format!(" {ROLES_ALIAS}: {}", field.name)))
+}
+
+/// `end` is `first` or `last`, and `more` are further selections.
+fn users_query(catalog: &Catalog, api: &Api, role: Option<&str>, end: &str, more: &str) -> String {
+    let users = catalog.users().expect("a user has an account");
+    let filter = role_literal(catalog, role).map_or_else(String::new, |(field, role)| {
         format!("where: {{ {}: {{ {}: {role} }} }}, ", field.name, if field.list.is_some() { "has" } else { "eq" })
     });
     let claims = Claim::all(catalog);
     let claimed = claims.iter().filter_map(|claim| claim.account_field(catalog));
     let claimed = claimed.filter(|field| api.0.type_field(&users.name, field).is_ok());
     let fields: String = claimed.map(|field| format!(" {field}")).collect();
-    let list = format!(
-        "query Users {{ users: {}({filter}first: {SURVEYED_MAX}) {{ nodes {{ id{fields} }} }} }}",
-        users.plural
-    );
-    [list, writer.creation(given).text(" @setup")]
+    let plural = &users.plural;
+    format!("query Users {{ users: {plural}({filter}{end}: {SURVEYED_MAX}) {{ nodes {{ id{fields}{more} }} }} }}")
+}
+
+fn role_field(catalog: &Catalog) -> Option<&Field> {
+    catalog.users()?.field(catalog.account?.role?)
+}
+
+/// The field of the users' roles, with a role as its literal.
+fn role_literal<'c>(catalog: &'c Catalog, role: Option<&str>) -> Option<(&'c Field, String)> {
+    let role = role?;
+    let field = role_field(catalog)?;
+    let is_enum = matches!(field.kind, FieldKind::Enum(_));
+    Some((field, if is_enum { role.to_owned() } else { serde_json::Value::from(role).to_string() }))
 }
 
 /// Queries for the ids and keys of the records that exist.
@@ -223,7 +296,7 @@ fn creation_order(catalog: &Catalog) -> Vec<&Collection> {
     }
 }
 
-/// The collections of the required references, also of those in embedded values.
+/// The collections of the references that are required or name their default, also of those in embedded values.
 fn targets(catalog: &Catalog, fields: &[Field], depth: usize) -> Vec<CollectionId> {
     let of = |field: &Field| match field.kind {
         FieldKind::ToOne { target, .. } => vec![target],
@@ -232,7 +305,8 @@ fn targets(catalog: &Catalog, fields: &[Field], depth: usize) -> Vec<CollectionI
         }
         _ => Vec::new(),
     };
-    fields.iter().filter(|field| field.required).flat_map(of).collect()
+    let is_needed = |field: &&Field| field.required || matches!(field.default, Some(FieldDefault::Key(_)));
+    fields.iter().filter(is_needed).flat_map(of).collect()
 }
 
 #[cfg(test)]

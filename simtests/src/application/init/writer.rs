@@ -7,7 +7,8 @@ use crate::application::file::{Api, Caller, Claim, ME, claim};
 use crate::application::values::has_many_values;
 use apollo_compiler::ast::Type;
 use std::collections::BTreeSet;
-use vivarium_schema::access::{Roles, parameters};
+use vivarium_schema::access::{Coverage, Roles, parameters};
+use vivarium_schema::api::literal;
 use vivarium_schema::catalog::AccessOperation::{self, Create, Delete, Link, Read, Update};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Index, IndexElement, Rule, Scalar, capitalize};
 use vivarium_schema::{Catalog, Input};
@@ -97,7 +98,7 @@ impl<'a> Writer<'a> {
     /// The most important come first.
     pub(super) fn steps(&self) -> Vec<Draft> {
         let collection = self.collection;
-        let is_account = self.catalog.users().is_some_and(|users| users.id == collection.id);
+        let is_account = self.is_account();
         let reads = self.may(&collection.rules, Read);
         let has = |operation| self.is_meant(operation) && (reads || operation == Create);
         let list = (has(Read) && collection.operations.list).then(|| self.list("query", "List", "(first: 20)"));
@@ -111,11 +112,43 @@ impl<'a> Writer<'a> {
             self.update().filter(|_| has(Update)).map(|draft| self.prepared(draft)),
             self.read().filter(|_| has(Read)),
             self.delete().filter(|_| has(Delete) && !is_account).map(|draft| self.prepared(draft)),
-            self.connect().filter(|_| has(Update)).map(|draft| self.prepared(draft)),
+            self.connects().into_iter().next().filter(|_| has(Update)).map(|draft| self.prepared(draft)),
             list,
             live,
         ];
         steps.into_iter().flatten().chain(indexed).collect()
+    }
+
+    /// The writes of the fields and relations that [`Writer::steps`] leaves out.
+    pub(super) fn remaining_writes(&self) -> Vec<Draft> {
+        let mut drafts = Vec::from_iter(self.full_create().filter(|_| self.is_meant(Create) && !self.is_account()));
+        if self.is_meant(Update) && self.may(&self.collection.rules, Read) {
+            let updates = self.further_update().into_iter().chain(self.connects().into_iter().skip(1));
+            drafts.extend(updates.map(|draft| self.prepared(draft)));
+        }
+        drafts
+    }
+
+    /// Rules refuse a write that names a hidden record, so its flow first lists the records that the caller can read.
+    pub(super) fn with_lookup(&self, draft: Draft) -> Draft {
+        let lists = Vec::from_iter(draft.variables.iter().filter_map(|declaration| self.readable_ids(declaration)));
+        if draft.kind != "mutation" || draft.preparation.is_some() || lists.is_empty() {
+            return draft;
+        }
+
+        let name = format!("Prepare{}", draft.name);
+        let lookup = Draft { kind: "query", name, body: lists.join("\n  "), ..Draft::default() };
+        Draft { preparation: Some(Box::new(lookup)), ..draft }
+    }
+
+    /// The list for a variable that is the id of a record, if rules hide some of those records from the caller.
+    fn readable_ids(&self, declaration: &str) -> Option<String> {
+        let name = declaration.strip_prefix('$')?.strip_suffix(": ID!")?;
+        let field = self.collection.fields.iter().find(|field| field.name == name);
+        let target = if name == "id" { self.collection } else { self.catalog.collection(field?.relation()?.0)? };
+        let hides = *self.caller != Caller::Admin && self.roles.coverage(&target.rules, Read) == Coverage::Some;
+        let can_list = Writer::new(self.catalog, target, self.caller, self.api).can_list("id");
+        (hides && can_list).then(|| exporting_list(target, "id", name))
     }
 
     /// A record that expires within a run is mostly gone when a step looks for it, so the step's flow creates one.
@@ -147,11 +180,55 @@ impl<'a> Writer<'a> {
             let is_given = self.member(&input, &field.name).is_some();
             !self.is_needed(field) || if is_given { self.reaches(field) } else { !field.defaults_to_caller() }
         };
-        self.collection.fields.iter().all(is_possible).then(|| self.creation(None))
+        self.collection.fields.iter().all(is_possible).then(|| self.creation(&[]))
     }
 
-    /// `given` is a field with its literal.
-    pub(super) fn creation(&self, given: Option<(&Field, String)>) -> Draft {
+    /// A create that also gives the optional values, and the references that no update can set.
+    fn full_create(&self) -> Option<Draft> {
+        let basic = self.create()?;
+        let is_added = |field: &Field| {
+            let is_fixed_reference = field.is_stored() && !self.updates(field) && self.reaches(field);
+            (field.relation().is_none() || is_fixed_reference)
+                && (field.rules.is_empty() || self.may(&field.rules, Create))
+                && field.auto_increment.is_none()
+                && !field.defaults_to_caller()
+        };
+        let full = self.creation_with(&[], &is_added);
+        (full.body != basic.body).then(|| Draft { name: format!("{}WithAllFields", basic.name), ..full })
+    }
+
+    /// The creation of the record with this key, which a seed may have created before. `None` for an id or a reference.
+    pub(super) fn named_creation(&self, key: &Input) -> Option<Draft> {
+        let collection = self.collection;
+        let Input::Object(outer) = key else { return None };
+        // The fields of a compound key are one level further down.
+        let members = if let [(_, Input::Object(parts))] = &outer[..] { parts } else { outer };
+        let mut given = Vec::new();
+        for (name, value) in members {
+            let field = collection.fields.iter().find(|field| field.name == *name && field.relation().is_none())?;
+            self.member(&collection.create_type(), name)?;
+            given.push(match (field.kind, value) {
+                (FieldKind::Enum(_), Input::String(text)) => (field, text.clone()),
+                _ => (field, literal(value)),
+            });
+        }
+
+        let mut draft = self.creation(&given);
+        let filter = Vec::from_iter(given.iter().map(|(field, value)| format!("{}: {value}", field.name))).join(", ");
+        let by = if outer == members { filter } else { format!("{}: {{ {filter} }}", outer[0].0) };
+        if self.api.0.type_field("Mutation", &collection.upsert_field()).is_ok() {
+            let upsert = format!("{}(by: {{ {by} }}, create:", collection.upsert_field());
+            draft.body = draft.body.replacen(&format!("{}(data:", collection.create_field()), &upsert, 1);
+        }
+        Some(draft)
+    }
+
+    /// `given` are fields with their literals.
+    pub(super) fn creation(&self, given: &[(&Field, String)]) -> Draft {
+        self.creation_with(given, &|_| false)
+    }
+
+    fn creation_with(&self, given: &[(&Field, String)], is_added: &dyn Fn(&Field) -> bool) -> Draft {
         let (collection, input) = (self.collection, self.collection.create_type());
         let account = self.catalog.account.filter(|account| account.collection == collection.id);
         let is_wanted = |field: &Field| {
@@ -166,9 +243,9 @@ impl<'a> Writer<'a> {
         let mut draft = Draft { kind: "mutation", name: format!("Create{}", collection.name), ..Draft::default() };
         let mut data = Vec::new();
         for field in &collection.fields {
-            match given.as_ref().filter(|(given, _)| given.id == field.id) {
+            match given.iter().find(|(given, _)| given.id == field.id) {
                 Some((_, literal)) => data.push(format!("{}: {literal}", field.name)),
-                None if is_wanted(field) => data.extend(self.assign(&input, field, &mut draft)),
+                None if is_wanted(field) || is_added(field) => data.extend(self.assign(&input, field, &mut draft)),
                 None => {}
             }
         }
@@ -243,6 +320,28 @@ impl<'a> Writer<'a> {
     }
 
     fn update(&self) -> Option<Draft> {
+        let (fields, _) = self.changed_fields();
+        self.change(format!("Update{}", self.collection.name), &fields)
+    }
+
+    /// The update of the values that [`Writer::update`] leaves out.
+    fn further_update(&self) -> Option<Draft> {
+        let collection = self.collection;
+        let (_, fields) = self.changed_fields();
+        let draft = self.change(format!("Update{}AnyFields", collection.name), &fields)?;
+        // A drawn input could change the login or the role of a client's user.
+        if self.is_account() {
+            return Some(draft);
+        }
+
+        // The members of an input are drawn, so a field that is always refused does not keep the others from being written.
+        let variables = vec!["$id: ID!".to_owned(), format!("$data: {}!", collection.update_type())];
+        let body = format!("{}(by: {{ id: $id }}, data: $data) {{ commit {{ version }} }}", collection.update_field());
+        Some(Draft { variables, body, ..draft })
+    }
+
+    /// The values that the basic update sets, and the others that the caller can change.
+    fn changed_fields(&self) -> (Vec<&'a Field>, Vec<&'a Field>) {
         let account = self.catalog.account.filter(|account| account.collection == self.collection.id);
         let is_changed = |field: &&Field| {
             let is_identity =
@@ -251,12 +350,14 @@ impl<'a> Writer<'a> {
         };
         let (keys, others): (Vec<&Field>, Vec<&Field>) =
             self.collection.fields.iter().filter(is_changed).partition(|field| self.is_key(field));
-        let mut fields = if others.is_empty() { keys } else { others };
-        fields.truncate(UPDATED_MAX);
-        self.change(format!("Update{}", self.collection.name), &fields)
+        let basic = if others.is_empty() { keys.len() } else { others.len() }.min(UPDATED_MAX);
+        let mut fields = [others, keys].concat();
+        let rest = fields.split_off(basic);
+        (fields, rest)
     }
 
-    fn connect(&self) -> Option<Draft> {
+    /// One for each relation that the caller can change.
+    fn connects(&self) -> Vec<Draft> {
         let is_linked = |field: &&Field| match field.kind {
             FieldKind::ToOne { .. } => !field.defaults_to_caller() && !self.must_be_caller(field, Update),
             FieldKind::ManyToMany { target, inverse, .. } => self.catalog.collection(target).is_some_and(|it| {
@@ -267,8 +368,9 @@ impl<'a> Writer<'a> {
             }),
             _ => false,
         };
-        let field = self.collection.fields.iter().filter(is_linked).find(|it| self.updates(it) && self.reaches(it))?;
-        self.change(format!("Connect{}{}", self.collection.name, capitalize(&field.name)), &[field])
+        let fields = self.collection.fields.iter().filter(is_linked).filter(|it| self.updates(it) && self.reaches(it));
+        let name = |field: &Field| format!("Connect{}{}", self.collection.name, capitalize(&field.name));
+        fields.filter_map(|field| self.change(name(field), &[field])).collect()
     }
 
     fn change(&self, name: String, fields: &[&Field]) -> Option<Draft> {
@@ -354,6 +456,10 @@ impl<'a> Writer<'a> {
         self.caller.is_user() && self.may(rules, operation) && self.usable(rules, operation).all(demands)
     }
 
+    fn is_account(&self) -> bool {
+        self.catalog.users().is_some_and(|users| users.id == self.collection.id)
+    }
+
     fn is_key(&self, field: &Field) -> bool {
         self.collection.keys().flat_map(|index| &index.elements).any(|element| element.path == [field.id])
     }
@@ -392,6 +498,11 @@ impl<'a> Writer<'a> {
                 && rule.conditions().flat_map(parameters).all(has)
         })
     }
+}
+
+/// The root field that exports a field of some records under `name`.
+pub(super) fn exporting_list(collection: &Collection, field: &str, name: &str) -> String {
+    format!("{name}: {}(first: 20) {{ nodes {{ {field} @export(as: \"{name}\") }} }}", collection.plural)
 }
 
 /// Whether a condition holds only if its operand at this path is the id of the caller's user.

@@ -153,7 +153,11 @@ impl Flow<'_> {
             self.client.shared.note_progress();
         }
         let has_succeeded = outcome.version().is_some();
-        let goes_on = has_succeeded && operation.export(&body["data"], scope);
+        let goes_on = if step.must_be_refused {
+            matches!(outcome, Outcome::Refused { .. })
+        } else {
+            has_succeeded && operation.export(&body["data"], scope)
+        };
         let mut log = run.log();
         log.steps[logged].note_reason(&body);
         let record = &mut log.steps[logged].record;

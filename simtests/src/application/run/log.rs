@@ -22,10 +22,14 @@ pub struct Log {
     pub module: Option<Arc<Module>>,
     /// The mutations of the setup, including those that create users.
     pub setup: Vec<Arc<Request>>,
-    /// The ids of the users of each caller.
+    /// As [`Record::setup_notes`].
+    pub setup_notes: BTreeMap<String, String>,
+    /// The ids of the users that each caller has after the setup.
     pub users: BTreeMap<Caller, Vec<String>>,
     /// The drawn claims of each of a role's callers, by their paths.
     pub claims: BTreeMap<Caller, Vec<Variables>>,
+    /// Further claims, for the users who get a role after the setup.
+    pub spare_claims: BTreeMap<Caller, Vec<Variables>>,
     /// The newest version after the setup.
     pub first_version: u64,
     pub began_micros: u64,
@@ -83,8 +87,10 @@ impl Log {
             plan,
             workload,
             setup: Vec::new(),
+            setup_notes: BTreeMap::new(),
             users: BTreeMap::new(),
             claims: BTreeMap::new(),
+            spare_claims: BTreeMap::new(),
             first_version: 0,
             began_micros: 0,
             steps: Vec::new(),
@@ -160,6 +166,7 @@ impl Log {
         let places = places.flat_map(|(index, flow)| (0..flow.steps.len()).map(move |step| (index, step)));
         Record {
             began_micros: self.began_micros,
+            setup_notes: self.setup_notes.clone(),
             operations: places.map(|place| self.counts(place)).collect(),
             steps: self.steps.iter().map(|step| step.record.clone()).collect(),
             invariants: self.invariants.clone(),
@@ -195,9 +202,14 @@ impl Log {
 
     fn counts(&self, place: (usize, usize)) -> OperationCounts {
         let flow = &self.workload.flows[place.0];
-        let operation = &flow.steps[place.1].operation;
-        let (name, flow) = (operation.name.clone(), flow.name.clone());
-        let mut counts = OperationCounts { name, flow, location: location(operation), ..OperationCounts::default() };
+        let declared = &flow.steps[place.1];
+        let mut counts = OperationCounts {
+            name: declared.operation.name.clone(),
+            flow: flow.name.clone(),
+            location: location(&declared.operation),
+            must_be_refused: declared.must_be_refused,
+            ..OperationCounts::default()
+        };
         for step in self.steps.iter().filter(|step| step.place == place) {
             counts.add(&step.record.outcome);
         }

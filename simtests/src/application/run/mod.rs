@@ -9,6 +9,7 @@ mod jobs;
 mod log;
 mod migration;
 mod network;
+mod seed;
 mod sender;
 mod setup;
 mod subscriber;

@@ -35,10 +35,28 @@ impl Log {
             }
             Caller::User(_) => self.users.get(caller).into_iter().flatten().cloned().map(ViewAs::User).collect(),
         };
-        senders.into_iter().enumerate().map(|(index, target)| self.sender(operation, index, target)).collect()
+        let sender = |(index, target): (usize, ViewAs)| {
+            let drawn = self.claims.get(caller).map(|claims| claims[index].clone());
+            self.sender(operation, index, target, drawn.unwrap_or_default())
+        };
+        senders.into_iter().enumerate().map(sender).collect()
     }
 
-    fn sender(&self, operation: &Operation, index: usize, target: ViewAs) -> Sender {
+    /// The `nth` user who has got the role of an operation after the setup, by its record.
+    pub fn later_sender(&self, operation: &Operation, nth: usize, record: &Value) -> Sender {
+        let caller = &operation.caller;
+        let spare = self.spare_claims.get(caller).map(|claims| claims[nth % claims.len()].clone());
+        let mut values = spare.unwrap_or_default();
+        for claim in &self.workload.claims {
+            values.extend(claim.value_in(&self.workload.catalog, record).map(|own| (claim.path.clone(), own.clone())));
+        }
+
+        let id = record["id"].as_str().expect("a listed user has an id");
+        self.sender(operation, self.users[caller].len() + nth, ViewAs::User(id.to_owned()), values)
+    }
+
+    /// `values` are its claims, except for those that the operation names.
+    fn sender(&self, operation: &Operation, index: usize, target: ViewAs, mut values: Variables) -> Sender {
         let caller = &operation.caller;
         let mut scope = Variables::new();
         if let ViewAs::User(id) = &target {
@@ -51,7 +69,6 @@ impl Log {
         let Some(named) = &operation.claims else {
             return Sender { name, session: Session::admin().view_as(target), scope };
         };
-        let mut values = self.claims[caller][index].clone();
         values.extend(named.clone());
         let mut claims = Claims::new();
         for (path, value) in &values {

@@ -1,8 +1,8 @@
-//! What precedes the faults: the schema, `@setup`, the users, and a first look at the invariants.
+//! What precedes the faults: the schema, the records of a seed, `@setup`, the users, and a first look at the invariants.
 
-use super::{Run, data_of, outcome_of};
+use super::{Run, data_of, outcome_of, seed};
 use crate::application::check;
-use crate::application::file::{Caller, Error, Operation, Users, Variables};
+use crate::application::file::{Caller, Error, GENERATED, Operation, Users, Variables};
 use crate::application::module::locate;
 use crate::application::record::{INPUT, Outcome};
 use crate::application::values::Holder;
@@ -21,7 +21,7 @@ const USERS: usize = 3;
 /// The callers of a role with claims and without users: more than there are tenants, so that some share one.
 const CALLERS_WITHOUT_RECORD: usize = 4;
 /// There are no faults yet, but `buggify` sites lose some answers.
-const RETRIES_MAX: usize = 10;
+pub(super) const RETRIES_MAX: usize = 10;
 
 impl Run {
     /// Prepares the database of a cluster that has only this node so far.
@@ -39,10 +39,17 @@ impl Run {
         let applied =
             database.apply_schema(&self.workload.schema, ApplyOptions { functions, ..ApplyOptions::default() });
         applied.await.map_err(|error| Violation::new(INPUT, "schema", self.refusal(&error)))?;
+        seed::import(database, &self.workload.catalog, &self.workload.records).await?;
         let rng = &mut Rng::stream(self.seed, "setup");
         for setup in &self.workload.setup {
             for _ in 0..setup.times {
-                self.execute(database, &setup.operation, rng).await?;
+                match self.create(database, &setup.operation, rng).await {
+                    Err(refusal) if is_refused_guess(&setup.operation, &refusal) => {
+                        self.note(&refusal, "It is left out.");
+                        break;
+                    }
+                    created => created?,
+                }
             }
         }
         // First, because a user may have to refer to a record of the setup.
@@ -54,7 +61,7 @@ impl Run {
             let mut listed = self.execute(database, &users.list, rng).await?;
             if Users::ids(&listed).is_empty() {
                 for _ in 0..USERS {
-                    self.execute(database, &users.create, rng).await?;
+                    self.create(database, &users.create, rng).await?;
                 }
                 listed = self.execute(database, &users.list, rng).await?;
             }
@@ -78,7 +85,7 @@ impl Run {
         let callers =
             BTreeSet::from_iter(self.workload.operations().filter(|it| it.claims.is_some()).map(|it| &it.caller));
         let mut earlier = 0;
-        for caller in callers {
+        for &caller in &callers {
             let records = records.remove(caller).unwrap_or_else(|| vec![Value::Null; CALLERS_WITHOUT_RECORD]);
             let draw = |(of_role, record): (usize, &Value)| {
                 self.values().claims(&self.workload.claims, Holder { of_role, of_run: earlier + of_role }, record)
@@ -87,6 +94,39 @@ impl Run {
             self.log().claims.insert(caller.clone(), claims);
             earlier += records.len();
         }
+
+        for caller in callers.into_iter().filter(|caller| caller.is_user()) {
+            let users = self.log().users[caller].len();
+            let draw = |nth: usize| {
+                let holder = Holder { of_role: users + nth, of_run: earlier + nth };
+                self.values().claims(&self.workload.claims, holder, &Value::Null)
+            };
+            let claims = (0..check::LATER_USERS_MAX).map(draw).collect();
+            self.log().spare_claims.insert(caller.clone(), claims);
+            earlier += check::LATER_USERS_MAX;
+        }
+    }
+
+    /// Runs a mutation of the setup. A generated one cannot know what triggers demand, so it may do without them.
+    async fn create(&self, database: &Database, operation: &Operation, rng: &mut Rng) -> Result<(), Violation> {
+        let Err(refusal) = self.execute(database, operation, rng).await else { return Ok(()) };
+        if !is_refused_guess(operation, &refusal) || self.workload.catalog.logic.triggers.is_empty() {
+            return Err(refusal);
+        }
+
+        // A generated mutation has no brace before its selections.
+        let text = operation.text.replacen('{', "@withoutTriggers {", 1);
+        if self.execute(database, &Operation { text, ..operation.clone() }, rng).await.is_err() {
+            return Err(refusal);
+        }
+        self.note(&refusal, "It runs with @withoutTriggers instead.");
+        Ok(())
+    }
+
+    /// Keeps the first refusal of each generated setup, with what is done about it.
+    fn note(&self, refusal: &Violation, remedy: &str) {
+        let note = format!("{}. {remedy}", refusal.detail.trim_end_matches('.'));
+        self.log().setup_notes.entry(refusal.class.clone()).or_insert(note);
     }
 
     /// The schema was checked with the files, so its errors now are about the module.
@@ -140,6 +180,11 @@ impl Run {
             None => input(operation, &format!("The setup {} fails{with}: {reason}", operation.name)),
         })
     }
+}
+
+/// Whether the database has refused an operation that the user has not written.
+fn is_refused_guess(operation: &Operation, violation: &Violation) -> bool {
+    operation.position.file == GENERATED && violation.checker == INPUT
 }
 
 /// Bad input at an operation.

@@ -27,9 +27,8 @@ impl Values {
         let tenants = Rng::stream(self.seed, "tenants").between(TENANTS.0, TENANTS.1) as usize;
         let mut values = Variables::new();
         for claim in claims {
-            let own = claim.account_field(&self.catalog).map(|field| &record[field]);
             let nth = if claim.is_personal() { holder.of_run } else { holder.of_role % tenants };
-            let value = match own.filter(|own| !own.is_null() && !own.is_array()) {
+            let value = match claim.value_in(&self.catalog, record) {
                 Some(own) => own.clone(),
                 None => self.nth_value(claim, nth),
             };

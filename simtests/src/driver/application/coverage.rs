@@ -2,6 +2,7 @@
 
 use super::event_counts::EventCounts;
 use super::exports::ExportCoverage;
+use super::fields::FieldCoverage;
 use super::routes::RouteCoverage;
 use crate::application::AWAITED_TTL_S_MAX;
 use crate::application::file::{Application, Error, Source, Warning};
@@ -32,12 +33,19 @@ pub struct Coverage {
     pub routes: RouteCoverage,
     /// The exports and hooks that have not run.
     pub exports: ExportCoverage,
+    /// The fields that no generated step has written.
+    pub fields: FieldCoverage,
 }
 
 impl Coverage {
     /// Begins with the steps and invariants of a run without flows, and counts nothing of it.
     pub fn new(calm: &Record) -> Coverage {
-        let unseen = |one: &InvariantRecord| InvariantRecord { commits: 0, saw_data: false, ..one.clone() };
+        let unseen = |one: &InvariantRecord| InvariantRecord {
+            name: one.name.clone(),
+            location: one.location.clone(),
+            is_final: one.is_final,
+            ..InvariantRecord::default()
+        };
         let invariants = calm.invariants.iter().map(unseen).collect();
         Coverage {
             steps: calm.operations.clone(),
@@ -50,6 +58,7 @@ impl Coverage {
             events: EventCounts::default(),
             routes: RouteCoverage::new(calm),
             exports: ExportCoverage::default(),
+            fields: FieldCoverage::default(),
         }
     }
 
@@ -78,6 +87,9 @@ impl Coverage {
         for (sum, invariant) in self.invariants.iter_mut().zip(&record.invariants) {
             sum.commits += invariant.commits;
             sum.saw_data |= invariant.saw_data;
+            sum.has_matched |= invariant.has_matched;
+            sum.users = sum.users.max(invariant.users);
+            sum.blindness = sum.blindness.take().or_else(|| invariant.blindness.clone());
         }
         for (name, reason) in &record.unfinished_jobs {
             self.unfinished_jobs.entry(name.clone()).or_insert_with(|| (0, reason.clone())).0 += 1;
@@ -99,10 +111,13 @@ impl Coverage {
 
     /// What was never exercised, except for the steps, invariants, collections and exports that are named.
     pub fn gaps(&self, excused: &[String]) -> Vec<String> {
-        let steps = self.steps.iter().filter(|step| step.succeeded == 0 && !excused.contains(&step.name));
+        let steps = self.steps.iter().filter(|step| !step.is_exercised() && !excused.contains(&step.name));
         let unreached = "no seed reached it; an earlier step ends its flow, or more seeds are needed";
-        let steps = steps.map(|step| gap(&never_succeeded(step, unreached), &step.name));
+        let steps = steps.map(|step| gap(&never_exercised(step, unreached), &step.name));
         let invariants = self.invariants.iter().filter(|one| !excused.contains(&one.name)).filter_map(|one| {
+            if let Some(words) = blindness(one).filter(|_| !one.has_matched) {
+                return Some(gap(&words, &one.name));
+            }
             let why = match one.commits {
                 0 if self.changed_data => "was never checked: its users were gone, or its answers are unknown",
                 _ if !one.saw_data => "saw only empty data",
@@ -116,13 +131,47 @@ impl Coverage {
         let others = self.routes.gaps().into_iter().chain(self.exports.gaps());
         let others = others.filter(|(_, name)| !excused.iter().any(|it| it == name));
         gaps.extend(others.map(|(words, name)| gap(&words, name)));
-        if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
+        if gaps.is_empty() && !self.steps.iter().any(OperationCounts::is_exercised) {
             gaps.push("no step succeeded, so nothing was tested".into());
         }
-        if gaps.is_empty() && !self.changed_data && !excused.iter().any(|name| name == READ_ONLY) {
+        let may_write = self.steps.iter().any(|step| !step.must_be_refused);
+        if gaps.is_empty() && may_write && !self.changed_data && !excused.iter().any(|name| name == READ_ONLY) {
             gaps.push(gap("no step changed any data", READ_ONLY));
         }
         gaps
+    }
+
+    /// The checks that may have missed a bug, but fail nothing, and those of the `allowed` names that excuse nothing.
+    pub fn warnings(&self, allowed: &[String]) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for one in &self.invariants {
+            warnings.extend(blindness(one).filter(|_| one.has_matched && !allowed.contains(&one.name)));
+            if one.users == 1 {
+                warnings.push(format!(
+                    "{} ({}) was checked for only one user, so it cannot find what one user sees of another. \
+                     Create more users with @setup.",
+                    one.name, one.location
+                ));
+            }
+        }
+
+        for name in allowed.iter().filter(|name| !self.needs_excuse(name, allowed)) {
+            let mut warning = format!("--allow coverage:{name} was not needed.");
+            if let Some(step) = self.steps.iter().find(|step| step.name == *name && step.succeeded > 0) {
+                let times = count(step.succeeded, "time");
+                warning += &format!(" {name} succeeded {times}. If it must be refused, give it @step(refused: true).");
+            }
+            warnings.push(warning);
+        }
+        warnings
+    }
+
+    fn needs_excuse(&self, name: &str, allowed: &[String]) -> bool {
+        let others = Vec::from_iter(allowed.iter().filter(|other| *other != name).cloned());
+        let is_blind = self.invariants.iter().any(|one| one.name == name && one.blindness.is_some());
+        // Any other gap hides that of a workload which changes nothing.
+        let is_read_only = name == READ_ONLY && !self.changed_data;
+        is_blind || is_read_only || self.gaps(&others) != self.gaps(allowed)
     }
 
     /// A note for each function of which all guessed calls were refused.
@@ -162,6 +211,7 @@ impl Coverage {
         rows.extend(
             self.allowed.iter().map(|(name, seeds)| format!("  {name} was allowed in {}", count(*seeds, "seed"))),
         );
+        rows.extend(self.fields.row());
         rows.extend(never_ran(&self.exports, &self.invariants).map(|words| format!("  {words}")));
         rows.iter().map(|row| printable(row.trim_end())).collect::<Vec<_>>().join("\n")
     }
@@ -183,10 +233,11 @@ pub fn never_ran(exports: &ExportCoverage, invariants: &[InvariantRecord]) -> Op
     (!all.is_empty()).then(|| printable(&format!("never ran: {}", all.join(", "))))
 }
 
-/// Says that a step never succeeded, and why; `otherwise` is the reason if its counts have none.
-pub fn never_succeeded(step: &OperationCounts, otherwise: &str) -> String {
+/// Says that a step never ended as it is meant to, and why; `otherwise` is the reason if its counts have none.
+pub fn never_exercised(step: &OperationCounts, otherwise: &str) -> String {
     let why = refusal_words(step).unwrap_or_else(|| otherwise.to_owned());
-    printable(&format!("{} ({}) never succeeded: {why}", step.name, step.location))
+    let never = if step.must_be_refused { "was never refused by the application" } else { "never succeeded" };
+    printable(&format!("{} ({}) {never}: {why}", step.name, step.location))
 }
 
 /// Why a step did not succeed, if its counts tell.
@@ -208,6 +259,12 @@ pub fn lasting_records(workload: &Application, next: Option<&Source>, time_s: u6
         )
     };
     lives.filter(|(_, seconds)| *seconds > time_s.max(AWAITED_TTL_S_MAX)).map(note).collect()
+}
+
+fn blindness(invariant: &InvariantRecord) -> Option<String> {
+    let advice = "Put the condition for what is allowed under `not`, as in { not: { owner: { id: { eq: $me } } } }. \
+                  To test that the reference is hidden, give it isNull: false.";
+    Some(format!("{} ({}) is blind: {}. {advice}", invariant.name, invariant.location, invariant.blindness.as_ref()?))
 }
 
 fn gap(words: &str, name: &str) -> String {
@@ -250,6 +307,17 @@ mod tests {
         assert_eq!(coverage.gaps(&[]), [format!("{gap} If that is intended: --allow coverage:Buy")]);
         assert_eq!(coverage.gaps(&["Buy".into()]), ["no step succeeded, so nothing was tested"]);
         coverage.add(&record(1, &[]));
+        assert!(coverage.gaps(&[]).is_empty());
+    }
+
+    #[test]
+    fn a_step_that_must_be_refused_needs_a_refusal_that_no_fault_explains() {
+        let mut calm = record(0, &[]);
+        calm.operations[0].must_be_refused = true;
+        let mut coverage = Coverage::new(&calm);
+        coverage.add(&record(0, &[("TRANSACTION_CONFLICT", 2)]));
+        assert!(coverage.gaps(&[])[0].starts_with("Buy (w:3) was never refused by the application"));
+        coverage.add(&record(0, &[("FORBIDDEN", 1)]));
         assert!(coverage.gaps(&[]).is_empty());
     }
 

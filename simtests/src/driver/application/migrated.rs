@@ -4,7 +4,7 @@
 //! and it is blamed only if the same flows succeed there.
 
 use super::coverage::refusal_words;
-use crate::application::record::{OperationCounts, Outcome, Record, StepRecord};
+use crate::application::record::{OperationCounts, Record, StepRecord};
 use crate::driver::process::{self, Outputs};
 use crate::plan::Plan;
 use crate::report::{count, printable};
@@ -71,6 +71,9 @@ impl Migrated {
         for Step { counts, has_ever_succeeded, flows } in &self.steps {
             let name = format!("migration:{}", counts.name);
             let is_allowed = allow.iter().any(|allowed| *allowed == name || allowed == "migration");
+            if counts.must_be_refused {
+                continue;
+            }
             if counts.succeeded > 0 || flows.is_empty() || !ended.insert(&counts.flow) || is_allowed {
                 continue;
             }
@@ -79,7 +82,7 @@ impl Migrated {
                 if successes < SUCCESSES_MIN && *has_ever_succeeded {
                     let record: &Record = records.entry(*seed).or_insert_with(|| unmigrated(*seed));
                     let same = record.steps.iter().filter(|it| it.operation == counts.name && flows.contains(&it.flow));
-                    successes += same.filter(|step| has_succeeded(step)).count() as u64;
+                    successes += same.filter(|step| step.has_succeeded()).count() as u64;
                 }
             }
             let why = refusal_words(counts).unwrap_or_else(|| "its flow ended before it was sent".to_owned());
@@ -103,12 +106,18 @@ impl Migrated {
 impl Step {
     fn new(declared: &OperationCounts) -> Step {
         let (name, flow, location) = (declared.name.clone(), declared.flow.clone(), declared.location.clone());
-        let counts = OperationCounts { name, flow, location, ..OperationCounts::default() };
+        let counts = OperationCounts {
+            name,
+            flow,
+            location,
+            must_be_refused: declared.must_be_refused,
+            ..OperationCounts::default()
+        };
         Step { counts, has_ever_succeeded: false, flows: BTreeMap::new() }
     }
 
     fn add(&mut self, step: &StepRecord) {
-        match has_succeeded(step) {
+        match step.has_succeeded() {
             true => self.counts.succeeded += 1,
             false => self.counts.add(&step.outcome),
         }
@@ -119,9 +128,4 @@ impl Step {
 pub fn without_migration(mut plan: Plan, limit: Duration) -> Record {
     plan.application.iter_mut().for_each(|application| application.migration = None);
     process::run(&plan, limit, &Outputs::default()).application.unwrap_or_default()
-}
-
-/// Also if its answer was lost.
-fn has_succeeded(step: &StepRecord) -> bool {
-    matches!(step.outcome, Outcome::Succeeded { .. }) || step.attempts.iter().any(|it| it.committed.is_some())
 }

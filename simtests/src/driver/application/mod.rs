@@ -6,9 +6,11 @@ mod coverage;
 mod event_counts;
 mod exports;
 mod failure;
+mod fields;
 mod migrated;
 mod options;
 mod output;
+pub mod project;
 mod replay;
 mod routes;
 mod search;
@@ -95,7 +97,7 @@ fn initial_workload(options: &Init) -> Result<String, Stop> {
     if !options.from.is_empty() {
         return Err(Stop::usage("the simulator has no network: `vivarium sim init --from URL` fetches for it"));
     }
-    let files = options::read_all(&options.files)?;
+    let files = project::read_files(&options.files, options::read_all)?;
     let invalid = |errors: Errors| Stop::usage(errors.to_string());
     if !options.statistics {
         return init::generate(&files).map_err(invalid);

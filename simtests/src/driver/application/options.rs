@@ -1,6 +1,6 @@
 //! The options of the commands that test an application, and the files that they name.
 
-use super::{Exit, Stop};
+use super::{Exit, Stop, project};
 use crate::application::file::{BYTES_MAX, Source};
 use crate::application::init::Traffic;
 use crate::report::{is_junit, printable};
@@ -21,7 +21,7 @@ const STATISTICS_BYTES_MAX: usize = 64 * BYTES_MAX;
 #[command(next_help_heading = "Applications")]
 pub struct ApplicationOptions {
     /// GraphQL files: type definitions are the schema, operations the workload. With only a schema, operations are
-    /// generated.
+    /// generated. In an app's root, the schema, the seed and the functions are by default those of its folder vivarium/.
     #[arg(group = "input", conflicts_with_all = ["workload", "black_box", "images"])]
     pub files: Vec<PathBuf>,
     /// Read `{"files": [{"name", "text"}], "functions": {"name", "text"}, "migrate": {"name", "text"}}` from standard input,
@@ -40,7 +40,7 @@ pub struct ApplicationOptions {
     /// The number of nodes; 3 by default.
     #[arg(long, requires = "input")]
     pub nodes: Option<u64>,
-    /// Accept a finding that is intended, such as lost-update:Buy or coverage:Steal.
+    /// Accept a finding that is intended, such as lost-update:Buy or coverage:report.
     #[arg(long, value_name = "CHECKER:NAME", requires = "input")]
     pub allow: Vec<String>,
     /// Minimise a failure for at most this many seconds.
@@ -51,7 +51,7 @@ pub struct ApplicationOptions {
 /// Options of `init`.
 #[derive(Args)]
 pub struct Init {
-    /// The files of the schema; `-` is standard input.
+    /// The files of the schema; `-` is standard input. In an app's root, the default is its schema.
     #[arg(required_unless_present_any = ["from", "statistics"])]
     pub files: Vec<PathBuf>,
     /// Take the operations and their weights from the statistics of a running node, and without files its schema too.
@@ -80,9 +80,11 @@ impl ApplicationOptions {
 
     pub(super) fn input(&self) -> Result<Input, Stop> {
         if !self.stdin {
+            let files = project::read_files(&self.files, read_defining)?;
+            let module = self.functions.clone().or_else(|| project::module(&files));
             return Ok(Input {
-                files: read_defining(&self.files)?,
-                functions: self.functions.as_deref().map(read_module).transpose()?,
+                files,
+                functions: module.as_deref().map(read_module).transpose()?,
                 migrate: self.migrate.as_deref().map(read).transpose()?,
             });
         }

@@ -74,6 +74,12 @@ impl Output {
         self.say(&warning_line(error));
     }
 
+    /// Reports a check that the seeds have shown to be weaker than it seems.
+    pub fn late_warning(&mut self, message: &str) {
+        self.event(&json!({ "event": "warning", "message": message, "file": null, "line": null, "column": null }));
+        self.say(&printable(&format!("warning: {message}")));
+    }
+
     /// Says what the command is doing.
     pub fn progress(&mut self, text: &str) {
         let Output::Text { logged, .. } = self else { return };

@@ -41,10 +41,10 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         let flows: Vec<&str> =
             plan.application.iter().flat_map(|it| &it.flows).map(|flow| flow.name.as_str()).collect();
         let steps = report.application.iter().flat_map(|record| &record.operations);
-        for step in steps.filter(|step| step.succeeded == 0 && flows.contains(&step.flow.as_str())) {
+        for step in steps.filter(|step| !step.is_exercised() && flows.contains(&step.flow.as_str())) {
             output.say(&format!(
                 "note: {}",
-                coverage::never_succeeded(step, "its flow ended before it, or no answer came")
+                coverage::never_exercised(step, "its flow ended before it, or no answer came")
             ));
         }
         let next = plan.application.as_ref().and_then(ApplicationPlan::next_schema);

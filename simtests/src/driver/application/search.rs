@@ -3,12 +3,13 @@
 use super::coverage::{Coverage, READ_ONLY, lasting_records};
 use super::exports::ExportCoverage;
 use super::failure::{self, Failure, Handling, Told};
+use super::fields::FieldCoverage;
 use super::migrated::{self, Migrated};
 use super::options::{ApplicationOptions, Input};
 use super::output::Output;
 use super::{Exit, Stop};
 use crate::application::record::{APPLICATION_CHECKERS, Blame};
-use crate::application::{Application, Loaded, TIME_S_MAX};
+use crate::application::{Application, Loaded, Source, TIME_S_MAX};
 use crate::driver::command::Run;
 use crate::driver::process::{self, Outputs};
 use crate::driver::{campaign, interrupt, program};
@@ -55,6 +56,7 @@ impl<'a> Search<'a> {
     pub fn run(&mut self) -> Result<Exit, Stop> {
         self.check_options()?;
         let Input { files, functions, migrate } = self.options.input()?;
+        self.name_found_files(&files, functions.as_ref());
         let (has_migration, file_count) = (migrate.is_some(), files.len());
         let allow = self.options.allow.iter().filter(|allowed| !allowed.starts_with("coverage:")).cloned().collect();
         let application =
@@ -72,10 +74,15 @@ impl<'a> Search<'a> {
         }
         let mut results = Results::default();
         if report.verdict == Verdict::Pass {
-            let mut excused = self.excused(&coverage)?;
+            let allowed = self.excused(&coverage)?;
+            let mut excused = [allowed.as_slice(), &loaded.workload().tentative_steps].concat();
             excused.extend(loaded.workload().guessed_calls().into_values().flatten());
             let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
+            if is_generated {
+                coverage.fields = FieldCoverage::new(loaded.workload());
+            }
             self.announce(&coverage, is_generated);
+            calm.setup_notes.values().for_each(|note| self.output.say(&report::printable(&format!("note: {note}"))));
             for note in lasting_records(loaded.workload(), migrate.as_ref(), self.run.scenario.time) {
                 self.output.say(&note);
             }
@@ -83,6 +90,7 @@ impl<'a> Search<'a> {
             let failures = self.run_seeds(&loaded, &mut coverage);
             if failures.is_empty() {
                 coverage.wrong_guesses(loaded.workload()).iter().for_each(|note| self.output.say(note));
+                coverage.warnings(&allowed).iter().for_each(|warning| self.output.late_warning(warning));
                 results.stopped = self.stopped_steps(&loaded);
                 results.gaps = Some(self.judge(&coverage, &excused, &results.stopped));
             }
@@ -105,6 +113,17 @@ impl<'a> Search<'a> {
         let covered = if is_covered { Exit::Held } else { Exit::Found };
         let exit = results.told.iter().map(|told| failure::exit(&told.violation)).max().unwrap_or(covered);
         results.told.into_iter().find_map(|told| told.unsaved).map_or(Ok(exit), Err)
+    }
+
+    /// Says which files of a project are used although the command does not name them.
+    fn name_found_files(&self, files: &[Source], module: Option<&Source>) {
+        let named = Vec::from_iter(self.options.files.iter().chain(&self.options.functions));
+        let is_found =
+            |name: &&str| !self.options.stdin && *name != "stdin" && named.iter().all(|it| it.as_os_str() != *name);
+        let found = Vec::from_iter(files.iter().chain(module).map(|file| file.name.as_str()).filter(is_found));
+        if !found.is_empty() {
+            self.output.say(&report::printable(&format!("Using {}.", found.join(", "))));
+        }
     }
 
     fn check_options(&self) -> Result<(), Stop> {
@@ -170,6 +189,7 @@ impl<'a> Search<'a> {
             if report.verdict == Verdict::Pass {
                 if let Some(record) = &report.application {
                     coverage.add(record);
+                    coverage.fields.add(record, loaded.workload());
                     self.migrated.add(plan.seed, record);
                 }
                 return true;
