@@ -59,7 +59,8 @@ impl<'c> Candidates<'_, 'c> {
             values.retain(|given| field.relation().is_none() || *given != Given::Value(Json::Null));
             let is_required = referred(field).is_some() && field.must_be_given();
             let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
-            if !is_required && !(is_own && self.model().is_read(collection, field)) {
+            let is_read = is_own && self.model().is_read(collection, field);
+            if !is_required && !is_read {
                 let is_anns = |given: &Given<'_>| matches!(given, Given::Connect(it) | Given::OfUser(it, _) if it.is_with_ann(self.model()));
                 extras.extend(values.into_iter().filter(is_anns).map(|given| (field, given)));
                 continue;
