@@ -77,11 +77,11 @@ fn an_author_approves_his_own_article_or_any_user_writes_one() {
           @access(to: [READ], role: "public", where: { isApproved: { eq: true } })
           @access(to: [CREATE], role: "user") {
           id: ID!
-          isApproved: Boolean! @default(value: false) @readOnly
+          isApproved: Boolean! @default(value: false) @access(to: [READ])
           author: User! @default(value: "$user.id") @readOnly
         }"#;
     let line = "untried What users publish in their own records was not judged: CREATE of Article";
-    assert_eq!(new_lines(types, "false) @readOnly", "false)"), [format!("{line}.")]);
+    assert_eq!(new_lines(types, " @access(to: [READ])", ""), [format!("{line}.")]);
 
     let for_admins = types.replace(r#"role: "user""#, r#"role: "admin""#);
     assert_eq!(new_lines(&for_admins, "admin", "user"), [format!("{line} (except isApproved).")]);
