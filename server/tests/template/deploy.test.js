@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Command, startServer, stopAll } from '../../../tools/harness/process.mjs';
 import { filesOf } from '../../template/app/deploy/files.js';
+import { recipientOf } from '../../template/app/deploy/settings.js';
 import { bash, codeBlocks } from './shell.js';
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
@@ -59,6 +60,32 @@ test('a setting that would become syntax, or that holds a password, is refused',
   rmSync(saved);
   await answer(SETTINGS.host, SETTINGS.domain, wrong.mailUrl).ends(1);
   assert.ok(existsSync(saved) && !readFileSync(saved, 'utf8').includes('password'));
+});
+
+/** Asks for one secret, and prints it as JSON. */
+function answerSecret(/** @type {string} */ name, /** @type {string} */ answers) {
+  const script = `const { askForSecrets, loadSettings } = await import(${JSON.stringify(new URL('settings.js', SCRIPTS))});
+    console.log(JSON.stringify([...(await askForSecrets(['${name}'], await loadSettings())).values()]))`;
+  const env = { PATH: process.env.PATH, ANSWERS: answers, SCRIPT: script };
+  return bash('node --input-type module --eval "$SCRIPT" < <(printf %s "$ANSWERS")', { cwd: folder, env });
+}
+
+test('a secret of several lines is read from its file, and is never cut', async () => {
+  writeFileSync(saved, JSON.stringify(SETTINGS));
+  assert.match(await answerSecret('keys', 'first\nsecond\n').ends(1), /An answer has several lines/);
+  writeFileSync(join(folder, 'keys'), 'first\nsecond\n');
+  assert.match(await answerSecret('keys', 'file:keys\n\n').ends(), /^\["first\\nsecond"\]$/m);
+});
+
+test("a token that is the mail service's user too leaves the file", async () => {
+  writeFileSync(saved, JSON.stringify({ ...SETTINGS, mailUrl: 'smtp://smtp.example.com', mailUser: 't0ken' }));
+  assert.match(await answerSecret('mail', 't0ken').ends(1), /The user is also the password/);
+  assert.doesNotMatch(readFileSync(saved, 'utf8'), /t0ken/);
+});
+
+test('the secret of the mail service is for one service and one user', () => {
+  const changes = [{}, { mailUrl: 'https://mail.example.com/emails' }, { mailUser: 'ada' }];
+  assert.equal(new Set(changes.map(change => recipientOf('mail', { ...SETTINGS, ...change }))).size, changes.length);
 });
 
 test('the manual shows the files that a deploy writes, and Caddy reads its own', async () => {

@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { Host } from './host.js';
-import { Failure, run } from './programs.js';
+import { Failure, requireVivarium, run } from './programs.js';
 import { loadSettings } from './settings.js';
 
 const FOLDER = 'backups';
@@ -25,6 +25,7 @@ export const ON_HOST = 'host:';
 
 export async function fetchBackup() {
   const settings = await loadSettings();
+  await requireVivarium();
   mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
   // A backup has all data and keys.
   if (!existsSync(join(FOLDER, '.gitignore'))) writeFileSync(join(FOLDER, '.gitignore'), '*\n');
@@ -35,19 +36,28 @@ export async function fetchBackup() {
   const output = openSync(fetched, 'wx', 0o600);
   try {
     await Host.use(settings.host, async host => {
-      await host.step('print_backup', [], { output });
+      await host.step('print_backup', [settings.domain], { output });
     });
     fsyncSync(output);
 
-    const failure = 'The backup did not pass its check, and was not kept.';
-    await run('vivarium', ['restore', fetched, '--data', join(work, 'data'), '--quiet'], { failure });
+    // The cause of a failed check may be on this machine, such as a full disk.
+    const unchecked = `${path}.unchecked`;
+    renameSync(fetched, unchecked);
+    const failure = `The backup did not pass its check. It stays in ${unchecked}.`;
+    await run('vivarium', ['restore', unchecked, '--data', join(work, 'data'), '--quiet'], { failure });
     await run('vivarium', ['check', '--data', join(work, 'data')], { failure, output: 'inherit' });
-    renameSync(fetched, path);
+    renameSync(unchecked, path);
   } finally {
     closeSync(output);
     rmSync(work, { recursive: true });
   }
   console.log(`\nThe backup is checked. To bring it back, run: npm run restore -- ${path}`);
+}
+
+/** The paths of the checked backups on this machine, the oldest first. */
+export function fetchedBackups() {
+  const names = existsSync(FOLDER) ? readdirSync(FOLDER).filter(name => name.endsWith('.backup')) : [];
+  return names.sort().map(name => join(FOLDER, name));
 }
 
 /**
@@ -64,10 +74,7 @@ export async function verifyBackup(backup, host) {
     const failure = `${backup} is not an intact backup. Nothing was changed.`;
     await run('vivarium', ['backup', 'verify', '--quiet', '--', backup], { failure });
   } else {
-    const names = existsSync(FOLDER) ? readdirSync(FOLDER).filter(name => name.endsWith('.backup')) : [];
-    const commands = [...names.sort().map(name => join(FOLDER, name)), ...onHost].map(
-      each => `\n  npm run restore -- ${each}`,
-    );
+    const commands = [...fetchedBackups(), ...onHost].map(each => `\n  npm run restore -- ${each}`);
     const problem = backup ? `There is no backup ${backup}.` : 'Name the backup to restore.';
     const choice =
       commands.length > 0 ? `Choose one:\n${commands.join('')}` : `Neither ${FOLDER}/ nor the host has one.`;

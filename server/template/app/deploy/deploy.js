@@ -8,14 +8,15 @@
 //
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
 
+import { randomUUID } from 'node:crypto';
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ON_HOST, verifyBackup } from './backups.js';
+import { fetchedBackups, ON_HOST, verifyBackup } from './backups.js';
 import { filesOf } from './files.js';
 import { Host } from './host.js';
-import { checkNames, requestApp } from './outside.js';
-import { Failure, run } from './programs.js';
-import { askForSecret, loadSettings, secretsOf } from './settings.js';
+import { checkNames, ID_FILE, requestApp } from './outside.js';
+import { Failure, requireVivarium, run } from './programs.js';
+import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.js';
 
 /** @typedef {import('./settings.js').Settings} Settings */
 /** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string }} Options */
@@ -36,6 +37,7 @@ export async function deploy(options) {
   const settings = await loadSettings();
   const unknown = options.renewedSecrets.find(name => !secretsOf(settings).includes(name));
   if (unknown !== undefined) throw new Failure(`The app has no secret ${unknown}. Add it to "secrets" in deploy.json.`);
+  await requireVivarium();
   await Host.use(settings.host, host => new Deployment(settings, options, host).run());
 }
 
@@ -49,6 +51,9 @@ class Deployment {
   /** @type {Map<string, string>} */
   #secrets = new Map();
   #hasShownPlan = false;
+  #hasRestored = false;
+  /** It is served with the pages, and tells this host from one that the names pointed to before. */
+  #id = randomUUID();
 
   /** @param {Settings} settings @param {Options} options @param {Host} host */
   constructor(settings, options, host) {
@@ -59,15 +64,23 @@ class Deployment {
   }
 
   async run() {
+    try {
+      await this.#run();
+    } catch (error) {
+      if (!(error instanceof Failure && this.#hasRestored)) throw error;
+      const advice = 'But the data is restored, so run `npm run deploy`: another restore would undo new writes.';
+      throw new Failure(`${error.message}\n${advice}`);
+    }
+  }
+
+  async #run() {
     const { domain, databaseDomain, host } = this.#settings;
     const { backup, isDryRun } = this.#options;
     await this.#inspect();
     if (backup !== undefined) await verifyBackup(backup, this.#host);
     const addresses = this.#facts.get('addresses')?.split(' ').filter(Boolean) ?? [];
     const areNamesRight = await checkNames(this.#settings, [await this.#host.address(), ...addresses]);
-    for (const name of isDryRun ? [] : this.#neededSecrets()) {
-      this.#secrets.set(name, await askForSecret(name, this.#settings));
-    }
+    if (!isDryRun) this.#secrets = await askForSecrets(this.#neededSecrets(), this.#settings);
 
     const env = { VITE_VIVARIUM_URL: `https://${databaseDomain}` };
     await run('npm', ['run', 'build'], { env, output: 'inherit', failure: 'The build failed. Nothing was changed.' });
@@ -82,7 +95,10 @@ class Deployment {
     }
     if (isDryRun) return;
 
-    await requestApp(this.#settings, { areNamesRight });
+    await requestApp(this.#settings, { areNamesRight, id: this.#id });
+    if (backup === undefined && !this.#facts.has('data') && fetchedBackups().length > 0) {
+      console.warn('Warning: The database on this host is new and empty. To bring back a backup, run: npm run restore');
+    }
     console.log(`\nThe app is at https://${domain}`);
   }
 
@@ -91,7 +107,8 @@ class Deployment {
     const hasPackage = existsSync(path) && statSync(path).isFile();
     const input = hasPackage ? createReadStream(path, { end: PACKAGE_HEAD_BYTES }) : [];
     const paths = this.#files.map(file => file.path);
-    const printed = await this.#host.step('inspect', paths, { input });
+    const command = this.#options.backup === undefined ? 'deploy' : 'restore';
+    const printed = await this.#host.step('inspect', [command, this.#settings.domain, ...paths], { input });
     for (const [, name = '', value = ''] of printed.matchAll(/^(\S+) ?(.*)$/gm)) this.#facts.set(name, value);
 
     if (!hasPackage) {
@@ -108,7 +125,7 @@ class Deployment {
   #neededSecrets() {
     const { renewedSecrets } = this.#options;
     return secretsOf(this.#settings).filter(
-      name => renewedSecrets.includes(name) || !this.#facts.has(`secret:${name}`),
+      name => renewedSecrets.includes(name) || this.#facts.get(`secret:${name}`) !== recipientOf(name, this.#settings),
     );
   }
 
@@ -150,11 +167,18 @@ class Deployment {
 
   #setupSteps() {
     const host = this.#host;
+    const { domain } = this.#settings;
     const version = this.#facts.get('install');
+    const isRestore = this.#options.backup !== undefined;
     /** @type {Step[]} */
     const steps = [];
+    if (!this.#facts.has('reserved')) {
+      steps.push({ title: `Reserve the host for ${domain}`, run: () => host.step('reserve', [domain]) });
+    }
+    if (isRestore) steps.push({ title: 'Begin the restore', run: () => host.step('begin_restore') });
     if (!this.#facts.has('caddy')) steps.push({ title: 'Install Caddy', run: () => host.step('install_caddy') });
-    if (version && this.#facts.has('data')) {
+    // A restore keeps the replaced folder, which may be too damaged for a backup.
+    if (version && this.#facts.has('data') && !isRestore) {
       steps.push({ title: 'Back up before the upgrade', run: () => host.step('back_up_before_upgrade') });
     }
     if (version) {
@@ -163,7 +187,8 @@ class Deployment {
     }
 
     for (const name of this.#neededSecrets()) {
-      const store = () => host.step('store_secret', [name], { input: [this.#secrets.get(name) ?? ''] });
+      const words = [name, recipientOf(name, this.#settings)];
+      const store = () => host.step('store_secret', words, { input: [this.#secrets.get(name) ?? ''] });
       steps.push({ title: `Store the secret ${name}`, run: store });
     }
     for (const { path, text, checksum } of this.#files) {
@@ -183,16 +208,17 @@ class Deployment {
     steps.push(
       { title: 'Start Vivarium and Caddy, unless they run with these settings', run: () => host.step('start') },
       { title: 'Apply the schema and the functions', run: () => this.#applySchema() },
-      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles() }) },
+      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id) }) },
       { title: 'Check the nightly backup and the jobs', run: () => host.step('check_background_work') },
     );
     return steps;
   }
 
   /** @param {string} backup */
-  #restore(backup) {
-    if (backup.startsWith(ON_HOST)) return this.#host.step('restore', [backup.slice(ON_HOST.length)]);
-    return this.#host.step('restore', ['-'], { input: createReadStream(backup) });
+  async #restore(backup) {
+    if (backup.startsWith(ON_HOST)) await this.#host.step('restore', [backup.slice(ON_HOST.length)]);
+    else await this.#host.step('restore', ['-'], { input: createReadStream(backup) });
+    this.#hasRestored = true;
   }
 
   async #applySchema() {
@@ -206,7 +232,8 @@ class Deployment {
 }
 
 /** The files of dist/, as `switch_pages` reads them: each with its name and its size. An empty name ends the list. */
-function* builtFiles() {
+function* builtFiles(/** @type {string} */ id) {
+  yield `${ID_FILE}\0${id.length}\0${id}`;
   for (const name of readdirSync('dist', { recursive: true, encoding: 'utf8' })) {
     if (!statSync(join('dist', name)).isFile()) continue;
     const bytes = readFileSync(join('dist', name));

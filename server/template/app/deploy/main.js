@@ -15,6 +15,9 @@ Options:
   --accept COORDINATE  Allow a breaking change of this type or field, such as Task.done. May be repeated.
   --secret NAME        Ask again for a secret that the host has, such as mail. May be repeated.`;
 
+/** Unlike npm, pnpm passes the `--` on. */
+const WORDS = process.argv.slice(2).filter(word => word !== '--');
+
 function readCommandLine() {
   const options = /** @type {const} */ ({
     accept: { type: 'string', multiple: true },
@@ -23,7 +26,7 @@ function readCommandLine() {
     secret: { type: 'string', multiple: true },
   });
   try {
-    return parseArgs({ options, allowPositionals: true });
+    return parseArgs({ args: WORDS, options, allowPositionals: true });
   } catch (error) {
     throw new Failure(`${/** @type {Error} */ (error).message}\n\n${USAGE}`);
   }
@@ -42,7 +45,7 @@ async function main() {
   if (values.help) return console.log(USAGE);
   if (command === 'deploy' && rest.length === 0) return deploy(options);
   if (command === 'restore' && rest.length <= 1) return deploy({ ...options, backup: rest[0] ?? '' });
-  if (command === 'backup' && process.argv.length === 3 && !options.isDryRun) return fetchBackup();
+  if (command === 'backup' && WORDS.length === 1 && !options.isDryRun) return fetchBackup();
   throw new Failure(`The command does not take these arguments.\n\n${USAGE}`);
 }
 

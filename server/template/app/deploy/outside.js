@@ -1,12 +1,13 @@
 // The app as its users reach it: by its names, and over TLS.
 
 import { lookup } from 'node:dns/promises';
-import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { Failure } from './programs.js';
 
 /** @typedef {import('./settings.js').Settings} Settings */
 
+/** The file beside the pages that has the id of their deploy. */
+export const ID_FILE = 'deploy-id.txt';
 /** Caddy usually has its certificates within seconds. */
 const CERTIFICATES_MS_MAX = 120_000;
 const REQUEST_MS_MAX = 20_000;
@@ -43,7 +44,7 @@ async function problemOf(url, body) {
     const response = await fetch(url, { signal: AbortSignal.timeout(REQUEST_MS_MAX) });
     const text = await response.text();
     if (!response.ok) return `${url} answers with the status ${response.status}`;
-    return body === undefined || text === body ? '' : `${url} serves another page than the one that was built`;
+    return body === undefined || text === body ? '' : `${url} is answered by another machine, or from a cache`;
   } catch (error) {
     const { cause, message } = /** @type {Error} */ (error);
     return `${url} does not answer: ${cause instanceof Error && cause.message ? cause.message.trim() : message}`;
@@ -53,14 +54,15 @@ async function problemOf(url, body) {
 /**
  * Requests the new page and the database. It waits for certificates only if the names are right.
  * @param {Settings} settings
- * @param {{ areNamesRight: boolean }} dns
+ * @param {{ areNamesRight: boolean, id: string }} deployment
  */
-export async function requestApp({ domain, databaseDomain, host }, { areNamesRight }) {
-  const page = readFileSync('dist/index.html', 'utf8');
+export async function requestApp({ domain, databaseDomain, host }, { areNamesRight, id }) {
   const deadline = Date.now() + (areNamesRight ? CERTIFICATES_MS_MAX : 0);
   for (;;) {
     const problem =
-      (await problemOf(`https://${domain}/`, page)) || (await problemOf(`https://${databaseDomain}/health/ready`));
+      (await problemOf(`https://${domain}/${ID_FILE}`, id)) ||
+      (await problemOf(`https://${domain}/`)) ||
+      (await problemOf(`https://${databaseDomain}/health/ready`));
     if (!problem) return;
     if (Date.now() >= deadline) {
       throw new Failure(

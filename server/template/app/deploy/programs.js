@@ -43,3 +43,8 @@ export async function run(program, words, { failure, env, input, output }) {
   if (inputError) throw new Failure(`${failure} ${inputError.message}`);
   return printed;
 }
+
+/** A clone lacks the binary, which git ignores. That must show before the host is changed. */
+export async function requireVivarium() {
+  await run('vivarium', ['--version'], { failure: 'This machine needs the vivarium command. Nothing was changed.' });
+}

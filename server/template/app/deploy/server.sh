@@ -9,7 +9,7 @@ export LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive
 umask 022
 cd /
 
-# If this folder exists, the database on the host is the app's.
+# If this folder exists, a deploy has set up the host. Its file `app` has the domain of the app.
 STATE=/var/lib/vivarium-deploy
 # The unit has DynamicUser, so /var/lib/vivarium is only a link to this folder.
 DATA=/var/lib/private/vivarium
@@ -38,7 +38,9 @@ quietly() { # quietly COMMAND...: shows its output only if it fails. So a lost c
 }
 
 save() { # save MODE PATH: stores standard input
-    install -D -m "$1" /dev/stdin "$2.partial"
+    mkdir -p "$(dirname "$2")"
+    (umask 077 && cat > "$2.partial")
+    chmod "$1" "$2.partial"
     sync "$2.partial"
     mv -T "$2.partial" "$2"
 }
@@ -57,31 +59,51 @@ checksum_of() { # checksum_of PATH: fails unless the file is as a deploy has wri
     echo "$checksum"
 }
 
-inspect() { # inspect PATH...: prints facts, and changes nothing. Standard input has the start of the package, or nothing.
-    local path
+check_app() { # check_app DOMAIN
+    [ ! -e $STATE/app ] || [ "$(cat $STATE/app)" = "$1" ] ||
+        fail "The host serves $(cat $STATE/app), and each app needs its own host. To rename the app, delete $STATE/app on the host."
+}
+
+# inspect COMMAND DOMAIN PATH...: prints facts, and changes nothing. The command is `deploy` or `restore`.
+# Standard input has the start of the package, or nothing.
+inspect() {
+    local command=$1 domain=$2 path name
+    shift 2
     cat > "$work/head.deb"
     if [ ! -e /etc/debian_version ] || [ ! -d /run/systemd/system ]; then
         fail "The host must run Debian or Ubuntu, with systemd."
     fi
     for path in $DATA/FORMAT $PAGES $SECRETS $BACKUP_KEY $ADMIN_KEY; do
-        [ -d $STATE ] || [ ! -e "$path" ] || fail "The host has $path, of a Vivarium that no deploy has set up."
+        [ -d $STATE ] || [ ! -e "$path" ] ||
+            fail "The host has $path, of a Vivarium that no deploy has set up. Restore its backup onto a new host."
     done
+    check_app "$domain"
+    [ "$command" = restore ] || [ ! -e $STATE/restoring ] ||
+        fail "A restore did not finish. Run it again. To give it up, delete $STATE/restoring on the host."
+    is_active caddy || [ -z "$(ss -Hltn 'sport = :80 or sport = :443' 2> /dev/null)" ] ||
+        fail "Another program on the host listens on port 80 or 443, which Caddy needs."
     for path; do
         if [ -e "$path" ]; then printf 'file:%s ' "$path" && checksum_of "$path"; fi
     done
-    if [ -s "$work/head.deb" ]; then inspect_package "$work/head.deb"; fi
+    if [ -s "$work/head.deb" ]; then inspect_package "$command" "$work/head.deb"; fi
 
     echo "time $(date +%s)"
     echo "addresses $(hostname -I)"
-    for path in "$SECRETS"/*; do echo "secret:${path##*/}"; done
+    if [ -e $STATE/app ]; then echo reserved; fi
+    for path in "$SECRETS"/*; do
+        name=${path##*/}
+        echo "secret:$name $(cat "$SECRETS/.$name.recipient" 2> /dev/null)"
+    done
     if is_installed vivarium; then dpkg-query --show --showformat 'installed ${Version}\n' vivarium; fi
     if is_installed caddy; then echo caddy; fi
     if [ -e $DATA/FORMAT ] && command -v vivarium > /dev/null; then echo data; fi
-    if is_active vivarium; then echo running; fi
+    # After an interrupted upgrade the earlier release still runs, and may not understand the schema.
+    if [ "/proc/$(systemctl show --value --property MainPID vivarium)/exe" -ef /usr/bin/vivarium ]; then echo running; fi
 }
 
-inspect_package() { # inspect_package FILE: fails unless it fits the host, and says whether it needs to be installed
-    local architecture depends version installed
+inspect_package() { # inspect_package COMMAND FILE: fails unless it fits the host, and says whether it needs to be installed
+    local command=$1 architecture depends version installed
+    shift
     [ "$(dpkg-deb --field "$1" Package)" = vivarium ] || fail "The file in deploy.json is not Vivarium's package."
     architecture=$(dpkg-deb --field "$1" Architecture)
     [ "$architecture" = "$(dpkg --print-architecture)" ] ||
@@ -90,7 +112,8 @@ inspect_package() { # inspect_package FILE: fails unless it fits the host, and s
     version=$(dpkg-deb --field "$1" Version)
     if is_installed vivarium; then
         installed=$(dpkg-query --show --showformat '${Version}' vivarium)
-        dpkg --compare-versions "$version" ge "$installed" ||
+        # A restore replaces the data, so it may go back to an earlier release.
+        [ "$command" = restore ] || dpkg --compare-versions "$version" ge "$installed" ||
             fail "The package has Vivarium $version, but the host has the newer $installed. Name that package in deploy.json."
         # Two builds of a checkout have the same version.
         if [ "$version" = "$installed" ] &&
@@ -106,45 +129,58 @@ inspect_package() { # inspect_package FILE: fails unless it fits the host, and s
 
 # Installing
 
+reserve() { # reserve DOMAIN: the first change of a host
+    install -d -m 700 $STATE
+    echo "$1" | save 644 $STATE/app
+}
+
 install_packages() {
     local unfinished=(/var/lib/dpkg/updates/*)
-    install -d -m 700 $STATE
     if [ ${#unfinished[@]} != 0 ]; then quietly dpkg --force-confold --configure --pending; fi
     # A new host often installs its updates at this moment.
-    quietly apt-get install --yes --reinstall --no-install-recommends --no-remove \
+    quietly apt-get install --yes --reinstall --no-install-recommends --no-remove --allow-downgrades \
         -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold "$@"
 }
 
 install_caddy() {
     quietly apt-get update
+    apt-cache show caddy &> /dev/null || fail "The host has no package caddy. It needs Debian 12 or Ubuntu 24.04, or later."
     install_packages caddy
     is_installed ca-certificates || install_packages ca-certificates
 }
 
-back_up_before_upgrade() {
+back_up() { # back_up OPTION...
     if is_active vivarium; then
-        admin backup --out $STATE/before-upgrade --keep 3
+        admin backup "$@"
     else
         systemctl stop vivarium
-        vivarium backup --data $DATA --out $STATE/before-upgrade --keep 3
+        vivarium backup --data $DATA "$@"
     fi
 }
+
+back_up_before_upgrade() { back_up --out $STATE/before-upgrade --keep 3; }
 
 install_vivarium() { # Standard input has the package.
     cat > "$work/vivarium.deb"
     install_packages "$work/vivarium.deb"
 }
 
-store_secret() { # store_secret NAME: standard input has the secret
-    local secret
+store_secret() { # store_secret NAME RECIPIENT: standard input has the secret
+    local secret kept
     secret=$(cat)
     [ -n "$secret" ] || fail "The secret did not arrive."
-    install -d -m 700 $STATE $SECRETS
+    install -d -m 700 $SECRETS
+    # It may be the only copy of a master key.
+    if [ -e "$SECRETS/$1" ] && [ "$(cat "$SECRETS/$1")" != "$secret" ]; then
+        kept=$STATE/replaced-secrets/$1-$(date -u +%Y%m%dT%H%M%SZ)
+        save 600 "$kept" < "$SECRETS/$1"
+        echo "The replaced secret stays in $kept until you delete it." >&2
+    fi
     printf %s "$secret" | save 600 "$SECRETS/$1"
+    printf %s "$2" | save 600 "$SECRETS/.$1.recipient"
 }
 
 write_file() { # write_file PATH TEXT
-    install -d -m 700 $STATE
     if [ -e "$1" ]; then checksum_of "$1" > /dev/null; fi
     printf %s "$2" | save 644 "$1"
 }
@@ -165,22 +201,38 @@ control() { # control ACTION SERVICE: after a failure, shows the end of the serv
     return 1
 }
 
+# The files with which a service last started are kept, so that it can go back to them.
+keep_as_working() { mkdir -p $STATE/working && cp --archive --parents "$@" $STATE/working; }
+put_back() {
+    local path
+    for path; do
+        if [ -e "$STATE/working$path" ]; then cp --archive --no-target-directory "$STATE/working$path" "$path"; fi
+    done
+}
+
 start_vivarium() {
-    local wanted path
+    local wanted
     wanted=$(fingerprint <(dpkg-query --show vivarium) /var/lib/dpkg/info/vivarium.md5sums "${SETTINGS[@]}" "$SECRETS"/*)
     if runs_with vivarium "$wanted"; then return; fi
     rm -f $STATE/vivarium.started
     systemctl enable --quiet vivarium
     if control restart vivarium; then
-        for path in "${SETTINGS[@]}"; do save 644 "$STATE/working$path" < "$path"; done
+        install -d -m 700 $SECRETS
+        keep_as_working "${SETTINGS[@]}" $SECRETS
         echo "$wanted" > $STATE/vivarium.started
         return
     fi
 
     [ -e "$STATE/working${SETTINGS[-1]}" ] || fail "Vivarium does not start."
-    for path in "${SETTINGS[@]}"; do save 644 "$path" < "$STATE/working$path"; done
+    put_back "${SETTINGS[@]}" $SECRETS
     control restart vivarium || fail "Vivarium does not start, not even with its earlier settings."
-    fail "Vivarium does not start with the new settings. It runs again with the earlier ones."
+    fail "Vivarium does not start with the new settings and secrets. It runs again with the earlier ones."
+}
+
+refuse_sites() {
+    # Otherwise Caddy would not start after a reboot, for any site.
+    put_back $SITES
+    fail "Caddy does not accept these settings."
 }
 
 start_caddy() {
@@ -198,10 +250,11 @@ start_caddy() {
     systemctl enable --quiet caddy
     if is_active caddy; then
         # If Caddy refuses its settings, `systemctl reload` hangs until its timeout.
-        quietly caddy reload --config /etc/caddy/Caddyfile
+        (quietly caddy reload --config /etc/caddy/Caddyfile) || refuse_sites
     else
-        control start caddy || fail "Caddy does not start with these settings."
+        control start caddy || refuse_sites
     fi
+    keep_as_working $SITES
     echo "$wanted" > $STATE/caddy.started
 }
 
@@ -261,7 +314,8 @@ warn_of_failed_backup() {
     fi
 }
 
-print_backup() {
+print_backup() { # print_backup DOMAIN
+    check_app "$1"
     is_active vivarium || fail "Vivarium does not run on the host, so it cannot take a backup."
     warn_of_failed_backup
     admin backup --out -
@@ -270,15 +324,35 @@ print_backup() {
 list_backups() { printf '%s\n' /var/lib/vivarium-backups/*.backup "$STATE"/before-upgrade/*.backup; }
 verify_backup() { vivarium backup verify --quiet "$1"; }
 
+# Until the restore has ended, a deploy could serve an empty or a paused database, and is refused.
+begin_restore() { : | save 644 $STATE/restoring; }
+
+unpack() { # unpack FILE [OPTION...]
+    rm -rf $DATA-restoring
+    vivarium restore "$@" --data $DATA-restoring --quiet
+}
+
 restore() { # restore PATH: a dash stands for standard input
-    local kept
+    local backup=$1 kept
     kept=$DATA-replaced-$(date -u +%Y%m%dT%H%M%SZ)
     install -d -m 700 /var/lib/private
-    rm -rf $DATA-restoring
-    vivarium restore "$1" --data $DATA-restoring --quiet
+    if [ "$backup" = - ]; then
+        backup=$work/backup
+        cat > "$backup"
+    fi
+
+    if [ ! -e $DATA/FORMAT ]; then
+        unpack "$backup"
+    elif ! { back_up --out - > "$work/replaced" && unpack "$backup" --erasures-from "$work/replaced"; }; then
+        unpack "$backup"
+        echo "Warning: The erasures of the replaced data could not be repeated. Records that were erased since the backup are back." >&2
+    fi
 
     systemctl stop vivarium
-    if [ -e $DATA ]; then mv -T $DATA "$kept"; fi
+    if [ -e $DATA ]; then
+        echo "The replaced data stays in $kept until you delete it." >&2
+        mv -T $DATA "$kept"
+    fi
     mv -T $DATA-restoring $DATA
     # The backup may lack these keys, or know them as revoked. New ones replace them.
     rm -f $ADMIN_KEY $BACKUP_KEY
@@ -291,5 +365,5 @@ restore() { # restore PATH: a dash stands for standard input
         admin expiry confirm-clock
         sleep 1
     done
-    if [ -e "$kept" ]; then echo "The replaced data stays in $kept until you delete it." >&2; fi
+    rm $STATE/restoring
 }

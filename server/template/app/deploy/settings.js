@@ -29,6 +29,8 @@ import { Failure } from './programs.js';
 
 const FILE = 'deploy.json';
 const DOMAIN = /^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$/;
+/** An answer with this prefix names the file that has the secret. */
+const FROM_FILE = 'file:';
 const SECRET_NAME = /^\w[\w.-]*$/;
 
 /** @type {Record<Exclude<keyof Settings, 'secrets' | 'config'>, Question>} */
@@ -45,7 +47,7 @@ const QUESTIONS = {
     form: /^(smtp|http)s?:\/\/[^\s@?]+$/,
   },
   mailUser: {
-    text: 'The user at the mail service, or nothing if it needs no password',
+    text: 'The user at the mail service (it is saved, so give no token), or nothing if it needs no password',
     form: /^.*$/,
     known: ({ mailUrl }) => (mailUrl.startsWith('http') ? '' : undefined),
   },
@@ -60,7 +62,7 @@ export async function loadSettings() {
     const name = /** @type {keyof typeof QUESTIONS} */ (key);
     if (settings[name] === undefined) {
       settings[name] = known?.(settings) ?? (await ask(text, form));
-      writeFileSync(FILE, `${JSON.stringify(settings, null, 2)}\n`);
+      writeFile(settings);
     }
     if (typeof settings[name] !== 'string' || !form.test(settings[name])) {
       throw new Failure(`"${name}" in ${FILE} is not valid. ${text}.`);
@@ -73,7 +75,7 @@ export async function loadSettings() {
   if (!Array.isArray(secrets) || !secrets.every(name => typeof name === 'string' && SECRET_NAME.test(name))) {
     throw new Failure(`"secrets" in ${FILE} must be a list of names, made of letters, digits, dots and dashes.`);
   }
-  return { ...settings, package: settings.package.replace(/^~\//, () => join(homedir(), '/')) };
+  return { ...settings, package: expandHome(settings.package) };
 }
 
 /** @param {unknown} value @returns {value is Record<string, unknown>} */
@@ -87,16 +89,62 @@ export function secretsOf(/** @type {Settings} */ { mailUrl, mailUser, secrets =
   return [...new Set(hasMailSecret ? ['mail', ...secrets] : secrets)];
 }
 
+/**
+ * Whom a secret is for. If that changes, the secret is asked again, so that no service gets the key of another.
+ * @type {(name: string, settings: Settings) => string}
+ */
+export function recipientOf(name, { mailUrl, mailUser }) {
+  return name === 'mail' ? JSON.stringify([mailUrl.split('/')[2], mailUser]) : '';
+}
+
+/** @type {(names: string[], settings: Settings) => Promise<Map<string, string>>} */
+export async function askForSecrets(names, settings) {
+  const secrets = new Map();
+  if (names.length === 0) return secrets;
+  console.log(`Secrets stay hidden. No backup has them, so keep your own copies. For a file, answer ${FROM_FILE}PATH.`);
+  for (const name of names) secrets.set(name, await askForSecret(name, settings));
+  for await (const line of pipedLines ?? []) if (line.trim()) throw severalLines();
+
+  if (secrets.has('mail') && secrets.get('mail') === settings.mailUser) {
+    writeFile({ ...readFile(), mailUser: undefined });
+    throw new Failure(`The user is also the password, so it was removed from ${FILE}. Use a pair that differs.`);
+  }
+  return secrets;
+}
+
 /** @type {(name: string, settings: Settings) => Promise<string>} */
-export async function askForSecret(name, { mailUrl }) {
+async function askForSecret(name, { mailUrl }) {
   const ofMail = mailUrl.startsWith('http')
     ? "The mail service's Authorization header, such as Bearer THE-KEY"
     : 'The password at the mail service';
-  process.stdout.write(`${name === 'mail' ? ofMail : `The secret ${name}`} (hidden, and kept only on the host): `);
-  const secret = await readLine('', new Writable({ write: (_echo, _encoding, done) => done() }));
+  process.stdout.write(`${name === 'mail' ? ofMail : `The secret ${name}`}: `);
+  const answer = await readLine('', new Writable({ write: (_echo, _encoding, done) => done() }));
   if (process.stdin.isTTY) console.log();
+
+  const secret = answer.startsWith(FROM_FILE) ? readSecret(answer.slice(FROM_FILE.length)) : answer;
   if (!secret) throw new Failure(`The secret ${name} is empty. Nothing was changed.`);
   return secret;
+}
+
+function readSecret(/** @type {string} */ path) {
+  try {
+    return readFileSync(expandHome(path), 'utf8').trim();
+  } catch (error) {
+    // The path is not printed, since it may be a part of a secret.
+    const { code } = /** @type {NodeJS.ErrnoException} */ (error);
+    throw new Failure(`Cannot read the file of the secret (${code}). Nothing was changed.`);
+  }
+}
+
+function severalLines() {
+  return new Failure(`An answer has several lines. For such a secret, answer ${FROM_FILE}PATH. Nothing was changed.`);
+}
+
+/** @type {(path: string) => string} */
+const expandHome = path => path.replace(/^~\//, () => join(homedir(), '/'));
+
+function writeFile(/** @type {object} */ settings) {
+  writeFileSync(FILE, `${JSON.stringify(settings, null, 2)}\n`);
 }
 
 /** @returns {Settings} */
@@ -125,7 +173,7 @@ async function ask(question, form) {
   }
 }
 
-/** @type {AsyncIterator<string> | undefined} A pipe may deliver all answers at once, so one reader serves all questions. */
+/** @type {AsyncIterableIterator<string> | undefined} A pipe may deliver all answers at once, so they have one reader. */
 let pipedLines;
 
 /** @type {(prompt: string, echo: NodeJS.WritableStream) => Promise<string>} */
@@ -134,9 +182,15 @@ async function readLine(prompt, echo) {
   if (process.stdin.isTTY) {
     // Between questions the terminal stays free, because ssh may ask its own.
     const terminal = createInterface({ input: process.stdin, output: echo, prompt, terminal: true });
+    let entered = 0;
+    terminal.on('line', text => {
+      if (text.trim()) entered++;
+    });
     terminal.prompt();
     line = await terminal[Symbol.asyncIterator]().next();
     terminal.close();
+    // A pasted text arrives at once.
+    if (entered > 1 || terminal.line.trim()) throw severalLines();
   } else {
     console.log(prompt);
     pipedLines ??= createInterface({ input: process.stdin })[Symbol.asyncIterator]();

@@ -176,6 +176,12 @@ test('a user signs in with a mailed code, and texts have stayed texts', async ()
   assert.ok(!read('deploy.json').includes('k3y'));
 });
 
+test('another app neither takes the host, nor fetches its data', async () => {
+  const undo = configure({ domain: 'elsewhere.local' });
+  for (const command of ['deploy', 'backup']) await refuses(command, /The host serves app\.local/);
+  undo();
+});
+
 test('a change is deployed under an open page, which keeps its script, and nothing restarts', async () => {
   const script = await page.evaluate(() => document.scripts[0].src);
   const code = await (await fetch(script)).text();
@@ -219,8 +225,10 @@ test('a breaking change needs --accept, and stops an upgrade too, which begins w
 
 test('an invalid setting fails the start, is an error in the journal, and gives way to the earlier settings', async () => {
   const undo = configure({ config: { no_such_setting: 1 } });
-  assert.match(await npmRun('deploy').ends(1), /no_such_setting.*It runs again with the earlier ones/s);
+  const printed = await npmRun('deploy -- --secret mail', ['Bearer other']).ends(1);
+  assert.match(printed, /The replaced secret stays in.*no_such_setting.*It runs again with the earlier ones/s);
   undo();
+  assert.equal(await machine.run('cat /etc/vivarium/secrets/mail'), SECRET);
   const errors = await machine.run('journalctl --unit vivarium --priority err --output cat');
   assert.match(errors, /^error: .*no_such_setting/ms);
   assert.doesNotMatch(errors, /INFO/);
@@ -273,15 +281,20 @@ test('after the loss of the machine, one command brings the app back on a new on
   await until('a run of the schedule', async () => (await ticks()) > restored);
 });
 
-test("the host's own nightly backup undoes a mistake", async () => {
+test("the host's own nightly backup undoes a mistake, but no erasure", async () => {
+  const { tasks } = JSON.parse(await admin(`query '{ tasks(where: { text: { eq: "Second" } }) { nodes { id } } }'`));
+  await admin(`erase Task ${tasks.nodes[0].id}`);
   await admin(`query 'mutation { deleteTasks(where: { done: { eq: false } }) { affectedCount } }'`);
   await shows(page, []);
   await click(page, 'Sign out');
   await page.getByLabel('Email').waitFor();
 
+  await machine.run('touch /var/lib/vivarium-deploy/restoring');
+  await refuses('deploy', /A restore did not finish/);
+
   const nightly = /host:\S+/.exec(await npmRun('restore').ends(1))?.[0];
   assert.match(await npmRun(`restore -- ${nightly}`).ends(), /The replaced data stays in/);
   await signIn();
-  await shows(page, ['Third', 'Second', 'First']);
+  await shows(page, ['Third', 'First']);
   await machine.run('systemctl start vivarium-backup');
 });
