@@ -32,6 +32,7 @@ from . import (
     large,
     large_node,
     live,
+    members,
     page,
     peers,
     reads,
@@ -41,6 +42,7 @@ from . import (
     scans,
     search,
     shards,
+    small,
     soak,
     tpch,
     vectors,
@@ -70,7 +72,7 @@ def _in_sequence(*pieces: Callable[[Run], None]) -> Callable[[Run], None]:
     return measure
 
 
-# Those with a table on a page, except the slow `vectors` and `scale_limits`.
+# `small`, and those with a table on a page, except the slow `vectors` and `scale_limits`.
 DEFAULT_PARTS = {
     "reads": reads.measure,
     "writes": writes.measure,
@@ -78,10 +80,12 @@ DEFAULT_PARTS = {
     "ycsb": _in_sequence(ycsb.measure, wide.measure),
     "feed": feed.measure,
     "scans": scans.measure,
+    "members": members.measure,
     "reports": reports.measure,
     "relatives": relatives.measure,
     "cache": large.beyond_the_cache,
     "bulk": bulk.measure,
+    "small": small.measure,
     "cluster": clusters.beside_etcd,
     "scale_reads": clusters.scale_reads,
     "scale": scale.measure,

@@ -24,6 +24,7 @@ class Unit(Enum):
     LATENCY_MS = "ms"
     RATE = "per second"
     MEGABYTES = "MB"
+    MEBIBYTES = "MiB"
     BYTES = "bytes"
     INSTRUCTIONS = "instructions"
     NDCG = "nDCG@10"
