@@ -58,7 +58,7 @@ impl Node {
     pub fn hold_log(&self, holder: LogHolder) -> Result<()> {
         let running = self.running()?;
         let index = running.log_holds.get(holder).unwrap_or_else(|| running.progress.applied());
-        running.log_holds.set(holder, index);
+        hold(&running, holder, index);
         Ok(())
     }
 
@@ -139,7 +139,7 @@ impl Node {
             return Ok(Err(gap));
         }
         let is_holdable = held < after.index && running.wal.term(GROUP, held).is_some();
-        running.log_holds.set(holder, if is_holdable { held } else { after.index });
+        hold(&running, holder, if is_holdable { held } else { after.index });
         let applied = snapshot.position().index;
         let (mut commits, mut end, mut bytes) = (Vec::<LoggedCommit>::new(), after, 0);
         // After a concurrent purge this page is empty, and the next read reports the gap.
@@ -172,6 +172,17 @@ impl Node {
             }
         }
         Ok(Ok(LogPage { commits, end, has_more: end.index < applied }))
+    }
+}
+
+/// Holds the entries after `index`, and lengthens a short log. A hold ends after an hour or with a restart, and then
+/// only the segments that are always kept let the backup resume.
+fn hold(running: &RunningNode, holder: LogHolder, index: u64) {
+    running.log_holds.set(holder, index);
+    // A log that cannot create its segment stops the node.
+    if running.wal.lengthen() && running.store.room() >= running.wal.sizes().segment_bytes {
+        // The next append reports a failure.
+        running.wal.roll(Box::new(drop));
     }
 }
 

@@ -101,9 +101,7 @@ impl Node {
                 let columns = SegmentCache::dir(self.running()?.store.dir());
                 remnants.extend(copies.into_iter().chain(store.has_old_columns.then_some(columns)).map(Remnant::Copy));
             }
-            let wal = &self.handle.lifecycle.options.wal;
-            let kept_bytes = u64::from(wal.segments_kept.max(1)) * wal.segment_bytes;
-            wait_until(&|| Ok(log_bytes()? <= kept_bytes)).await?;
+            wait_until(&|| Ok(log_bytes()? <= self.running()?.wal.kept_bytes())).await?;
             Ok(NodeCompaction { store, log_bytes_before, log_bytes_after: log_bytes()?, remnants })
         })
     }
@@ -111,7 +109,7 @@ impl Node {
     /// Begins a new segment, and waits until the applier has had the older ones purged.
     async fn cut_log(&self) -> Result<Option<Remnant>> {
         // A log that cannot create its segment stops the node.
-        if self.running()?.store.room() < self.handle.lifecycle.options.wal.segment_bytes {
+        if self.running()?.store.room() < self.running()?.wal.sizes().segment_bytes {
             return Ok(Some(Remnant::NoRoom));
         }
         let (wal, (done, rolled)) = (self.running()?.wal.clone(), oneshot::channel());

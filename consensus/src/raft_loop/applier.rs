@@ -58,8 +58,6 @@ pub(crate) struct ApplierConfig {
     pub store_repair: Arc<StoreRepair>,
     pub shards: Arc<LocalShards>,
     pub queue: mpsc::UnboundedReceiver<Vec<ApplyTask>>,
-    /// Bytes of a segment of the log.
-    pub segment_bytes: u64,
     pub segments_kept: u32,
     /// True if the store has no workers, so that the applier must flush and compact it.
     pub maintains: bool,
@@ -70,6 +68,8 @@ pub(crate) struct Applier {
     config: ApplierConfig,
     state_machine: StateMachine,
     bytes_since_checkpoint: u64,
+    /// The log's newest segment at the last checkpoint.
+    checkpoint_segment: u32,
     /// When to call [`Store::tick`] next.
     tick_at: Instant,
 }
@@ -78,8 +78,16 @@ impl Applier {
     /// An applier that resumes at the store's position.
     pub fn new(config: ApplierConfig) -> Applier {
         let state_machine = StateMachine::new(config.store.clone()).with_parts(config.shards.parts.clone());
-        // Check after the first batch whether the log is already too long.
-        Applier { config, state_machine, bytes_since_checkpoint: u64::MAX, tick_at: now() + TICK_EVERY }
+        let applier = Applier {
+            config,
+            state_machine,
+            // Check after the first batch whether the log is already too long.
+            bytes_since_checkpoint: u64::MAX,
+            checkpoint_segment: 0,
+            tick_at: now() + TICK_EVERY,
+        };
+        applier.fit_log();
+        applier
     }
 
     /// Runs until the driver has ended and the queue is drained, or until an apply fails.
@@ -145,13 +153,22 @@ impl Applier {
     /// Otherwise it stays as long as usual, since a complete log can rebuild a damaged store.
     fn tick(&mut self) -> Result<()> {
         self.purge_retired()?;
+        self.fit_log();
         let Some(shrunk) = self.config.store.tick()? else { return Ok(()) };
-        let kept_bytes = u64::from(self.config.segments_kept.max(1)) * self.config.segment_bytes;
+        let kept_bytes = self.config.wal.kept_bytes();
         let bytes_max = match shrunk {
             Shrunk::ByItself => kept_bytes.max(2 * self.config.store.usage().disk_bytes),
             Shrunk::OnRequest => kept_bytes,
         };
         if self.config.wal.disk_bytes() > bytes_max { self.checkpoint() } else { Ok(()) }
+    }
+
+    /// Lets the log's segments grow with the store. In a cluster they have their full size, for nodes that lag.
+    fn fit_log(&self) {
+        let usage = self.config.store.usage();
+        let is_clustered = self.config.address_book.transport().is_some();
+        let is_full = is_clustered || buggify("buggify: a small store gets a full segment of the log");
+        self.config.wal.fit_to_store(if is_full { u64::MAX } else { usage.disk_bytes - usage.journal_bytes });
     }
 
     /// Asks again and again for the purge of retired segments, which backups and lagging shards hold up.
@@ -218,13 +235,22 @@ impl Applier {
     /// Once the log is long, makes the store durable and requests a log purge.
     fn checkpoint_if_due(&mut self, bytes: u64) -> Result<()> {
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_add(bytes);
-        let long = (LOG_SEGMENTS_MAX + 1).max(u64::from(self.config.segments_kept) + 2) * self.config.segment_bytes;
-        // Only whole segments are deleted, so the log may stay long after a purge: wait for another segment of entries.
-        let is_due = self.bytes_since_checkpoint >= self.config.segment_bytes && self.config.wal.disk_bytes() >= long;
-        if !is_due && !buggify("buggify: the store is made durable early") {
+        if !self.is_checkpoint_due() && !buggify("buggify: the store is made durable early") {
             return Ok(());
         }
         self.checkpoint()
+    }
+
+    /// Only whole segments are deleted, so the log may stay long after a purge: the next waits for another segment.
+    fn is_checkpoint_due(&self) -> bool {
+        let sizes = self.config.wal.sizes();
+        let is_as_long_as = |segments: u64| self.config.wal.disk_bytes() >= segments * sizes.segment_bytes;
+        let segments_min = u64::from(self.config.segments_kept) + 2;
+        if sizes.is_short {
+            // Each batch is padded to a block, so small commits fill a segment long before their own bytes would.
+            return sizes.newest_segment > self.checkpoint_segment && is_as_long_as(segments_min);
+        }
+        self.bytes_since_checkpoint >= sizes.segment_bytes && is_as_long_as(segments_min.max(LOG_SEGMENTS_MAX + 1))
     }
 
     fn checkpoint(&mut self) -> Result<()> {
@@ -234,6 +260,7 @@ impl Applier {
             self.config.store.persist()?
         };
         self.bytes_since_checkpoint = 0;
+        self.checkpoint_segment = self.config.wal.sizes().newest_segment;
         self.config.progress.checkpointed(durable);
         self.request_purge();
         Ok(())

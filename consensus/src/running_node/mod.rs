@@ -164,7 +164,6 @@ impl RunningNode {
             address_book: access.address_book.clone(),
             store_repair: store_repair.clone(),
             queue,
-            segment_bytes: options.wal.segment_bytes,
             segments_kept: options.wal.segments_kept,
             maintains: options.store.workers == 0,
         });

@@ -207,6 +207,7 @@ impl StartOptions {
             },
             wal: WalOptions {
                 segment_bytes: knobs.segment_bytes,
+                segment_bytes_min: knobs.segment_bytes_min,
                 segments_kept: knobs.segments_kept,
                 cache_bytes: bytes(knobs.log_cache_bytes),
                 queue_bytes_max: QUEUE_BYTES_MAX,

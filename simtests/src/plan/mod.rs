@@ -179,6 +179,9 @@ pub struct Knobs {
     pub workload: Workloads,
     /// Bytes of a log segment.
     pub segment_bytes: u64,
+    /// Bytes of the first segment of a log that grows with its store; all have the same size when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub segment_bytes_min: Option<u64>,
     /// Newest log segments that are kept for nodes that are behind.
     #[serde(default, skip_serializing_if = "is_default")]
     pub segments_kept: u32,
@@ -483,6 +486,7 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
     let drawn = Knobs {
         workload,
         segment_bytes: rng.spread(16 << 10, 256 << 10).next_multiple_of(4096),
+        segment_bytes_min: None,
         log_cache_bytes: rng.spread(1, 64 << 10),
         memtable_bytes: rng.spread(2 << 10, 128 << 10),
         cache_bytes: rng.spread(64 << 10, 4 << 20),
@@ -495,6 +499,9 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
         // Half of the runs keep none, so that checkpoints stay common.
         segments_kept: if rng.chance(1, 2) { 0 } else { rng.between(1, 2) as u32 },
     };
+    // Drawn last, so that a seed keeps its other sizes.
+    let segment_bytes_min = rng.chance(1, 2).then(|| rng.spread(8 << 10, drawn.segment_bytes / 2));
+    let drawn = Knobs { segment_bytes_min, ..drawn };
     match profile {
         // Rows that are kept in memory do not rot.
         Profile::Rot => Knobs { memtable_bytes: 1 << 10, cache_bytes: 16 << 10, maintain_ms: 5, ..drawn },

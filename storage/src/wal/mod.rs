@@ -9,18 +9,21 @@ mod salvage;
 mod segment;
 mod segment_set;
 mod shared;
+mod sizing;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod writer;
 
 pub use salvage::Salvage;
+pub use sizing::LogSizes;
 
 use crate::runtime::{self, Runtime, buggify};
 use crate::{DiskActivity, Result};
 use bytes::Bytes;
 use record::FlatRecord;
 use shared::{QueuedAppend, SharedLog};
+use sizing::Sizing;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -81,6 +84,8 @@ pub enum Record {
 pub struct WalOptions {
     /// Bytes of a segment, zero-filled ahead so that fdatasync carries no metadata. 64 MiB.
     pub segment_bytes: u64,
+    /// If set, segments begin with this size, and grow with the store up to `segment_bytes`: see [`Wal::fit_to_store`].
+    pub segment_bytes_min: Option<u64>,
     /// The newest segments that are never purged, so that a slightly lagging node needs no snapshot. 2.
     pub segments_kept: u32,
     /// Bytes of newest entries kept in memory.
@@ -92,7 +97,13 @@ pub struct WalOptions {
 impl Default for WalOptions {
     fn default() -> WalOptions {
         // The queue holds one second of writes to a slow disk; the cache serves followers that lag slightly.
-        WalOptions { segment_bytes: 64 << 20, segments_kept: 2, cache_bytes: 32 << 20, queue_bytes_max: 64 << 20 }
+        WalOptions {
+            segment_bytes: 64 << 20,
+            segment_bytes_min: None,
+            segments_kept: 2,
+            cache_bytes: 32 << 20,
+            queue_bytes_max: 64 << 20,
+        }
     }
 }
 
@@ -156,7 +167,7 @@ impl Wal {
         let groups = std::mem::take(&mut opened.groups);
         let unsynced_tail = opened.unsynced_tail.take();
         let shared = Arc::new(SharedLog::new(dir.into(), &options, groups, opened.segments.clone()));
-        let mut writer = Writer::new(dir.into(), options.segment_bytes, opened, shared.clone());
+        let mut writer = Writer::new(dir.into(), opened, shared.clone());
         if let Some(unsynced_tail) = unsynced_tail {
             writer.repeat(&unsynced_tail)?;
         }
@@ -223,6 +234,23 @@ impl Wal {
     /// The last entry outside the retained segments, and so the limit for purging.
     pub fn purgeable_index(&self, group: GroupId) -> u64 {
         self.inner.shared.purgeable_index(group).max(self.retired_index(group).unwrap_or(0))
+    }
+    /// Sizes the next segments of a growing log for a store of `store_bytes`.
+    pub fn fit_to_store(&self, store_bytes: u64) {
+        self.inner.shared.with_sizing(|sizing, _| sizing.fit_to_store(store_bytes));
+    }
+    /// Gives the next segment of a growing log the full size. True if that is new, and the present segment is smaller:
+    /// the caller should then [`Wal::roll`], because a restart forgets this call.
+    pub fn lengthen(&self) -> bool {
+        self.inner.shared.with_sizing(Sizing::lengthen)
+    }
+    /// The sizes by which the log is purged.
+    pub fn sizes(&self) -> LogSizes {
+        self.inner.shared.with_sizing(|sizing, segments| sizing.sizes(segments))
+    }
+    /// The size of the log once all is purged that may be.
+    pub fn kept_bytes(&self) -> u64 {
+        self.inner.shared.with_sizing(|sizing, segments| sizing.kept_bytes(segments))
     }
     /// Begins a new segment after all that is queued, and then calls `done`.
     pub fn roll(&self, done: Completion) {

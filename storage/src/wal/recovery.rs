@@ -7,6 +7,7 @@ use super::group::{GroupLog, SegmentUsage};
 use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Location, RECORD_HEADER, read_batch};
 use super::segment::{self, SegmentHeader};
 use super::segment_set::SegmentSet;
+use super::sizing::Sizing;
 use super::{GroupId, WalOptions};
 use crate::disk::{io, sync_folder, sync_parent};
 use crate::runtime::{Runtime, mutant, sometimes};
@@ -62,7 +63,7 @@ pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Resul
 
 fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<RecoveredLog> {
     let header = SegmentHeader { log: runtime.random(), number: 1, sequence: 1, previous: 0 };
-    let bytes = options.segment_bytes.next_multiple_of(BLOCK as u64);
+    let bytes = Sizing::new(options).segment_bytes(header.number);
     let mut segments = SegmentSet::default();
     segments.push(1, Arc::new(segment::create(dir, &header, bytes)?), bytes);
     Ok(RecoveredLog {

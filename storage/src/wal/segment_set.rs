@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
 
-/// At the default size these hold the 1 GiB that is retained for a follower. Older segments are opened for each read.
+/// At the full size these hold the 1 GiB that is retained for a follower. Older segments are opened for each read.
 pub(super) const OPEN_MAX: usize = 16;
 
 #[derive(Clone, Default)]
@@ -39,6 +39,10 @@ impl SegmentSet {
     /// The newest segment's number and size.
     pub fn last(&self) -> Option<(u32, u64)> {
         self.bytes.last_key_value().map(|(number, bytes)| (*number, *bytes))
+    }
+    /// The number and the size of each segment.
+    pub fn newest_first(&self) -> impl Iterator<Item = (u32, u64)> {
+        self.bytes.iter().rev().map(|(number, bytes)| (*number, *bytes))
     }
     pub fn total_bytes(&self) -> u64 {
         self.bytes.values().sum()

@@ -5,6 +5,7 @@
 use super::group::GroupLog;
 use super::record::{DecodedRecord, FlatRecord, Location, RECORD_HEADER, RecordKind};
 use super::segment_set::SegmentSet;
+use super::sizing::Sizing;
 use super::{Completion, GroupId, RecoveredGroup, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
@@ -28,7 +29,6 @@ pub(super) struct QueuedAppend {
 
 pub(super) struct SharedLog {
     dir: PathBuf,
-    segments_kept: u32,
     cache_bytes_max: usize,
     queue_bytes_max: usize,
     state: Mutex<State>,
@@ -40,6 +40,7 @@ pub(super) struct SharedLog {
 struct State {
     groups: BTreeMap<GroupId, GroupLog>,
     segments: SegmentSet,
+    sizing: Sizing,
     queue: VecDeque<QueuedAppend>,
     queue_bytes: usize,
     /// Entries that are on disk and in memory, oldest first.
@@ -76,12 +77,12 @@ impl SharedLog {
     ) -> SharedLog {
         SharedLog {
             dir,
-            segments_kept: options.segments_kept,
             cache_bytes_max: options.cache_bytes,
             queue_bytes_max: options.queue_bytes_max,
             state: Mutex::new(State {
                 groups,
                 segments,
+                sizing: Sizing::new(options),
                 queue: VecDeque::new(),
                 queue_bytes: 0,
                 cached: VecDeque::new(),
@@ -235,13 +236,16 @@ impl SharedLog {
     }
     pub fn purgeable_index(&self, group: GroupId) -> u64 {
         let state = self.state();
-        let newest = state.segments.last().expect("a log has a segment").0;
         // Queued entries will be written to the newest segment or a later one.
-        state.groups.get(&group).map_or(0, |log| match newest.checked_sub(self.segments_kept) {
-            Some(unkept) if self.segments_kept > 0 => log.last_within(unkept),
-            Some(_) => log.last_index(),
-            None => log.first.0,
+        state.groups.get(&group).map_or(0, |log| match state.sizing.last_unkept(&state.segments) {
+            Some(unkept) => log.last_within(unkept),
+            None => log.last_index(),
         })
+    }
+    pub fn with_sizing<T>(&self, act: impl FnOnce(&mut Sizing, &SegmentSet) -> T) -> T {
+        let mut state = self.state();
+        let state = &mut *state;
+        act(&mut state.sizing, &state.segments)
     }
     pub fn retire_older_segments(&self) {
         let mut state = self.state();

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 
 fn options(segment_bytes: u64) -> WalOptions {
-    WalOptions { segment_bytes, segments_kept: 0, cache_bytes: 4096, queue_bytes_max: 1 << 20 }
+    WalOptions { segment_bytes, segment_bytes_min: None, segments_kept: 0, cache_bytes: 4096, queue_bytes_max: 1 << 20 }
 }
 
 fn open(dir: &Path, segment_bytes: u64) -> Result<Wal> {
@@ -594,6 +594,83 @@ fn entries_in_the_newest_segments_are_kept() {
         append(&wal, vec![entry(1, 61)]).unwrap();
         assert_eq!(wal.entries(GROUP, purgeable_index + 1..62, u64::MAX).unwrap().len() as u64, stay + 1);
     }
+}
+
+/// A log whose segments grow from four blocks to sixteen. One block of each is its header.
+fn open_growing(dir: &Path) -> Wal {
+    let options = WalOptions { segment_bytes_min: Some(16 << 10), segments_kept: 2, ..options(64 << 10) };
+    Wal::open(dir, options, &Runtime::seeded(7)).unwrap()
+}
+
+/// Appends each entry as a batch of one block.
+fn append_singly(wal: &Wal, indexes: std::ops::RangeInclusive<u64>) {
+    for index in indexes {
+        append(wal, vec![entry(1, index)]).unwrap();
+    }
+}
+
+fn segment_kibibytes(dir: &Path) -> Vec<u64> {
+    let numbers = segment::list_read_only(dir).unwrap();
+    numbers.into_iter().map(|number| segment(dir, number).metadata().unwrap().len() >> 10).collect()
+}
+
+#[test]
+fn segments_grow_and_shrink_with_the_store_and_a_log_of_all_sizes_opens() {
+    let dir = scratch();
+    let wal = open_growing(dir.path());
+    append_singly(&wal, 1..=3);
+    for (store_bytes, indexes) in [(255 << 10, 4..=6), (256 << 10, 7..=13), (u64::MAX, 14..=28), (0, 29..=30)] {
+        wal.fit_to_store(store_bytes);
+        append_singly(&wal, indexes);
+    }
+    assert_eq!(segment_kibibytes(dir.path()), [16, 16, 32, 64, 16]);
+
+    let expected: Vec<_> = (1..=30).map(|index| (index, 1, payload(index))).collect();
+    let images = [copy(dir.path()), copy(dir.path())];
+    for reopened in [open_growing(images[0].path()), open(images[1].path(), 64 << 10).unwrap()] {
+        assert_eq!(reopened.entries(GROUP, 1..31, u64::MAX).unwrap(), expected);
+    }
+}
+
+#[test]
+fn a_fixed_size_ignores_the_store() {
+    let dir = scratch();
+    let wal = open(dir.path(), 16 << 10).unwrap();
+    wal.fit_to_store(u64::MAX);
+    assert!(!wal.lengthen());
+    append_singly(&wal, 1..=7);
+    assert_eq!(segment_kibibytes(dir.path()), [16, 16, 16]);
+}
+
+#[test]
+fn a_lengthened_log_has_one_full_segment() {
+    let dir = scratch();
+    let wal = open_growing(dir.path());
+    assert_eq!([wal.lengthen(), wal.lengthen()], [true, false]);
+    append_singly(&wal, 1..=19);
+    assert_eq!(segment_kibibytes(dir.path()), [16, 64, 16]);
+}
+
+#[test]
+fn a_large_segment_is_kept_until_as_many_bytes_follow_it() {
+    let dir = scratch();
+    let wal = open_growing(dir.path());
+    wal.lengthen();
+    // The second segment has the entries 4 to 18. Four small ones follow it.
+    append_singly(&wal, 1..=30);
+    assert_eq!((wal.purgeable_index(GROUP), wal.kept_bytes()), (3, 128 << 10));
+    append_singly(&wal, 31..=31);
+    assert_eq!((wal.purgeable_index(GROUP), wal.kept_bytes()), (27, 32 << 10));
+}
+
+#[test]
+#[cfg(debug_assertions)]
+#[ignore = "make planted"]
+fn the_planted_bug_of_an_early_purge_is_detected() {
+    crate::runtime::mutation_testing::assert_killed(
+        "large-segment-purged-like-a-small-one",
+        "wal::tests::a_large_segment_is_kept_until_as_many_bytes_follow_it",
+    );
 }
 
 #[test]

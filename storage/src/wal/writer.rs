@@ -29,7 +29,6 @@ pub(super) struct Writer {
     shared: Arc<SharedLog>,
     dir: PathBuf,
     log: u64,
-    segment_bytes: u64,
     durable: BTreeMap<GroupId, SegmentUsage>,
     batch: BatchWriter,
     file: Arc<File>,
@@ -42,9 +41,15 @@ pub(super) struct Writer {
     chain: u32,
     /// The last batch has records, and no later batch proves that it was synced.
     unsynced_tail: bool,
-    /// The next segment, being preallocated.
     #[cfg(not(madsim))]
-    ahead: Option<std::sync::mpsc::Receiver<Result<File>>>,
+    ahead: Option<Preallocation>,
+}
+
+/// The next segment, being preallocated.
+#[cfg(not(madsim))]
+struct Preallocation {
+    bytes: u64,
+    file: std::sync::mpsc::Receiver<Result<File>>,
 }
 
 /// The contents and sequence position of a batch.
@@ -55,13 +60,12 @@ struct PendingBatch<'a> {
 }
 
 impl Writer {
-    pub fn new(dir: PathBuf, segment_bytes: u64, opened: RecoveredLog, shared: Arc<SharedLog>) -> Writer {
+    pub fn new(dir: PathBuf, opened: RecoveredLog, shared: Arc<SharedLog>) -> Writer {
         let (number, bytes) = opened.segments.last().expect("a log has a segment");
         Writer {
             shared,
             dir,
             log: opened.log,
-            segment_bytes: segment_bytes.next_multiple_of(BLOCK as u64),
             durable: opened.durable,
             batch: BatchWriter::new(),
             file: opened.segments.file(number).expect("the newest segment is open"),
@@ -123,27 +127,35 @@ impl Writer {
     /// Starts preallocating the next segment once the current one is half full.
     #[cfg(not(madsim))]
     fn preallocate(&mut self) {
-        let due = self.segment_bytes >= PREALLOCATE_BYTES_MIN && self.offset > self.bytes / 2;
-        if due && self.ahead.is_none() && self.shared.stopped().is_none() {
-            let (dir, number, bytes) = (self.dir.clone(), self.number + 1, self.segment_bytes);
-            let (made, ahead) = std::sync::mpsc::channel();
+        if self.offset <= self.bytes / 2 || self.ahead.is_some() || self.shared.stopped().is_some() {
+            return;
+        }
+        let bytes = self.next_segment_bytes();
+        if bytes >= PREALLOCATE_BYTES_MIN {
+            let (dir, number) = (self.dir.clone(), self.number + 1);
+            let (made, file) = std::sync::mpsc::channel();
             // The writer may have exited.
             crate::runtime::thread("log-ahead", move || drop(made.send(segment::prepare(&dir, number, bytes))));
-            self.ahead = Some(ahead);
+            self.ahead = Some(Preallocation { bytes, file });
         }
     }
 
-    /// The preallocated file for the next segment.
+    /// The preallocated file for the next segment, and its size.
     #[cfg(not(madsim))]
-    fn take_preallocated(&mut self) -> Option<File> {
+    fn take_preallocated(&mut self) -> Option<(File, u64)> {
+        let ahead = self.ahead.take()?;
         // On failure the segment is created synchronously, which reports the error.
-        self.ahead.take()?.recv().ok()?.ok()
+        Some((ahead.file.recv().ok()?.ok()?, ahead.bytes))
     }
 
     /// The simulator does not preallocate.
     #[cfg(madsim)]
-    fn take_preallocated(&mut self) -> Option<File> {
+    fn take_preallocated(&mut self) -> Option<(File, u64)> {
         None
+    }
+
+    fn next_segment_bytes(&self) -> u64 {
+        self.shared.with_sizing(|sizing, segments| sizing.sizes(segments).segment_bytes)
     }
 
     /// Seals the log: an empty batch proves that the one before it was synced. A full segment is left as it is.
@@ -215,10 +227,10 @@ impl Writer {
         let number = self.number.checked_add(1).expect("4 billion segments are 256 PiB");
         let header =
             SegmentHeader { log: self.log, number, sequence: pending.logical_sequence, previous: pending.previous };
-        let bytes = self.segment_bytes.max(BLOCK as u64 + span);
-        let ahead = self.take_preallocated().filter(|_| bytes == self.segment_bytes);
+        let bytes = self.next_segment_bytes().max(BLOCK as u64 + span);
+        let ahead = self.take_preallocated().filter(|(_, prepared_bytes)| *prepared_bytes == bytes);
         let file = match ahead {
-            Some(file) => segment::finish(&self.dir, &header, &file).map(|()| file)?,
+            Some((file, _)) => segment::finish(&self.dir, &header, &file).map(|()| file)?,
             None => segment::create(&self.dir, &header, bytes)?,
         };
         sometimes("the log goes on in another segment");

@@ -48,6 +48,20 @@ async fn a_late_joiner_installs_a_snapshot() {
     agree(&cluster).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_a_small_store_keeps_full_segments_for_lagging_nodes() {
+    let full_bytes = 1 << 20;
+    let cluster = Cluster::unopened(full_bytes);
+    let mut options = cluster.options(1);
+    options.wal.segment_bytes_min = Some(SEGMENT_BYTES);
+    let node = Node::open(options).await.unwrap();
+    // Each commit takes at least a block of 4 KiB, so these overflow the first segment.
+    for nth in 0..20 {
+        write(&node, "counter", &nth.to_string()).await.unwrap();
+    }
+    assert_eq!(node.status().log_bytes, SEGMENT_BYTES + full_bytes);
+}
+
 /// Changes a byte in the first batch of every journal of a store.
 fn damage(store: &Path) {
     let mut damaged = 0;

@@ -12,6 +12,7 @@ mod measure;
 mod reads;
 mod recovery;
 mod serializability;
+mod short_log;
 mod snapshots;
 mod transactions;
 mod watches;

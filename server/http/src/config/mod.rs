@@ -154,8 +154,8 @@ pub struct StorageSettings {
     pub workers: usize,
     /// Bytes of newest log entries kept in memory.
     pub log_cache_bytes: usize,
-    /// Bytes of a log segment.
-    pub segment_bytes: u64,
+    /// Bytes of a log segment. Default: 64 MiB, or less for a standalone node with a small store.
+    pub segment_bytes: Option<u64>,
     /// Newest log segments that are kept for nodes that are behind.
     pub log_segments_kept: u32,
     /// Free bytes below which writes that add data are refused. Default: 1 GiB, or half of a smaller disk.
@@ -178,8 +178,8 @@ impl Default for StorageSettings {
             memtable_bytes: 32 * 1024 * 1024,
             workers: 2,
             log_cache_bytes: 16 * 1024 * 1024,
-            segment_bytes: 64 * 1024 * 1024,
-            log_segments_kept: 2,
+            segment_bytes: None,
+            log_segments_kept: LOG_SEGMENTS_KEPT,
             reserve_bytes: None,
             stall_ms_max: 60_000,
             files_max: StoreOptions::default().files_max,
@@ -200,14 +200,23 @@ impl StorageSettings {
     }
 
     fn wal(&self) -> WalOptions {
+        // An operator who keeps more segments wants a long log.
+        let is_growing = self.segment_bytes.is_none() && self.log_segments_kept <= LOG_SEGMENTS_KEPT;
         WalOptions {
-            segment_bytes: self.segment_bytes,
+            segment_bytes: self.segment_bytes.unwrap_or(SEGMENT_BYTES_MAX),
+            segment_bytes_min: is_growing.then_some(SEGMENT_BYTES_MIN),
             segments_kept: self.log_segments_kept,
             cache_bytes: self.log_cache_bytes,
             queue_bytes_max: LOG_QUEUE_BYTES_MAX,
         }
     }
 }
+
+/// The default sizes of a log segment. With smaller ones, the store would be synced too often.
+const SEGMENT_BYTES_MIN: u64 = 4 * 1024 * 1024;
+const SEGMENT_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// With the segment that is being written, a whole one is always kept.
+const LOG_SEGMENTS_KEPT: u32 = 2;
 
 /// Four of the largest commits may wait for the disk before the log applies backpressure.
 const LOG_QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -64,6 +64,18 @@ fn the_documented_file_holds_every_setting_and_its_default() {
 }
 
 #[test]
+fn the_log_grows_with_the_store_unless_its_length_is_set() {
+    let sizes = |text: &str| {
+        let wal = with_file(text, ServeFlags::default()).unwrap().node().wal;
+        (wal.segment_bytes_min, wal.segment_bytes)
+    };
+    assert_eq!(sizes(""), (Some(4 << 20), 64 << 20));
+    assert_eq!(sizes("storage.segment_bytes = 67108864"), (None, 64 << 20));
+    assert_eq!(sizes("storage.segment_bytes = 1048576"), (None, 1 << 20));
+    assert_eq!(sizes("storage.log_segments_kept = 3"), (None, 64 << 20));
+}
+
+#[test]
 fn cluster_addresses_and_tls_files_are_validated() {
     let flags = |listen: &str, advertise: Option<&str>| ServeFlags {
         cluster_listen: Some(listen.into()),
