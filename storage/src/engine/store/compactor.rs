@@ -37,6 +37,10 @@ const MERGED_BYTES_PER_ROUND: u64 = 200 << 20;
 const MEMTABLES_DURING_MERGE_MAX: u64 = 4;
 /// More journals than this are stuck: fjall flushes what holds the oldest of three.
 const JOURNALS_MAX: usize = 4;
+/// A busy store empties a journal of this many memtables, because a start after a crash replays all of it.
+const JOURNAL_MEMTABLES_MAX: u64 = 4;
+/// It does so only with memtables up to this size, because commits wait for a part of their flush.
+const SMALL_MEMTABLE_BYTES_MAX: u64 = 8 << 20;
 /// The ticks before a table is tried again, if it found no room or could not be read.
 const PAUSE_TICKS: u64 = 60;
 /// The ticks between two compactions for the sake of markers, each of which rewrites the whole store.
@@ -261,6 +265,7 @@ impl Compactor {
             is_smaller |= empty_journal(store)?;
             release(store)?;
         }
+        shorten_journal(store)?;
         if self.is_quiet && !mutant("quiet-store-keeps-memtables") {
             free_memtables(store)?;
         }
@@ -412,6 +417,18 @@ fn release(store: &Store) -> Result<()> {
 fn release_until(store: &Store, is_done: &dyn Fn() -> bool) -> Result<bool> {
     tables(store).wait_until(&mut || release(store).map(|()| is_done() || tables(store).check_open().is_err()))?;
     Ok(is_done())
+}
+
+/// Empties the journal of a store with small memtables once it is several times their size.
+fn shorten_journal(store: &Store) -> Result<()> {
+    let memtable_bytes = tables(store).memtable_bytes();
+    if memtable_bytes <= SMALL_MEMTABLE_BYTES_MAX
+        && tables(store).journal_bytes() >= JOURNAL_MEMTABLES_MAX * memtable_bytes
+    {
+        empty_journal(store)?;
+        release(store)?;
+    }
+    Ok(())
 }
 
 /// False if the journal stays.

@@ -246,6 +246,23 @@ fn a_clean_stop_leaves_nothing_to_replay() {
 }
 
 #[test]
+fn a_busy_store_with_small_memtables_empties_its_journal_without_a_loss() {
+    for (memtable_bytes, is_emptied) in [(16 << 10, true), (128 << 20, false)] {
+        let dir = scratch();
+        let store = Store::open(&dir.path().join("store"), StoreOptions { memtable_bytes, ..options() }).unwrap();
+        for second in 0..10 {
+            write(&store, Space::Document, second * 20..(second + 1) * 20, Some(&noise(4_096)));
+            store.tick().unwrap();
+        }
+        assert_eq!(store.usage().journal_bytes == 0, is_emptied);
+
+        write(&store, Space::Document, 0..40, None);
+        drop(store);
+        assert_eq!(count(&open_at(dir.path(), 0), Space::Document, 1_000), 160);
+    }
+}
+
+#[test]
 fn a_quiet_store_frees_its_large_memtables() {
     let dir = scratch();
     let store = open_at(dir.path(), 0);
@@ -411,6 +428,7 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("compaction-ignores-free-space", "a_compaction_needs_room_for_the_live_rows_only"),
         ("clean-stop-leaves-journal", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-emptied-before-flush", "a_clean_stop_leaves_nothing_to_replay"),
+        ("journal-emptied-before-flush", "a_busy_store_with_small_memtables_empties_its_journal_without_a_loss"),
         ("journal-hole-left-open", "a_journal_that_fjall_has_created_is_emptied_and_written_again"),
         ("stop-waits-for-merge", "a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes"),
         ("applier-waits-for-old-journals", "applies_go_on_while_the_journal_waits_for_the_workers"),
