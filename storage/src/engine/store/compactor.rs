@@ -113,6 +113,7 @@ impl Compactor {
         }
         let is_smaller = self.ticks.is_multiple_of(ROUND_TICKS)
             && (self.reclaim(store)? | self.unload_markers(store, LOADED_MARKERS_MAX)?);
+        shorten_journal(store)?;
         self.recent_view = tables(store).newest_view();
         Ok(is_smaller)
     }
@@ -265,7 +266,6 @@ impl Compactor {
             is_smaller |= empty_journal(store)?;
             release(store)?;
         }
-        shorten_journal(store)?;
         if self.is_quiet && !mutant("quiet-store-keeps-memtables") {
             free_memtables(store)?;
         }

@@ -253,8 +253,8 @@ fn a_busy_store_with_small_memtables_empties_its_journal_without_a_loss() {
         for second in 0..10 {
             write(&store, Space::Document, second * 20..(second + 1) * 20, Some(&noise(4_096)));
             store.tick().unwrap();
+            assert_eq!(store.usage().journal_bytes == 0, is_emptied, "in second {second}");
         }
-        assert_eq!(store.usage().journal_bytes == 0, is_emptied);
 
         write(&store, Space::Document, 0..40, None);
         drop(store);
