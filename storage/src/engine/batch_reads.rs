@@ -29,6 +29,9 @@ impl Snapshot {
 
     /// As [`Snapshot::newest_for_apply`] for each key.
     pub(super) fn newest_batch_for_apply(&self, space: Space, keys: &[&[u8]]) -> Result<Vec<Option<Cell>>> {
+        if space == Space::Document && keys.iter().any(|key| crate::key::is_chunk(key)) {
+            return keys.iter().map(|key| self.newest_for_apply(space, key)).collect();
+        }
         let cells = Vec::from_iter(keys.iter().map(|key| self.peek_document(space, key)));
         let cells = self.read_missing(space, keys, cells, usize::MAX, |_, newest| Ok(newest))?;
         Ok(cells.expect("the rows have no limit"))

@@ -274,6 +274,11 @@ impl Snapshot {
     pub(super) fn newest_for_apply(&self, space: Space, key: &[u8]) -> Result<Option<Cell>> {
         match self.peek_document(space, key) {
             Some(cell) => Ok(Some(cell)),
+            // A chunk of a file would displace many blocks of records.
+            None if space == Space::Document && crate::key::is_chunk(key) => {
+                let row = self.engine.tables.get_once(&self.view, Table::Document, key)?;
+                row.as_ref().map(Cell::decode).transpose()
+            }
             None => self.newest(space.newest(), key),
         }
     }

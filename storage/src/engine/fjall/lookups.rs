@@ -68,9 +68,34 @@ impl Tables {
         }
         Ok(Some(rows))
     }
+
+    /// As [`Tables::get`], for a large row that nobody will read again. Its block stays out of the cache, except during a
+    /// flush.
+    pub fn get_once(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
+        match self.read_sources(view, table, |sources| sources.look_up_once(key))? {
+            Some(row) => Ok(row.map(Bytes::from)),
+            None => self.get(view, table, key),
+        }
+    }
 }
 
 impl Sources<'_> {
+    fn look_up_once(&self, key: &[u8]) -> lsm_tree::Result<Option<Slice>> {
+        if let Some(row) = self.memtable.get(key, self.sequence) {
+            return Ok(live_value(row));
+        }
+        for file in self.runs.iter().filter_map(|run| files_from(run, key).first()) {
+            if file.metadata.key_range.contains_key(key)
+                && self.may_contain(file, key)?
+                && let Some(handle) = self.find_block(file, key)?
+                && let Some(row) = Self::uncached_data_block(file, &handle)?.point_read(key, self.sequence)
+            {
+                return Ok(live_value(row));
+            }
+        }
+        Ok(None)
+    }
+
     fn look_up(&self, keys: &[&[u8]], bytes_max: usize) -> lsm_tree::Result<Option<Vec<Option<Bytes>>>> {
         let lookups = keys.iter().enumerate().map(|(position, &key)| Lookup { key, position, row: None });
         let mut open = Vec::from_iter(lookups);

@@ -10,9 +10,11 @@ use fjall::{AbstractTree, SeqNo, Slice};
 use lsm_tree::file_accessor::FileAccessor;
 use lsm_tree::table::block::BlockType;
 use lsm_tree::table::block::decoder::ParsedItem;
+use lsm_tree::table::filter::block::FilterBlock;
+use lsm_tree::table::filter::standard_bloom::Builder as Filter;
 use lsm_tree::table::util::load_block;
 use lsm_tree::table::{Block, BlockHandle, DataBlock, IndexBlock, KeyedBlockHandle};
-use lsm_tree::{Memtable, MemtableId, TreeId};
+use lsm_tree::{CompressionType, Memtable, MemtableId, TreeId};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -95,6 +97,24 @@ impl Sources<'_> {
     pub fn data_block(&self, file: &File, handle: &KeyedBlockHandle) -> lsm_tree::Result<DataBlock> {
         self.load(file, handle.as_ref(), BlockType::Data).map(DataBlock::new)
     }
+    /// As [`Sources::data_block`], but neither from nor into the block cache.
+    pub fn uncached_data_block(file: &File, handle: &KeyedBlockHandle) -> lsm_tree::Result<DataBlock> {
+        let opened = std::fs::File::open(&*file.path)?;
+        let block = Block::from_file(&opened, *handle.as_ref(), file.metadata.data_block_compression)?;
+        if block.header.block_type != BlockType::Data {
+            return Err(lsm_tree::Error::InvalidTag(("BlockType", block.header.block_type.into())));
+        }
+        Ok(DataBlock::new(block))
+    }
+    /// False if the file's filter rules the key out.
+    pub fn may_contain(&self, file: &File, key: &[u8]) -> lsm_tree::Result<bool> {
+        let handle = match &file.regions.filter_tli {
+            Some(partitions) => self.seek_index(file, partitions, key)?.map(KeyedBlockHandle::into_inner),
+            None => file.regions.filter,
+        };
+        let Some(handle) = handle else { return Ok(true) };
+        FilterBlock::new(self.load(file, &handle, BlockType::Filter)?).maybe_contains_hash(Filter::get_hash(key))
+    }
     fn seek_index(&self, file: &File, handle: &BlockHandle, key: &[u8]) -> lsm_tree::Result<Option<KeyedBlockHandle>> {
         let index = IndexBlock::new(self.load(file, handle, BlockType::Index)?);
         let mut entries = index.iter();
@@ -105,6 +125,7 @@ impl Sources<'_> {
     fn load(&self, file: &File, handle: &BlockHandle, kind: BlockType) -> lsm_tree::Result<Block> {
         let compression = match kind {
             BlockType::Data => file.metadata.data_block_compression,
+            BlockType::Filter => CompressionType::None,
             _ => file.metadata.index_block_compression,
         };
         load_block((self.tree, file.id()).into(), &file.path, &self.descriptors, &file.cache, handle, kind, compression)

@@ -347,6 +347,31 @@ fn put_rows(tables: &Tables, numbers: Range<u32>, value: &[u8]) {
 }
 
 #[test]
+fn a_row_that_is_read_once_is_the_newest_and_stays_out_of_the_cache() {
+    let dir = scratch();
+    let tables = new_tables(dir.path(), 64 << 20);
+    let flush = || tables.seal(Table::Index).and_then(|()| tables.flush(Table::Index)).unwrap();
+    put_rows(&tables, 0..8, &noise(100_000));
+    flush();
+    put_rows(&tables, 2..4, b"in a later file");
+    put_rows(&tables, 10..11, b"beyond a gap");
+    let mut batch = tables.batch();
+    tables.remove(&mut batch, Table::Index, &row_key(5));
+    tables.commit(batch).unwrap();
+    flush();
+    put_rows(&tables, 3..5, b"in the memtable");
+
+    let view = tables.view();
+    let keys = Vec::from_iter((0..12).map(row_key));
+    let found = Vec::from_iter(keys.iter().map(|key| tables.get_once(&view, Table::Index, key).unwrap()));
+    assert!(tables.cached_block_bytes() < 100_000, "{}", tables.cached_block_bytes());
+    let expected = Vec::from_iter(keys.iter().map(|key| tables.get(&view, Table::Index, key).unwrap()));
+    assert!(tables.cached_block_bytes() > 100_000, "{}", tables.cached_block_bytes());
+    assert!(found == expected, "the rows differ");
+    assert_eq!(found.iter().flatten().count(), 8);
+}
+
+#[test]
 fn a_journal_that_fjall_has_created_is_emptied_and_written_again() {
     let dir = scratch();
     let tables = new_tables(dir.path(), 1 << 20);
