@@ -142,6 +142,9 @@ impl RunningNode {
         access.address_book.refresh(&recovered.store.snapshot())?;
         let (committed_before, alone) = (group.committed_index(), group.is_sole_voter());
         let Recovery { store, wal, .. } = recovered;
+        if access.address_book.transport().is_none() && access.address_book.shard_map().is_none() {
+            store.disable_pair_history();
+        }
         access.disks.attach(wal.activity(), store.activity());
         let progress = Arc::new(Progress::new(store.position()));
         let (driver_handle, receiver) = driver_channel();

@@ -22,6 +22,7 @@ struct State {
     /// Oldest first.
     replaced: VecDeque<ReplacedPair>,
     bytes: usize,
+    bytes_max: usize,
 }
 
 /// The value of a key before the commit `end`.
@@ -38,12 +39,18 @@ pub(super) struct EarlierPairs(BTreeMap<Key, Option<Cell>>);
 impl PairHistory {
     /// An empty history of a store at `version`.
     pub fn new(version: Version) -> PairHistory {
-        PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0 }))
+        PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0, bytes_max: BYTES_MAX }))
     }
 
     /// Clears the history of a store that is at `version`.
     pub fn restart(&self, version: Version) {
-        *self.state() = State { since: version, replaced: VecDeque::new(), bytes: 0 };
+        let mut state = self.state();
+        *state = State { since: version, replaced: VecDeque::new(), bytes: 0, bytes_max: state.bytes_max };
+    }
+
+    /// Drops each further pair at once, so that a read before its commit is refused.
+    pub fn disable(&self) {
+        self.state().bytes_max = 0;
     }
 
     pub fn record(&self, replaced: Vec<ReplacedPair>) {
@@ -54,7 +61,7 @@ impl PairHistory {
         debug_assert!(replaced[0].end >= state.replaced.back().map_or(state.since, |last| last.end), "commits ascend");
         state.bytes += replaced.iter().map(ReplacedPair::bytes).sum::<usize>();
         state.replaced.extend(replaced);
-        while state.bytes > BYTES_MAX
+        while state.bytes > state.bytes_max
             && let Some(oldest) = state.replaced.pop_front()
         {
             (state.since, state.bytes) = (oldest.end, state.bytes - oldest.bytes());

@@ -39,6 +39,11 @@ impl Store {
         engine.tables.cached_block_bytes() + engine.caches.bytes()
     }
 
+    /// Keeps no replaced key-value pairs from now on. Only readers on other nodes need them.
+    pub fn disable_pair_history(&self) {
+        self.inner.engine.pair_history.disable();
+    }
+
     /// Never blocks on the disk: what would is as of the last [`Store::tick`].
     pub fn memory(&self) -> StoreMemory {
         let (engine, snapshot) = (&self.inner.engine, self.snapshot());

@@ -44,6 +44,24 @@ fn pairs_are_read_as_of_an_earlier_version_until_the_store_reopens() {
 }
 
 #[test]
+fn a_store_without_a_history_of_pairs_refuses_their_earlier_versions() {
+    let (runtime, mut log, replica) = (Runtime::seeded(1), sharded_log(), Replica::new());
+    replica.store.disable_pair_history();
+    log.apply(&replica.store, log.last());
+    let first = replica.store.position().version;
+    for _ in 1..HISTORY {
+        log.append_random(&runtime);
+        log.apply(&replica.store, log.last());
+    }
+
+    assert_eq!(replica.store.memory().pair_history, 0);
+    let snapshot = replica.store.snapshot();
+    let gone = pairs(&snapshot.read_shards(ShardSet::ALL, first).unwrap(), false);
+    assert!(matches!(gone, Err(Error::HistoryGone { .. })), "{gone:?}");
+    assert!(!pairs(&snapshot.read_shards(ShardSet::ALL, snapshot.version()).unwrap(), false).unwrap().is_empty());
+}
+
+#[test]
 fn a_gathered_export_equals_that_of_a_store_with_all_shards() {
     for seed in 0..4 {
         let (runtime, mut log, whole) = (Runtime::seeded(seed), sharded_log(), Replica::new());
