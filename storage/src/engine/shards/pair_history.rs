@@ -13,6 +13,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Twice the largest commit, or several seconds of small ones. A reader that lags further must restart.
 const BYTES_MAX: usize = 32 << 20;
+/// On a small machine the history gets this part of the size of the store's caches, and at least that many bytes.
+const CACHE_SHARE: u64 = 8;
+const BYTES_MIN: usize = 8 << 20;
 
 /// The pairs that recent commits replaced.
 pub(in crate::engine) struct PairHistory(Mutex<State>);
@@ -37,9 +40,10 @@ pub(in crate::engine) struct ReplacedPair {
 pub(super) struct EarlierPairs(BTreeMap<Key, Option<Cell>>);
 
 impl PairHistory {
-    /// An empty history of a store at `version`.
-    pub fn new(version: Version) -> PairHistory {
-        PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0, bytes_max: BYTES_MAX }))
+    /// An empty history of a store at `version`, whose caches have `cache_bytes`.
+    pub fn new(version: Version, cache_bytes: u64) -> PairHistory {
+        let bytes_max = usize::try_from(cache_bytes / CACHE_SHARE).unwrap_or(BYTES_MAX).clamp(BYTES_MIN, BYTES_MAX);
+        PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0, bytes_max }))
     }
 
     /// Clears the history of a store that is at `version`.
@@ -125,5 +129,26 @@ impl EarlierPairs {
             earlier.reverse();
         }
         Ok(Box::new(Merged::new(newest, earlier.into_iter(), scan.reverse).take(scan.limit)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_history_shrinks_with_the_caches() {
+        for (cache_bytes, bytes_max) in [(1 << 20, 8 << 20), (128 << 20, 16 << 20), (4 << 30, 32 << 20)] {
+            let history = PairHistory::new(Version(0), cache_bytes);
+            let cell = Cell::for_write(Version(0), &vec![0; 1 << 20]);
+            for version in 1..=40 {
+                history.record(vec![ReplacedPair {
+                    end: Version(version),
+                    key: Key::from([1]),
+                    cell: Some(cell.clone()),
+                }]);
+            }
+            assert!((bytes_max - (1 << 20)..=bytes_max).contains(&history.bytes()), "{}", history.bytes());
+        }
     }
 }

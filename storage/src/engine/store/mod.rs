@@ -101,7 +101,7 @@ impl Store {
             tables,
             caches: Caches::new(dir, &options, header.position.version),
             base_counts: BaseCounts::default(),
-            pair_history: PairHistory::new(header.position.version),
+            pair_history: PairHistory::new(header.position.version, options.cache_bytes),
             scan_samples: ScanSamples::default(),
             closed: watch::Sender::new(()),
         });
