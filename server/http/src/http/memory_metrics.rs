@@ -2,6 +2,7 @@
 //! requests do nothing for them.
 
 use super::service::HttpService;
+use crate::metrics::process::anonymous_bytes;
 use prometheus_client::encoding::text::encode_registry;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -18,7 +19,11 @@ pub fn encode(service: &HttpService) -> String {
     // Zero while the node reopens.
     let node = service.state().node().memory().unwrap_or_default();
     let shared = service.state().databases().main().shared_memory();
-    let bytes = [store_bytes(node.store), node_bytes(node), database_bytes(shared), service_bytes(service)].concat();
+    let mut bytes =
+        [store_bytes(node.store), node_bytes(node), database_bytes(shared), service_bytes(service)].concat();
+    let counted_bytes: usize = bytes.iter().map(|(_, bytes)| bytes).sum();
+    bytes.push(("other", anonymous_bytes().unwrap_or(0).saturating_sub(counted_bytes)));
+
     let mut registry = Registry::with_prefix("vivarium");
     registry.register("memory_bytes", "Memory of caches and buffers, by part", family("part", bytes));
     let help = "Entries of the caches that are limited by their number";

@@ -8,7 +8,7 @@ mod disk;
 mod feeds;
 mod functions;
 mod live;
-mod process;
+pub(crate) mod process;
 mod sampled_histogram;
 mod shards;
 

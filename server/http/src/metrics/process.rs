@@ -12,11 +12,24 @@ const SIZES: [(&str, &str, &str); 2] = [
 /// Adds the current values, with the prefix `vivarium_process`.
 pub fn register(registry: &mut Registry) {
     let registry = registry.sub_registry_with_prefix("process");
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let status = status();
     for (name, help, label) in SIZES {
-        let size = status.lines().find_map(|line| line.strip_prefix(label)?.trim().strip_suffix(" kB"));
-        if let Some(kibibytes) = size.and_then(|size| size.parse::<i64>().ok()) {
-            registry.register(name, help, ConstGauge::new(kibibytes << 10));
+        if let Some(bytes) = listed_bytes(&status, label) {
+            registry.register(name, help, ConstGauge::new(bytes));
         }
     }
+}
+
+/// The memory in RAM that belongs to no file.
+pub fn anonymous_bytes() -> Option<usize> {
+    usize::try_from(listed_bytes(&status(), "RssAnon:")?).ok()
+}
+
+fn status() -> String {
+    std::fs::read_to_string("/proc/self/status").unwrap_or_default()
+}
+
+fn listed_bytes(status: &str, label: &str) -> Option<i64> {
+    let size = status.lines().find_map(|line| line.strip_prefix(label)?.trim().strip_suffix(" kB"))?;
+    Some(size.parse::<i64>().ok()? << 10)
 }

@@ -54,6 +54,17 @@ fn the_gauges_are_those_of_the_manual_and_follow_what_is_held() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn the_parts_add_up_to_a_share_of_the_resident_memory() {
+    let server = SqlServer::with(SCHEMA, "");
+    let metrics = server.get("/metrics", None);
+    let parts = metrics.text().lines().filter(|line| line.starts_with("vivarium_memory_bytes{"));
+    let sum: f64 = parts.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum();
+    assert!(metrics.metric::<f64>("vivarium_memory_bytes{part=\"other\"}").unwrap() > 0.0);
+    assert!(sum < metrics.metric::<f64>("vivarium_process_resident_memory_bytes").unwrap(), "{sum}");
+}
+
+#[test]
 fn the_next_session_of_a_database_takes_over_the_compiler_of_the_last() {
     let server = SqlServer::start();
     let mut earlier = server.session("CREATE DATABASE other");
