@@ -3,6 +3,7 @@
 //! Invariant: such a scan selects the records that the gate admits and the filter matches, and shows their fields as
 //! the gate would. Where columns cannot tell that, none is opened.
 
+use super::reference_rule::ReferenceRule;
 use super::{Record, View};
 use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
@@ -24,7 +25,9 @@ const COMPUTED_STEPS: usize = 100;
 /// A scan in progress, in the order of the ids.
 pub(crate) struct ColumnScan<'p> {
     collection: CollectionId,
-    /// The rule, and then the filter.
+    /// The rule, if it follows references.
+    rule: Option<ReferenceRule>,
+    /// Any other rule, and then the filter.
     predicates: Vec<Cow<'p, Predicate>>,
     fields: Vec<FieldId>,
     /// The shown fields that are not stored. `fields` has those that they read.
@@ -58,8 +61,13 @@ impl<'a> View<'a> {
         'a: 'p,
     {
         let policy = self.policy.map(|policy| policy.of(collection));
-        let rule = policy.and_then(|policy| policy.read.as_deref()).filter(|_| !mutant("columns-ignore-rules"));
-        let predicates = Vec::from_iter(rule.into_iter().chain(filter).map(|filter| &filter.root));
+        let read = policy.and_then(|policy| policy.read.as_ref()).filter(|_| !mutant("columns-ignore-rules"));
+        // Only the gate notices that a rule with questions has hidden a record, which ends the sharing of a result.
+        let asks = policy.is_some_and(|policy| policy.asks);
+        let rule = read.filter(|read| !asks && read.root.follows_relations() && !read.root.has_ball());
+        let rule = rule.and_then(ReferenceRule::of);
+        let other_rule: Option<&'p Filter> = read.filter(|_| rule.is_none()).map(Arc::as_ref);
+        let predicates = Vec::from_iter(other_rule.into_iter().chain(filter).map(|filter| &filter.root));
         let needs_records = self.segment_rows().is_none()
             || self.collection(collection).sealed.is_some()
             || predicates.iter().any(|predicate| predicate.follows_relations() || predicate.has_ball())
@@ -74,6 +82,9 @@ impl<'a> View<'a> {
             Vec::from_iter(shown.iter().copied().filter(|id| computed.iter().all(|field| field.id != *id)));
         computed.iter().flat_map(|field| &field.computed).for_each(|each| each.expression.fields(&mut fields));
         predicates.iter().for_each(|predicate| predicate.add_fields(&mut fields));
+        if let Some(rule) = &rule {
+            rule.add_fields(&mut fields);
+        }
         fields.sort_unstable();
         fields.dedup();
         let is_as_stored = |field: &Field| {
@@ -86,7 +97,9 @@ impl<'a> View<'a> {
         let has_columns = fields.iter().all(is_column);
         Ok(has_columns.then_some(ColumnScan {
             collection,
-            has_ids: predicates.iter().any(|predicate| predicate.reads_id()),
+            has_ids: predicates.iter().any(|predicate| predicate.reads_id())
+                || rule.as_ref().is_some_and(ReferenceRule::reads_id),
+            rule,
             predicates: predicates.into_iter().map(Cow::Borrowed).collect(),
             fields,
             computed,
@@ -113,15 +126,14 @@ impl<'a> View<'a> {
             return Ok(None);
         };
         sometimes("the candidates of a search are tested on columns");
-        let predicates = Vec::from_iter(scan.predicates.iter().map(|predicate| &**predicate));
         let (of, mut matching) = ((self.database, collection), Vec::new());
         // Also through segments without any of the ids, so that the cache has the same ones as after a scan.
         while let Some(from) = scan.next.filter(|_| !ids.is_empty()) {
             let (segment, covered) =
                 self.transaction.segment_for(of, (from, ids), &scan.fields, &mut scan.ahead).await?;
             let (own, later) = ids.split_at(covered);
-            let rows = self.compute(|| Predicate::matching_among(&predicates, &segment, rows_of(&segment, own)))?;
-            self.pause().await?;
+            let asked = self.compute(|| rows_of(&segment, own))?;
+            let rows = scan.matching(self, &segment, asked).await?;
             matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
             (scan.next, ids) = (segment.range().end, later);
         }
@@ -149,9 +161,9 @@ impl ColumnScan<'_> {
 
     /// Copies its conditions, so that it can go on in another view of the same transaction.
     pub(crate) fn into_owned(self) -> ColumnScan<'static> {
-        let ColumnScan { collection, predicates, fields, computed, has_ids, next, ahead } = self;
+        let ColumnScan { collection, rule, predicates, fields, computed, has_ids, next, ahead } = self;
         let predicates = predicates.into_iter().map(|predicate| Cow::Owned(predicate.into_owned())).collect();
-        ColumnScan { collection, predicates, fields, computed, has_ids, next, ahead }
+        ColumnScan { collection, rule, predicates, fields, computed, has_ids, next, ahead }
     }
 
     /// Skips the records up to and including `id`.
@@ -167,10 +179,14 @@ impl ColumnScan<'_> {
         let segment = view.transaction.segment((view.database, self.collection), from, wanted, &mut self.ahead).await?;
         self.next = segment.range().end;
         let first = segment.rows_before(from);
-        let predicates = Vec::from_iter(self.predicates.iter().map(|predicate| &**predicate));
-        let mut rows = view.compute(|| Predicate::matching_rows(&predicates, &segment))?;
-        view.pause().await?;
-        rows.drain(..rows.partition_point(|row| (*row as usize) < first));
+        let rows = if self.rule.is_none() && self.predicates.is_empty() {
+            view.pause().await?;
+            Vec::from_iter(first as u32..segment.rows() as u32)
+        } else {
+            let mut asked = vec![true; segment.rows()];
+            asked[..first].fill(false);
+            self.matching(view, &segment, asked).await?
+        };
         let mut computed = Vec::new();
         for field in &self.computed {
             let mut values = vec![Value::Null; segment.rows()];
@@ -186,6 +202,25 @@ impl ColumnScan<'_> {
             computed.push((field.id, Column::of_values(&values)));
         }
         Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, computed, rows }))
+    }
+
+    /// Those of the `asked` rows that are visible and match, ascending.
+    async fn matching(
+        &mut self,
+        view: &mut View<'_>,
+        segment: &Segment,
+        mut asked: Vec<bool>,
+    ) -> Result<Vec<u32>, TransactionError> {
+        if let Some(rule) = &self.rule {
+            if mutant("column-rule-follows-the-filter") {
+                view.compute(|| self.predicates.iter().for_each(|each| each.retain_rows(segment, &mut asked)))?;
+            }
+            rule.retain(view, segment, &mut asked).await?;
+        }
+        let predicates = Vec::from_iter(self.predicates.iter().map(|predicate| &**predicate));
+        let rows = view.compute(|| Predicate::matching_among(&predicates, segment, asked))?;
+        view.pause().await?;
+        Ok(rows)
     }
 }
 

@@ -70,6 +70,23 @@ impl View<'_> {
         Ok(found)
     }
 
+    /// Whether the records that a reference leads to are visible, and match its filter if it has one.
+    pub(super) async fn verdicts_on_targets(
+        &mut self,
+        relation: &Relation,
+        ids: Vec<DocumentId>,
+    ) -> Result<Verdicts, TransactionError> {
+        match &relation.condition {
+            // Referential integrity guarantees that the target exists.
+            Condition::Exists(_) => {
+                let visible = self.permitted(relation.target, AccessOperation::Read, ids).await?;
+                Ok(Verdicts(visible.into_iter().map(|id| (id, Verdict::Yes)).collect()))
+            }
+            Condition::Matches(filter) => self.verdicts_among(relation.target, filter, ids).await,
+            _ => unreachable!("a reference leads to one record"),
+        }
+    }
+
     async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<Verdict>, TransactionError> {
         let mut truths = Vec::with_capacity(records.len());
         self.repeat(records.len(), |at| truths.push(filter.root.truth(&scope(&records[at]), &Unresolved))).await?;
@@ -185,7 +202,9 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
                     });
                 };
                 reader.view.repeat(records.len(), add_references).await?;
-                reader.targets(relation, field, ids).await?
+                let verdicts = reader.view.verdicts_on_targets(relation, ids).await?;
+                let wanted = !matches!(relation.condition, Condition::Exists(false));
+                RelationTruth::Targets { field, verdicts, wanted }
             }
             RelationKind::Route(ref route) => {
                 // A residual filter keeps the relations of the conditions that its access path has served.
@@ -217,27 +236,6 @@ struct RelationReader<'a> {
 }
 
 impl RelationReader<'_> {
-    async fn targets(
-        &mut self,
-        relation: &Relation,
-        field: FieldId,
-        ids: Vec<DocumentId>,
-    ) -> Result<RelationTruth, TransactionError> {
-        Ok(match &relation.condition {
-            // Referential integrity guarantees that the target exists.
-            Condition::Exists(wanted) => {
-                let visible = self.view.permitted(relation.target, AccessOperation::Read, ids).await?;
-                let verdicts = Verdicts(visible.into_iter().map(|id| (id, Verdict::Yes)).collect());
-                RelationTruth::Targets { field, verdicts, wanted: *wanted }
-            }
-            Condition::Matches(filter) => {
-                let verdicts = self.view.verdicts_among(relation.target, filter, ids).await?;
-                RelationTruth::Targets { field, verdicts, wanted: true }
-            }
-            _ => unreachable!("a reference leads to one record"),
-        })
-    }
-
     async fn by_record(
         &mut self,
         collection: CollectionId,

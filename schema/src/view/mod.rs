@@ -36,6 +36,7 @@ mod postings;
 mod question;
 mod reach;
 mod record;
+mod reference_rule;
 mod referenced;
 mod scan;
 mod sequence;

@@ -3,11 +3,11 @@
 //! Invariant: each row gets the truth that [`Predicate::truth`] gives its document. As there, a costly test does
 //! not run on rows that earlier conditions have decided, so its time tells nothing about rows that a rule hides.
 
-use super::{Operator, Predicate, Scope, Truth, Unresolved};
+use super::{Operator, Predicate, Scope, Test, Truth, Unresolved};
 use vivarium_storage::document::{Column, Segment};
 use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{FieldId, Value, ValueRef};
+use vivarium_storage::{DocumentId, FieldId, Value, ValueRef};
 
 /// Truths as numbers, so that AND is the minimum and OR the maximum.
 const FALSE: u8 = 0;
@@ -17,6 +17,24 @@ const TRUE: u8 = 2;
 const LANES: usize = 32;
 
 impl Predicate {
+    /// The predicate that is always true, or always false.
+    pub fn constant(holds: bool) -> Predicate {
+        if holds { Predicate::All(Vec::new()) } else { Predicate::Any(Vec::new()) }
+    }
+
+    /// Whether a reference is one of the ascending `ids`. Like a relation, and unlike a comparison, it is false for null.
+    pub fn refers_to(field: FieldId, ids: impl Iterator<Item = DocumentId>) -> Predicate {
+        let is_set = Predicate::Value { field, test: Test::of(Operator::IsNull(false)) };
+        let is_listed = Predicate::Value { field, test: Test::of(Operator::In(ids.map(Value::Uuid).collect())) };
+        Predicate::All(vec![is_set, is_listed])
+    }
+
+    /// A copy with another predicate in place of each relation of the record itself. `replace` gets the number of the
+    /// relation, and whether it stands under an odd number of negations. Relations in embedded values stay.
+    pub fn with_relations(&self, replace: &mut impl FnMut(usize, bool) -> Predicate) -> Predicate {
+        self.replace_relations(false, replace)
+    }
+
     /// Adds the fields of the record that it reads. It must follow no relation.
     pub fn add_fields(&self, fields: &mut Vec<FieldId>) {
         match self {
@@ -35,19 +53,11 @@ impl Predicate {
         }
     }
 
-    /// The rows that satisfy all of `predicates`, ascending. The segment has the fields and the ids that they read.
-    pub fn matching_rows(predicates: &[&Predicate], segment: &Segment) -> Vec<u32> {
-        if predicates.is_empty() {
-            return (0..segment.rows() as u32).collect();
-        }
-        Predicate::matching_among(predicates, segment, vec![true; segment.rows()])
-    }
-
-    /// As [`Predicate::matching_rows`], of the rows that are true in `matches`.
+    /// The rows that are true in `matches` and satisfy all of `predicates`, ascending. The segment has the fields and the
+    /// ids that they read.
     pub fn matching_among(predicates: &[&Predicate], segment: &Segment, mut matches: Vec<bool>) -> Vec<u32> {
         for predicate in predicates {
-            let truths = predicate.truths(segment, &matches);
-            matches.iter_mut().zip(truths).for_each(|(matches, truth)| *matches &= truth == TRUE);
+            predicate.retain_rows(segment, &mut matches);
         }
         let mut rows = Vec::new();
         for (first, lanes) in (0..).step_by(LANES).zip(matches.chunks(LANES)) {
@@ -56,6 +66,26 @@ impl Predicate {
             }
         }
         rows
+    }
+
+    /// Clears those of a segment's `rows` that do not satisfy it.
+    pub fn retain_rows(&self, segment: &Segment, rows: &mut [bool]) {
+        let truths = self.truths(segment, rows);
+        rows.iter_mut().zip(truths).for_each(|(matches, truth)| *matches &= truth == TRUE);
+    }
+
+    fn replace_relations(&self, is_negated: bool, replace: &mut dyn FnMut(usize, bool) -> Predicate) -> Predicate {
+        match self {
+            Predicate::All(parts) => {
+                Predicate::All(parts.iter().map(|part| part.replace_relations(is_negated, replace)).collect())
+            }
+            Predicate::Any(parts) => {
+                Predicate::Any(parts.iter().map(|part| part.replace_relations(is_negated, replace)).collect())
+            }
+            Predicate::Not(part) => Predicate::Not(Box::new(part.replace_relations(!is_negated, replace))),
+            Predicate::Related(number) => replace(*number, is_negated),
+            leaf => leaf.clone(),
+        }
     }
 
     fn field(&self) -> Option<FieldId> {

@@ -20,6 +20,7 @@ mod previews;
 mod proved_sign_ups;
 mod refused_changes;
 mod reused_engines;
+mod rules_on_columns;
 mod search_pages;
 mod shared_results;
 mod sign_ins;
