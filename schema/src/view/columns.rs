@@ -16,7 +16,7 @@ use std::sync::Arc;
 use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value};
 
 /// What the meter is charged for one value of a computed field.
@@ -108,33 +108,33 @@ impl<'a> View<'a> {
         }))
     }
 
-    /// Those of the ascending, distinct ids whose records are visible and match `filter`; `None` if fetching them is
-    /// cheaper, or if columns cannot tell.
+    /// Those of the ascending, distinct ids whose records are visible and match `filter`; `None` if columns cannot tell.
+    /// The caller asks [`View::prefers_columns_for`] first.
     pub(crate) async fn matching_on_columns(
         &mut self,
         collection: CollectionId,
         filter: Option<&Filter>,
         mut ids: &[DocumentId],
     ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
-        if !self.transaction.prefers_segments_for(ids.len(), self.estimated_count(collection)) {
-            return Ok(None);
-        }
         let declared = self.collection(collection);
         let has_short_values =
             |scan: &ColumnScan<'_>| scan.fields.iter().all(|id| declared.field(*id).is_none_or(is_short));
         let Some(mut scan) = self.column_scan(collection, filter, &[]).await?.filter(has_short_values) else {
             return Ok(None);
         };
-        sometimes("the candidates of a search are tested on columns");
         let (of, mut matching) = ((self.database, collection), Vec::new());
         // Also through segments without any of the ids, so that the cache has the same ones as after a scan.
         while let Some(from) = scan.next.filter(|_| !ids.is_empty()) {
             let (segment, covered) =
                 self.transaction.segment_for(of, (from, ids), &scan.fields, &mut scan.ahead).await?;
             let (own, later) = ids.split_at(covered);
-            let asked = self.compute(|| rows_of(&segment, own))?;
-            let rows = scan.matching(self, &segment, asked).await?;
-            matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
+            if own.is_empty() {
+                self.pause().await?;
+            } else {
+                let asked = self.compute(|| rows_of(&segment, own))?;
+                let rows = scan.matching(self, &segment, asked).await?;
+                matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
+            }
             (scan.next, ids) = (segment.range().end, later);
         }
         Ok(Some(matching))
@@ -143,6 +143,11 @@ impl<'a> View<'a> {
     /// The rows of a full segment; `None` if this view has no columns.
     pub(crate) fn segment_rows(&self) -> Option<usize> {
         self.transaction.segment_rows().filter(|_| self.newest.is_none() && self.upgrades.is_none())
+    }
+
+    /// Whether so many records of a collection are cheaper to look up in its columns than to fetch.
+    pub(crate) fn prefers_columns_for(&self, collection: CollectionId, lookups: usize) -> bool {
+        self.transaction.prefers_segments_for(lookups, self.estimated_count(collection))
     }
 
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.

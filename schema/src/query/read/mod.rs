@@ -26,6 +26,7 @@ mod postings;
 pub(crate) mod ranked;
 mod related_pages;
 pub(crate) mod selection;
+mod sieve;
 pub(crate) mod sort;
 mod streams;
 mod top_k;

@@ -254,6 +254,7 @@ async fn no_refusal_tells_whether_a_hidden_record_matches() {
 fn planted_bugs_are_detected() {
     let answers = "laws::rules_on_columns::columns_show_what_the_records_show";
     assert_killed("column-rule-skips-a-verdict", answers);
+    assert_killed("sifted-candidates-lose-their-order", answers);
     let costs = "laws::rules_on_columns::no_refusal_tells_whether_a_hidden_record_matches";
     assert_killed("column-rule-follows-the-filter", costs);
 }
