@@ -177,6 +177,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'Deletes a record at the time in a field, or a duration after it.',
     args: ['field', 'after'],
   },
+  { name: 'largeCascade', on: ['type'], info: 'Lets a delete take along any number of records.', args: [] },
   {
     name: 'bucket',
     on: ['schema'],

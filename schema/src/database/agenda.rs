@@ -133,7 +133,7 @@ impl Agenda {
             let end = queue.after(database, next.unwrap_or(i64::MAX));
             reads.range(queue.space(), KeyRange { start: queue.start(database), end });
         }
-        self.add(horizons.backlogs().next().map(|_| AT_ONCE));
+        self.add((!horizons.is_empty()).then_some(AT_ONCE));
         Ok(())
     }
 

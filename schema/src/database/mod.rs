@@ -162,7 +162,7 @@ pub enum Error {
     /// These changes lose data or break clients, and were neither accepted nor forced. Nothing was applied.
     #[error("nothing was applied, because this breaks clients or loses data:{}", lines(.0))]
     Breaking(Vec<Change>),
-    /// Existing data violates the change. Nothing was applied.
+    /// Existing data violates the change, or is still being deleted. Nothing was applied.
     #[error("{0}")]
     Refused(String),
     /// Another client changed the schema concurrently.

@@ -173,13 +173,13 @@ impl MutationAttempt<'_> {
                 let touched = AffectedRecords::existing(vec![record.id]);
                 // The payload shows the record before the delete; its `query` field sees the state after it.
                 let before = self.levels(plan, &touched.ids).await?;
-                self.writer().delete_read(collection, vec![record], &path("by")).await?;
+                self.writer().delete_or_hide(collection, vec![record], &path("by")).await?;
                 return self.write_payload(plan, &touched, before, out).await;
             }
             Action::DeleteMany => {
                 let records = Box::pin(self.bulk_targets(plan)).await?;
                 let touched = AffectedRecords::existing(ids(&records));
-                self.writer().delete_read(collection, records, &path("where")).await?;
+                self.writer().delete_or_hide(collection, records, &path("where")).await?;
                 touched
             }
         };

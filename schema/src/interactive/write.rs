@@ -153,8 +153,14 @@ impl Interactive {
             for ids in ids.chunks(CASCADE_MAX) {
                 let (records, mut deferred) =
                     (self.view().visible(collection, ids).await?, self.references.for_writer());
+                let has_changed_schema = self.change.is_some();
                 let mut writer = self.writer(&mut deferred)?;
-                writer.delete_read(writer.view.collection(collection), records, &[]).await?;
+                let collection = writer.view.collection(collection);
+                if has_changed_schema {
+                    writer.delete_read(collection, records, &[]).await?;
+                } else {
+                    writer.delete_or_hide(collection, records, &[]).await?;
+                }
                 writer.check_deferred().await?;
                 self.check_bounds()?;
             }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
 
-use super::{Expiring, Horizons, UNCOMMITTED, View};
+use super::{DeletedRecord, Expiring, Fork, Horizons, UNCOMMITTED, View};
 use crate::TransactionError;
 use crate::catalog::{Collection, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
@@ -28,6 +28,22 @@ impl<'a> View<'a> {
             collections.chain([Expiring::Buckets]).for_each(|data| horizons.set(data, now));
         }
         Ok(horizons)
+    }
+
+    /// Replaces the horizons that the transaction has read.
+    pub(crate) async fn put_horizons(&mut self, horizons: &Horizons) -> Result<(), TransactionError> {
+        let oldest = self.transaction.oldest_database_version(self.database);
+        Ok(horizons.write(self.transaction, self.database, oldest).await?)
+    }
+
+    /// The records that were deleted with a large cascade after an earlier state.
+    pub(crate) async fn deleted_since(&mut self, earlier: &mut Fork) -> Result<Vec<DeletedRecord>, TransactionError> {
+        if !self.catalog.collections.iter().any(|each| each.has_large_cascade) {
+            return Ok(Vec::new());
+        }
+
+        let (old, new) = (self.through(earlier).horizons().await?, self.horizons().await?);
+        Ok(new.deleted().filter(|record| old.get(record.data()).is_none()).collect())
     }
 
     /// Whether records of the collection can be hidden by a horizon. Reads nothing.
@@ -84,9 +100,7 @@ impl<'a> View<'a> {
     }
 
     fn is_affected(&self, horizons: &Horizons, collection: CollectionId) -> bool {
-        horizons.backlogs().any(|data| {
-            matches!(data, Expiring::Collection(source) if self.catalog.cascades_from(collection, |each| each.id == source))
-        })
+        !horizons.is_empty() && self.catalog.cascades_from(collection, |each| horizons.concerns(each.id))
     }
 
     /// Follows cascading references upwards in batches, visiting each record once, then passes expiry back down.
@@ -128,8 +142,8 @@ impl<'a> View<'a> {
         Ok(asked.into_iter().filter(|id| !dependents.contains_key(&(collection, *id))).collect())
     }
 
-    /// Whether a record's own expiry is behind the horizon. A transaction that sets such an expiry still sees the record, so
-    /// that its payload can show it.
+    /// Whether a record has a horizon of its own, or its expiry is behind that of its collection. A transaction that sets
+    /// such an expiry still sees the record, so that its payload can show it.
     async fn is_behind(
         &mut self,
         horizons: &Horizons,
@@ -137,6 +151,10 @@ impl<'a> View<'a> {
         id: DocumentId,
         cell: &Cell,
     ) -> Result<bool, TransactionError> {
+        if horizons.get(Expiring::Record(collection.id, id)).is_some() {
+            return Ok(true);
+        }
+
         let is_behind = |cell: &Cell| {
             horizons.hides(Expiring::Collection(collection.id), collection.expiry(Document::trusted(&cell.value)))
         };

@@ -1,12 +1,16 @@
-//! Expiry horizons: committed times up to which data counts as deleted, while the sweeper has not deleted it yet.
+//! Expiry horizons: committed times up to which data counts as deleted, while the sweeper has not deleted it yet. A
+//! record that was deleted with a large cascade has a horizon of its own, which hides it whatever the time.
 //!
-//! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written.
+//! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written. That of
+//! a record ends in the commit that removes the record.
 
+use super::UNCOMMITTED;
 use crate::meta;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use vivarium_consensus::{ChangePage, CommitChanges, Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{CollectionId, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, Version};
 
 /// The first byte after the database's id in the keys of [`MetaKind::Expiry`].
 const CURRENT: u8 = 0;
@@ -20,11 +24,29 @@ const PRUNED_MAX: usize = 100;
 pub(crate) enum Expiring {
     Collection(CollectionId),
     Buckets,
+    /// One deleted record. Its horizon is the time of the deletion.
+    Record(CollectionId, DocumentId),
 }
 
 /// The horizons of one database, in microseconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Horizons(Vec<(Expiring, i64)>);
+#[serde(from = "Vec<(Expiring, i64)>", into = "Vec<(Expiring, i64)>")]
+pub(crate) struct Horizons(BTreeMap<Expiring, i64>);
+
+/// A record that readers no longer see, and that the sweeper has yet to remove with its cascade.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DeletedRecord {
+    pub(crate) collection: CollectionId,
+    pub(crate) id: DocumentId,
+    /// When it was deleted.
+    pub(crate) time: i64,
+}
+
+impl DeletedRecord {
+    pub(crate) fn data(self) -> Expiring {
+        Expiring::Record(self.collection, self.id)
+    }
+}
 
 impl Horizons {
     /// The horizons at the transaction's version. They join its read set.
@@ -33,7 +55,7 @@ impl Horizons {
         transaction.depend_on(Space::Meta, &key);
         let cell = match transaction.peek(&key)? {
             // The meta space has no history. A replaced value has its first version in its key, and ends at that of its cell.
-            Some(cell) if cell.version > version => {
+            Some(cell) if cell.version > version && cell.version != UNCOMMITTED => {
                 let scan = Scan { range: replaced_until(database, version), reverse: true, limit: 1 };
                 let last = Box::pin(transaction.scan_rows(Space::Meta, &scan)).await?.pop();
                 last.map(|(_, cell)| cell).filter(|cell| cell.version > version)
@@ -79,7 +101,7 @@ impl Horizons {
             }
         }
         let key = meta::key(MetaKind::Expiry, database, &[CURRENT]);
-        if let Some(cell) = transaction.peek(&key)? {
+        if let Some(cell) = transaction.peek(&key)?.filter(|cell| cell.version != UNCOMMITTED) {
             transaction.put(Space::Meta, replaced_key(database, cell.version), cell.value.to_vec());
         }
         meta::put(transaction, key, self);
@@ -87,22 +109,61 @@ impl Horizons {
     }
 
     pub(crate) fn get(&self, data: Expiring) -> Option<i64> {
-        self.0.iter().find(|(each, _)| *each == data).map(|(_, horizon)| *horizon)
+        self.0.get(&data).copied()
     }
 
     pub(crate) fn set(&mut self, data: Expiring, horizon: Option<i64>) {
-        self.0.retain(|(each, _)| *each != data);
-        self.0.extend(horizon.map(|horizon| (data, horizon)));
+        match horizon {
+            Some(horizon) => self.0.insert(data, horizon),
+            None => self.0.remove(&data),
+        };
     }
 
-    /// The data that has a horizon.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The queues that have a horizon.
     pub(crate) fn backlogs(&self) -> impl Iterator<Item = Expiring> {
-        self.0.iter().map(|(data, _)| *data)
+        self.0.keys().copied().filter(|data| !matches!(data, Expiring::Record(..)))
+    }
+
+    /// The records that were deleted with a large cascade and are still stored, ascending.
+    pub(crate) fn deleted(&self) -> impl Iterator<Item = DeletedRecord> {
+        self.0.iter().filter_map(|(data, time)| match *data {
+            Expiring::Record(collection, id) => Some(DeletedRecord { collection, id, time: *time }),
+            Expiring::Collection(_) | Expiring::Buckets => None,
+        })
+    }
+
+    /// Only the horizons of deleted records.
+    pub(crate) fn of_deleted(mut self) -> Horizons {
+        self.0.retain(|data, _| matches!(data, Expiring::Record(..)));
+        self
+    }
+
+    /// Whether the collection, or one of its records, has a horizon.
+    pub(crate) fn concerns(&self, collection: CollectionId) -> bool {
+        let records =
+            Expiring::Record(collection, DocumentId::MIN)..=Expiring::Record(collection, DocumentId([u8::MAX; 16]));
+        self.0.contains_key(&Expiring::Collection(collection)) || self.0.range(records).next().is_some()
     }
 
     /// Whether an item with this expiry counts as deleted.
     pub(crate) fn hides(&self, data: Expiring, expiry: Option<i64>) -> bool {
         self.get(data).zip(expiry).is_some_and(|(horizon, expiry)| expiry <= horizon)
+    }
+}
+
+impl From<Vec<(Expiring, i64)>> for Horizons {
+    fn from(stored: Vec<(Expiring, i64)>) -> Horizons {
+        Horizons(BTreeMap::from_iter(stored))
+    }
+}
+
+impl From<Horizons> for Vec<(Expiring, i64)> {
+    fn from(horizons: Horizons) -> Vec<(Expiring, i64)> {
+        Vec::from_iter(horizons.0)
     }
 }
 

@@ -68,7 +68,7 @@ pub(crate) use attempt::Tried;
 pub(crate) use columns::{ColumnBatch, ColumnScan};
 pub(crate) use derive::{Derived, overflow};
 pub(crate) use erasure::ErasedRecords;
-pub(crate) use horizon::{CLOCK, Expiring, Horizons};
+pub(crate) use horizon::{CLOCK, DeletedRecord, Expiring, Horizons};
 pub(crate) use in_order::Placed;
 pub(crate) use index::{IndexRef, relation_prefix};
 pub(crate) use key_reader::KeyReader;

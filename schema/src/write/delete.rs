@@ -3,6 +3,7 @@
 //! A record does not restrict a cascade that deletes it too. Each record is visited once, so cycles terminate.
 
 use super::authorize::Deletable;
+use super::large_cascade;
 use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::violation;
 use super::violation::NAMED_MAX;
@@ -41,15 +42,33 @@ pub(super) fn delete<'f>(
     path: &'f InputPath<'_>,
 ) -> BoxFuture<'f, Result<Records, TransactionError>> {
     Box::pin(async move {
+        let first = deletable.ids().first().copied();
+        let deleted = delete_within(working_set, collection, deletable, CASCADE_MAX, path).await?;
+        deleted.ok_or_else(|| {
+            let first = first.expect("a cascade begins at a record");
+            violation::too_many_affected(collection, first, CASCADE_MAX).into()
+        })
+    })
+}
+
+/// As [`delete`]. `None`, with nothing written, if it would change more than `limit` other records.
+pub(super) fn delete_within<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    collection: &'f Collection,
+    deletable: Deletable<'f>,
+    limit: usize,
+    path: &'f InputPath<'_>,
+) -> BoxFuture<'f, Result<Option<Records>, TransactionError>> {
+    Box::pin(async move {
         let ids = deletable.ids();
-        let Some(first) = ids.first() else { return Ok(Records::new()) };
+        let Some(first) = ids.first() else { return Ok(Some(Records::new())) };
         working_set.load_documents(collection.id, ids.iter().copied()).await?;
         if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
             let failure = violation::not_found(collection, violation::id_key(collection, *id));
             return Err(path.blame(failure).into());
         }
-        let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
-        let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
+        let mut budget = Budget { left: limit };
+        let Some(to_delete) = cascade(working_set, collection, ids, &mut budget).await? else { return Ok(None) };
         let is_redacted = working_set.is_restricted() && !mutant("delete-error-names-hidden-records");
         if is_redacted {
             Box::pin(restrict_visible(working_set, &to_delete, path)).await?;
@@ -63,8 +82,8 @@ pub(super) fn delete<'f>(
             }
             other => other,
         };
-        restrict(working_set, &to_delete, path).await.map_err(redact)?;
-        let set_null = set_null(working_set, &to_delete, &mut budget).await?;
+        restrict(working_set, &foreign_keys(working_set.catalog), &to_delete, path).await.map_err(redact)?;
+        let Some(set_null) = set_null(working_set, &to_delete, &mut budget).await? else { return Ok(None) };
         let (links, unlinked) = links(working_set, &to_delete, path).await.map_err(redact)?;
         for (holder, ids) in &set_null {
             working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
@@ -86,26 +105,24 @@ pub(super) fn delete<'f>(
                 clear_references(working_set, holder, id, &paths, &to_delete, path).await?;
             }
         }
-        Ok(to_delete)
+        if to_delete.keys().any(|id| working_set.collection(*id).has_large_cascade) {
+            Box::pin(large_cascade::end_horizons(working_set, &to_delete)).await?;
+        }
+        Ok(Some(to_delete))
     })
 }
 
 /// The remaining number of records that a delete may change.
-struct Budget<'c> {
+struct Budget {
     left: usize,
-    collection: &'c Collection,
-    id: DocumentId,
 }
 
-impl Budget<'_> {
-    fn spend(&mut self, count: usize) -> Result<(), TransactionError> {
-        match self.left.checked_sub(count) {
-            Some(left) => {
-                self.left = left;
-                Ok(())
-            }
-            None => Err(violation::too_many_affected(self.collection, self.id, CASCADE_MAX).into()),
-        }
+impl Budget {
+    /// Counts one record. Returns false if the budget was used up.
+    fn spend(&mut self) -> bool {
+        let has_room = self.left > 0;
+        self.left = self.left.saturating_sub(1);
+        has_room
     }
 
     /// The scan limit: one extra row shows that the budget is exceeded.
@@ -114,17 +131,18 @@ impl Budget<'_> {
     }
 }
 
-fn index_ref(key: &ForeignKey<'_>) -> IndexRef {
+pub(super) fn index_ref(key: &ForeignKey<'_>) -> IndexRef {
     IndexRef::new(key.index.id, key.collection.id)
 }
 
 /// The given records, all that their deletion cascades to, and the expired records that would restrict it.
+/// `None` if they exceed the budget.
 async fn cascade(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
-    budget: &mut Budget<'_>,
-) -> Result<Records, TransactionError> {
+    budget: &mut Budget,
+) -> Result<Option<Records>, TransactionError> {
     let references = foreign_keys(working_set.catalog);
     let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
     let mut level = to_delete.clone();
@@ -133,9 +151,14 @@ async fn cascade(
         for holder in &references {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
-            for id in deleted_along(&mut working_set.view, holder, &targets, budget.rows()).await? {
+            // Records that another reference has led to were already charged to the budget.
+            let known = to_delete.get(&holder.collection.id).filter(|_| !mutant("cascade-stops-at-known-records"));
+            let rows = budget.rows() + known.map_or(0, BTreeSet::len);
+            for id in deleted_along(&mut working_set.view, holder, &targets, rows).await? {
                 if to_delete.entry(holder.collection.id).or_default().insert(id) {
-                    budget.spend(1)?;
+                    if !budget.spend() {
+                        return Ok(None);
+                    }
                     next.entry(holder.collection.id).or_default().insert(id);
                 }
             }
@@ -152,7 +175,7 @@ async fn cascade(
         level = next;
     }
     to_delete.retain(|_, ids| !ids.is_empty());
-    Ok(to_delete)
+    Ok(Some(to_delete))
 }
 
 /// The holders of a reference that are deleted together with its targets, at most `limit` for each.
@@ -174,13 +197,14 @@ async fn deleted_along(
     }
 }
 
-/// Fails if a surviving record has a restricting reference to a deleted one.
-async fn restrict(
+/// Fails if one of `references` restricts, and leads from a surviving record to a deleted one.
+pub(super) async fn restrict(
     working_set: &mut WorkingSet<'_>,
+    references: &[ForeignKey<'_>],
     to_delete: &Records,
     place: &InputPath<'_>,
 ) -> Result<(), TransactionError> {
-    for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
+    for holder in references.iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);
@@ -242,11 +266,12 @@ async fn restrict_visible(
 /// Surviving records whose references become null, with the paths of those references.
 type SetNull = BTreeMap<CollectionId, BTreeMap<DocumentId, BTreeSet<Vec<FieldId>>>>;
 
+/// `None` if they exceed the budget.
 async fn set_null(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
-    budget: &mut Budget<'_>,
-) -> Result<SetNull, TransactionError> {
+    budget: &mut Budget,
+) -> Result<Option<SetNull>, TransactionError> {
     let mut set_null = SetNull::new();
     for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
@@ -257,14 +282,14 @@ async fn set_null(
         for id in working_set.view.including_hidden().relatives(index_ref(holder), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
-                if paths.is_empty() {
-                    budget.spend(1)?;
+                if paths.is_empty() && !budget.spend() {
+                    return Ok(None);
                 }
                 paths.insert(holder.path.clone());
             }
         }
     }
-    Ok(set_null)
+    Ok(Some(set_null))
 }
 
 /// The link entries to remove, and the records whose links get a tombstone instead.

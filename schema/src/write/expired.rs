@@ -1,56 +1,12 @@
-//! Deleting expired records: for the sweeper, and for a write that needs the id or a unique key of one.
+//! Deleting an expired record for a write that needs its id or one of its unique keys.
 
+use super::delete;
 use super::working_set::WorkingSet;
-use super::{Writer, delete};
-use crate::catalog::{OnDelete, foreign_keys};
 use crate::input_path::InputPath;
-use crate::view::IndexRef;
 use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{CollectionId, DocumentId};
-
-/// One step towards deleting a record whose cascade does not fit into a commit.
-pub(crate) enum Dependents {
-    /// Some `SET_NULL` references to it were cleared.
-    Detached,
-    /// These records have to be deleted first.
-    Cascading(CollectionId, Vec<DocumentId>),
-    None,
-}
-
-impl Writer<'_> {
-    /// Processes the next records, at most `limit`, that refer to an expired one.
-    pub(crate) async fn next_dependents(
-        &mut self,
-        collection: CollectionId,
-        id: DocumentId,
-        limit: usize,
-    ) -> Result<Dependents, TransactionError> {
-        let mut working_set = self.working_set();
-        for reference in foreign_keys(working_set.catalog).into_iter().filter(|key| key.target == collection) {
-            let holder = reference.collection.id;
-            let index = IndexRef::new(reference.index.id, holder);
-            let mut ids = working_set.view.including_hidden().relatives(index, &[id], limit + 1).await?.concat();
-            ids.retain(|other| (holder, *other) != (collection, id));
-            ids.truncate(limit);
-            match reference.on_delete {
-                _ if ids.is_empty() => {}
-                OnDelete::Cascade => return Ok(Dependents::Cascading(holder, ids)),
-                OnDelete::SetNull => {
-                    let (paths, gone) = ([reference.path].into(), [(collection, [id].into())].into());
-                    for other in ids {
-                        delete::clear_references(&mut working_set, holder, other, &paths, &gone, &InputPath::Root(&[]))
-                            .await?;
-                    }
-                    return Ok(Dependents::Detached);
-                }
-                OnDelete::Restrict => {}
-            }
-        }
-        Ok(Dependents::None)
-    }
-}
 
 impl WorkingSet<'_> {
     /// Whether a stored record is hidden by an expiry horizon.
@@ -98,8 +54,11 @@ impl WorkingSet<'_> {
         self.view.replace_policy(policy);
         // The real cause may quote hidden records. The sweeper logs it.
         let obstacle = || {
-            let message =
-                format!("An expired {} has this key and is not deleted yet: try again later.", collection.name);
+            let message = if self.catalog.cascades_from(collection.id, |each| each.ttl.is_some()) {
+                format!("An expired {} has this key and is not deleted yet: try again later.", collection.name)
+            } else {
+                format!("A deleted {} has this key until its cascade has ended: try again later.", collection.name)
+            };
             ApiError::new(Code::UniqueViolation, message)
         };
         self.deferred.since(mark, |failure| *failure = obstacle());

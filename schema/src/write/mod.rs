@@ -41,6 +41,7 @@ pub(crate) mod conformance;
 mod create;
 pub(crate) mod deferred;
 pub(crate) mod delete;
+mod dependents;
 mod edit;
 pub mod entries;
 mod erase;
@@ -49,6 +50,7 @@ mod file;
 mod hidden;
 mod input_errors;
 mod key_change;
+mod large_cascade;
 pub(crate) mod links;
 mod print;
 mod referenced;
@@ -81,9 +83,10 @@ pub use create::Created;
 pub use deferred::Deferred;
 pub(crate) use deferred::Displacement;
 pub use delete::CASCADE_MAX;
+pub(crate) use dependents::{DEPENDENTS_MAX, Dependents};
 pub use edit::Edit;
 pub use entries::of_document;
-pub(crate) use expired::Dependents;
+pub(crate) use erase::DETACH;
 pub(crate) use input_errors::InputErrors;
 pub(crate) use referenced::referenced_documents;
 pub(crate) use revive::{Rejection, Reviver};
@@ -231,6 +234,21 @@ impl Writer<'_> {
         let mut working_set = self.working_set();
         working_set.preload(collection.id, records);
         delete::delete_checked(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
+    }
+
+    /// As [`Writer::delete_read`], but a collection with `@largeCascade` leaves a large cascade to the sweeper.
+    pub(crate) async fn delete_or_hide(
+        &mut self,
+        collection: &Collection,
+        records: Vec<Record>,
+        path: &[PathItem],
+    ) -> Result<(), TransactionError> {
+        if !collection.has_large_cascade {
+            return self.delete_read(collection, records, path).await;
+        }
+
+        let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+        Box::pin(large_cascade::delete(&mut self.working_set(), collection, &ids, &InputPath::Whole(path))).await
     }
 
     /// Writes records as they were at a version, whether they were changed or deleted since.

@@ -255,11 +255,16 @@ pub(super) fn check_over_hidden(check: &Check) -> ApiError {
 
 /// A delete would change more records than the limit.
 pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: usize) -> ApiError {
-    let message = format!(
-        "Deleting {} {} would change more than {limit} records: delete those that refer to it first, in steps.",
-        collection.name,
-        global(collection, id)
-    );
+    let name = &collection.name;
+    let advice = if collection.has_large_cascade {
+        "its @largeCascade does not apply to a nested delete or an import, nor while the schema is being changed or many \
+         such deletes are unfinished. Delete it by itself, or try again later"
+            .to_owned()
+    } else {
+        format!("delete those that refer to it first, in steps, or give the type {name} the directive @largeCascade")
+    };
+    let message =
+        format!("Deleting {name} {} would change more than {limit} records: {advice}.", global(collection, id));
     ApiError::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
 }
 

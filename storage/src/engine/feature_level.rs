@@ -41,7 +41,7 @@ impl FeatureLevel {
     pub const EXACT_RESULTS: FeatureLevel = FeatureLevel(9);
     /// Adds restrictions of access that older releases would ignore, such as `LINK` for one relation and closed copies.
     pub const FINER_ACCESS: FeatureLevel = FeatureLevel(10);
-    /// Adds sign-ups that have no record until their address is proved, and bcrypt hashes.
+    /// Adds sign-ups that have no record until their address is proved, bcrypt hashes, and large cascades.
     pub const PENDING_SIGN_UPS: FeatureLevel = FeatureLevel(11);
     /// This release.
     pub const CURRENT: FeatureLevel = FeatureLevel::PENDING_SIGN_UPS;

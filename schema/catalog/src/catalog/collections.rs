@@ -13,7 +13,7 @@ use std::{fmt, iter, slice};
 pub struct Collections {
     /// Changed only through [`Collections::edit`].
     all: Vec<Arc<Collection>>,
-    has_ttl: OnceLock<bool>,
+    has_swept: OnceLock<bool>,
 }
 
 /// The iterator of [`Collections::iter`].
@@ -107,13 +107,13 @@ impl Collections {
         found
     }
 
-    /// Whether any of them has `@ttl`. Every read asks, so the answer is kept.
-    pub(super) fn has_ttl(&self) -> bool {
-        *self.has_ttl.get_or_init(|| self.iter().any(|each| each.ttl.is_some()))
+    /// Whether any of them [is swept](Collection::is_swept). Every read asks, so the answer is kept.
+    pub(super) fn has_swept(&self) -> bool {
+        *self.has_swept.get_or_init(|| self.iter().any(Collection::is_swept))
     }
 
     fn edit(&mut self) -> &mut Vec<Arc<Collection>> {
-        self.has_ttl.take();
+        self.has_swept.take();
         &mut self.all
     }
 }
@@ -175,7 +175,7 @@ impl IndexMut<usize> for Collections {
 
 impl FromIterator<Collection> for Collections {
     fn from_iter<I: IntoIterator<Item = Collection>>(all: I) -> Collections {
-        Collections { all: all.into_iter().map(Arc::new).collect(), has_ttl: OnceLock::new() }
+        Collections { all: all.into_iter().map(Arc::new).collect(), has_swept: OnceLock::new() }
     }
 }
 

@@ -19,16 +19,17 @@ pub struct ForeignKey<'c> {
 }
 
 impl Catalog {
-    /// Whether records of the collection can expire: by its own `@ttl`, or by a cascade from one.
+    /// Whether records of the collection can expire, which hides them until the sweeper deletes them: by `@ttl` or
+    /// `@largeCascade`, or by a cascade from a collection that has one of these.
     pub fn may_expire(&self, collection: CollectionId) -> bool {
-        self.collections.has_ttl() && self.cascades_from(collection, |each| each.ttl.is_some())
+        self.collections.has_swept() && self.cascades_from(collection, Collection::is_swept)
     }
 
-    /// Whether an expiry can set a reference of the collection's records to null.
-    pub fn may_lose_reference_by_expiry(&self, collection: CollectionId) -> bool {
+    /// Whether a deletion in a source can set a reference of the collection's records to null.
+    pub fn loses_reference_by(&self, collection: CollectionId, is_source: impl Fn(&Collection) -> bool) -> bool {
         let mut targets = Vec::new();
         self.add_targets(self.collection(collection).map_or(&[], |it| &it.fields), OnDelete::SetNull, &mut targets);
-        targets.into_iter().any(|target| self.may_expire(target))
+        targets.into_iter().any(|target| self.cascades_from(target, &is_source))
     }
 
     /// Whether the collection is a source, or a chain of `CASCADE` references leads from it to one.
@@ -62,6 +63,11 @@ impl Catalog {
 }
 
 impl Collection {
+    /// Whether it has `@ttl` or `@largeCascade`, which leave deletions to the sweeper.
+    pub fn is_swept(&self) -> bool {
+        self.ttl.is_some() || self.has_large_cascade
+    }
+
     /// Whether `DISABLE TRIGGER ALL` holds for its table.
     pub fn has_disabled_keys(&self) -> bool {
         self.table.as_ref().is_some_and(|table| table.has_disabled_keys)

@@ -175,6 +175,9 @@ pub struct Collection {
     /// `@ttl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<Ttl>,
+    /// `@largeCascade`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_large_cascade: bool,
     /// Set if its documents may be sealed. While it has an encrypted field, all are: by this generation or a later one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sealed: Option<Generation>,
@@ -190,7 +193,7 @@ pub struct Collection {
 
 vivarium_storage::thread_safe! {
     Collection: id, name, singular, plural, description, operations, read_only_id, fields, derived, indexes,
-    index_mappings, checks, rules, history, ttl, sealed, synonyms, table, next_field,
+    index_mappings, checks, rules, history, ttl, has_large_cascade, sealed, synonyms, table, next_field,
 }
 
 /// An interface or a union of collections. It stores nothing, so it has no ID.

@@ -111,6 +111,7 @@ pub(super) fn catalog(
                 rules: access::type_rules(&shape.object.uses),
                 history: lifetime::history(shape, report),
                 ttl: builder.ttls.remove(&at),
+                has_large_cascade: shape.object.uses.one("largeCascade").is_some(),
                 sealed: None,
                 synonyms,
                 table: None,

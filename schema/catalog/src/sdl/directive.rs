@@ -265,6 +265,7 @@ const RULES: &[Rule] = &[
         ],
     ),
     now("strict", &[Location::Schema], &[]),
+    now("largeCascade", &[Location::Object], &[]),
     now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),
     now("ttl", &[Location::Object], &[("field", ArgumentType::Text, true), ("after", ArgumentType::Text, false)]),
     repeatable(

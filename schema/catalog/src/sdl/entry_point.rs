@@ -5,7 +5,7 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::Shapes;
 use super::{SchemaError, document, extension, schedule};
-use crate::catalog::{Catalog, ChangeKind, Hook, Schedule, Trigger};
+use crate::catalog::{Catalog, ChangeKind, Collection, Hook, Schedule, Trigger};
 use crate::suggest::did_you_mean;
 use std::collections::BTreeSet;
 
@@ -114,15 +114,30 @@ fn run(each: DirectiveUse<'_>) -> String {
 
 fn check_trigger(catalog: &Catalog, trigger: &Trigger) -> Result<(), &'static str> {
     let is_same = |other: &Trigger| (other.collection, &other.run) == (trigger.collection, &trigger.run);
+    let watches_deletes = trigger.on.contains(&ChangeKind::Deleted);
+    let watches_updates = trigger.on.contains(&ChangeKind::Updated);
+    let has_ttl = |collection: &Collection| collection.ttl.is_some();
+    let has_large_cascade = |collection: &Collection| collection.has_large_cascade;
+
     if trigger.on.is_empty() {
         Err("it watches nothing. Leave out \"on\" to watch all changes.")
     } else if catalog.logic.triggers.iter().any(is_same) {
         Err("another one runs the same function. List all kinds of change in one of them.")
-    } else if trigger.on.contains(&ChangeKind::Deleted) && catalog.may_expire(trigger.collection) {
+    } else if watches_deletes && catalog.cascades_from(trigger.collection, has_ttl) {
         Err("its records can expire, which fires no trigger. Write on: [CREATED, UPDATED], or delete them in a job.")
-    } else if trigger.on.contains(&ChangeKind::Updated) && catalog.may_lose_reference_by_expiry(trigger.collection) {
+    } else if watches_updates && catalog.loses_reference_by(trigger.collection, has_ttl) {
         Err(
             "an expiry can set a reference of its records to null, which fires no trigger. Delete those in a job instead.",
+        )
+    } else if watches_deletes && catalog.cascades_from(trigger.collection, has_large_cascade) {
+        Err(
+            "a @largeCascade can delete its records in the background, which fires no trigger. Write on: [CREATED, UPDATED], \
+             or remove that directive.",
+        )
+    } else if watches_updates && catalog.loses_reference_by(trigger.collection, has_large_cascade) {
+        Err(
+            "a @largeCascade can set a reference of its records to null in the background, which fires no trigger. Write \
+             on: [CREATED, DELETED], or remove that directive.",
         )
     } else {
         Ok(())

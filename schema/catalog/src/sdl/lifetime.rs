@@ -1,4 +1,4 @@
-//! `@history` and `@ttl`: reads them, and refuses the relations that would keep an expired record from being deleted.
+//! Reads `@history` and `@ttl`, and refuses the relations that would keep the sweeper from deleting a record.
 
 use super::directive::DirectiveUse;
 use super::ids::Ids;
@@ -76,11 +76,11 @@ pub(super) fn ttl(
     Some(TtlDeclaration { field, index: index_over(field, name, indexes), after_micros })
 }
 
-/// Reports both directives on embedded types, and references that would keep an expired record.
+/// Reports these directives and `@largeCascade` on embedded types, and references that would keep an expired record.
 pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
     for (at, shape) in shapes.objects.iter().enumerate() {
         let own = shape.collection.as_ref().map(|_| ids.collection(at));
-        for directive in ["history", "ttl"] {
+        for directive in ["history", "ttl", "largeCascade"] {
             if let (None, Some(each)) = (own, shape.object.uses.one(directive)) {
                 let message =
                     format!("{} is an embedded value: put @{directive} on a type with @collection.", shape.name);
@@ -108,14 +108,25 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
             if let Some(expiring) =
                 restricted.filter(|id| catalog.may_expire(*id)).and_then(|id| catalog.collection(id))
             {
-                let cause = if expiring.ttl.is_some() { "@ttl" } else { "a cascade from a type with @ttl" };
+                let (directive, fate) = fate_of(catalog, expiring);
                 let message = format!(
-                    "{}.{} restricts the deletion of {}, whose records expire by {cause}: {advice}.",
+                    "{}.{} restricts the deletion of {}, whose records {fate}: {advice}.",
                     shape.name, field.name, expiring.name
                 );
-                report.add(written.name.location(), "ttl", message);
+                report.add(written.name.location(), directive, message);
             }
         }
+    }
+}
+
+/// The directive that makes the sweeper delete records of a collection, and what a message says of them.
+fn fate_of(catalog: &Catalog, collection: &Collection) -> (&'static str, &'static str) {
+    if collection.ttl.is_some() {
+        ("ttl", "expire by @ttl")
+    } else if catalog.cascades_from(collection.id, |each| each.ttl.is_some()) {
+        ("ttl", "expire by a cascade from a type with @ttl")
+    } else {
+        ("largeCascade", "a @largeCascade deletes in the background")
     }
 }
 

@@ -16,8 +16,6 @@ use vivarium_storage::{CollectionId, DocumentId, Key, Space, Version};
 
 /// Attempts of one transaction. The leader's retry queue usually lets the second succeed.
 const ATTEMPTS_MAX: u32 = 5;
-/// The dependents of one record that a commit deletes or detaches.
-const DEPENDENTS_MAX: usize = 2_000;
 
 /// What one transaction does.
 #[derive(Clone, Copy)]
@@ -33,17 +31,26 @@ pub(super) enum Action<'a> {
     },
     DeleteEntries(&'a [Item]),
     DeleteRecords(Candidates<'a>),
-    /// Clears some references to the one candidate, or else finds records that must be deleted before it.
-    Detach(Candidates<'a>),
+    /// Clears some references to the one candidate, or else finds records that must be deleted before it. It skips the
+    /// references before an index entry.
+    Detach(Candidates<'a>, Option<&'a Key>),
 }
 
-/// Records that seem to have expired, by their own `@ttl` or by a cascade from `source`.
+/// Records that seem to be due, by themselves or by a cascade.
 #[derive(Clone, Copy)]
 pub(super) struct Candidates<'a> {
     pub(super) collection: CollectionId,
     pub(super) ids: &'a [DocumentId],
-    pub(super) source: Expiring,
-    pub(super) until: i64,
+    pub(super) cause: Cause,
+}
+
+/// Why records are due.
+#[derive(Clone, Copy)]
+pub(super) enum Cause {
+    /// The items of a queue have expired up to a time.
+    Expiry { source: Expiring, until: i64 },
+    /// A delete has left its large cascade to the sweeper.
+    Deletion,
 }
 
 /// Commits the actions of one round.
@@ -105,7 +112,7 @@ impl Committer<'_> {
                 self.set_horizon(catalog, transaction, horizons, (data, new)).await?;
             }
             Action::DeleteEntries(items) => effect.deleted = delete_entries(transaction, items).await?,
-            Action::DeleteRecords(candidates) | Action::Detach(candidates) => {
+            Action::DeleteRecords(candidates) | Action::Detach(candidates, _) => {
                 let mut view = self.view(catalog, transaction);
                 let (ids, collection) = (candidates.expired(&mut view).await?, view.collection(candidates.collection));
                 let mut writer = Writer {
@@ -116,8 +123,8 @@ impl Committer<'_> {
                     deferred: &mut Deferred::default(),
                     origin: Origin::Application,
                 };
-                if let (Action::Detach(_), [id]) = (action, &ids[..]) {
-                    effect.dependents = Some(writer.next_dependents(collection.id, *id, DEPENDENTS_MAX).await?);
+                if let (Action::Detach(_, start), [id]) = (action, &ids[..]) {
+                    effect.dependents = Some(writer.next_dependents((collection.id, *id), start).await?);
                 } else {
                     writer.delete(collection, &ids, &[]).await?;
                     effect.deleted = ids.len();
@@ -144,8 +151,7 @@ impl Committer<'_> {
             return Ok(());
         }
         horizons.set(data, new);
-        let oldest = transaction.oldest_database_version(database);
-        Ok(horizons.write(transaction, database, oldest).await?)
+        self.view(catalog, transaction).put_horizons(&horizons).await
     }
 
     fn view<'v>(&'v self, catalog: &'v Catalog, transaction: &'v mut Transaction) -> View<'v> {
@@ -157,7 +163,13 @@ impl Candidates<'_> {
     /// The candidates that still exist and are still due.
     async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, TransactionError> {
         let mut horizons = Horizons::default();
-        horizons.set(self.source, Some(if mutant("sweeper-deletes-prolonged-record") { i64::MAX } else { self.until }));
+        match self.cause {
+            Cause::Expiry { source, until } => {
+                horizons.set(source, Some(if mutant("sweeper-deletes-prolonged-record") { i64::MAX } else { until }));
+            }
+            Cause::Deletion => horizons = view.horizons().await?.of_deleted(),
+        }
+
         let expired = view.expired_under(&horizons, self.collection, self.ids).await?;
         if expired.len() < self.ids.len() {
             sometimes("a record is prolonged or deleted just before it expires");

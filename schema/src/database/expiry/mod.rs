@@ -2,10 +2,12 @@
 //!
 //! The sweeper deletes the items that are due. If one commit cannot do that, or a shard is missing, it first commits a
 //! horizon that hides all of them. Every commit checks its own preconditions, so a round may repeat, crash, or run on a
-//! former leader.
+//! former leader. The sweeper also removes the records that a delete with a large cascade has hidden.
 
 mod clock;
 mod commit;
+mod deleted;
+mod descent;
 mod lag;
 mod outage;
 mod queue;
@@ -42,7 +44,7 @@ const FIRST_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 pub struct ExpiryStatus {
     /// Set while deletion waits for [`Database::confirm_clock`].
     pub clock_jump: Option<ClockJump>,
-    /// Whether expired data is hidden but not deleted yet.
+    /// Whether expired data, or a large cascade, is hidden but not deleted yet.
     pub has_backlog: bool,
     /// The expired records and entries that this node has deleted since it started, without most cascades.
     pub deleted: u64,
@@ -64,7 +66,7 @@ impl Database {
         Box::pin(async move {
             let mut transaction = begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             transaction.read_only();
-            let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
+            let has_backlog = !Horizons::read(&mut transaction, self.id()).await?.is_empty();
             let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
             let schema = self.compiled_schema(&mut transaction).await?;
             Sweeper::default()

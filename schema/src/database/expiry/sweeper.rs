@@ -1,14 +1,15 @@
 //! One round of the sweeper: reads the head of every queue in a local snapshot, and hides or deletes one batch of each.
 
 use super::clock::Clock;
-use super::commit::{Action, Candidates, Committer};
+use super::commit::{Action, Candidates, Cause, Committer};
+use super::deleted::DeletedRecords;
+use super::descent::{Descent, as_obstacle};
 use super::outage::Outage;
 use super::queue::{Item, Queue};
 use crate::database::Database;
 use crate::database::background::Next;
 use crate::database::jobs;
 use crate::view::{Horizons, View};
-use crate::write::Dependents;
 use crate::{TransactionError, commit, meta};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, FeatureLevel, ReadSet};
@@ -18,7 +19,7 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Meta
 /// The longest pause between rounds while anything can expire, and so the time until a new item is noticed.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Items that one commit deletes.
-const BATCH: usize = 500;
+pub(super) const BATCH: usize = 500;
 /// A horizon moves in steps of at least this, because each step makes concurrent writers retry.
 const HORIZON_STEP_MICROS: i64 = 250_000;
 /// While shards are missing, the horizon of a collection also moves this often when no reachable record is due: other
@@ -29,14 +30,13 @@ const HORIZON_LEAD_MICROS_MAX: i64 = 120_000_000;
 /// A scan from a queue's start must skip deleted rows, so the next such scan waits this many times its duration.
 const RESCAN_PAUSE_FACTOR: u32 = 50;
 /// The retry interval for a record that could not be deleted.
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// Halvings of a batch plus levels of a cascade that are tried for one deletion.
-const SPLITS_MAX: usize = 64;
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 /// The positions in a database's queues. Losing them costs only time.
 #[derive(Default)]
 pub(super) struct Sweeper {
     cursors: Vec<Cursor>,
+    deleted: DeletedRecords,
     outage: Outage,
 }
 
@@ -53,6 +53,7 @@ struct Cursor {
     skipped_expiry: Option<i64>,
     /// The first expiry from `start` on.
     head: Option<i64>,
+    descent: Descent,
 }
 
 /// The work on one queue in one round.
@@ -104,7 +105,8 @@ impl Sweeper {
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
         let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none() && !has_jobs;
-        if is_idle && old.is_none() {
+        let needs_clock = !is_idle || old.is_some();
+        if !needs_clock && horizons.is_empty() {
             lag.set(None);
             return Ok(self.idle(database.id(), since));
         }
@@ -112,10 +114,19 @@ impl Sweeper {
             return Ok(Next::After(POLL_INTERVAL));
         };
         if !is_partial {
-            let oldest = self.cursors.iter().filter_map(Cursor::oldest).min().filter(|head| *head <= now);
+            let deletions = horizons.deleted().map(|record| record.time);
+            let oldest =
+                self.cursors.iter().filter_map(Cursor::oldest).chain(deletions).min().filter(|head| *head <= now);
             lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
         }
         let committer = Committer { database, catalog_version: schema.version, now };
+        // A deletion is due whatever the clock says, but it may need any shard.
+        let mut pause =
+            if is_partial { Ok(POLL_INTERVAL) } else { self.deleted.sweep(&committer, &mut view, &horizons).await };
+        if !needs_clock {
+            return pause.map(Next::After);
+        }
+
         let mut new = Some(old.map_or(Clock::trusted(now), |clock| clock.renewed(now, database.on_jump())));
         if new != old {
             new.take_if(|_| is_idle && !is_partial);
@@ -136,7 +147,6 @@ impl Sweeper {
             committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
         }
         let is_paused = new.and_then(Clock::jump).is_some() && !mutant("clock-jump-deletes-records");
-        let mut pause = Ok(POLL_INTERVAL);
         for cursor in &mut self.cursors {
             let mut pass = Pass {
                 committer: &committer,
@@ -178,6 +188,7 @@ impl Sweeper {
                 skipped: None,
                 skipped_expiry: None,
                 head: None,
+                descent: Descent::default(),
             };
             self.cursors = queues.into_iter().map(cursor).collect();
         }
@@ -280,56 +291,43 @@ impl Pass<'_> {
     async fn delete_records(
         &mut self,
         view: &mut View<'_>,
-        mut collection: CollectionId,
+        collection: CollectionId,
         due: &[Item],
     ) -> Result<(), TransactionError> {
-        let (name, source, until) = (&view.collection(collection).name, self.cursor.queue.data(), self.until());
-        let mut ids: Vec<DocumentId> = due.iter().filter_map(|item| item.record).collect();
-        let mut obstacle = None;
-        for _ in 0..SPLITS_MAX {
-            let candidates = Candidates { collection, ids: &ids, source, until };
-            let Err(error) = self.committer.commit(Action::DeleteRecords(candidates)).await else {
+        let (committer, until) = (self.committer, self.until());
+        let cause = Cause::Expiry { source: self.cursor.queue.data(), until };
+        let ids: Vec<DocumentId> = due.iter().filter_map(|item| item.record).collect();
+        let candidates = Candidates { collection, ids: &ids, cause };
+
+        let mut refusal = None;
+        if !self.cursor.descent.is_under_way(committer) {
+            let Err(error) = committer.commit(Action::DeleteRecords(candidates)).await else {
                 sometimes("expired records are deleted");
                 return Ok(());
             };
-            if self.horizon < due.last().map(|item| item.expiry) {
-                self.set_horizon(Some(until)).await?;
-            }
-            obstacle = Some(as_obstacle(error)?);
-            if ids.len() > 1 {
-                ids.truncate(ids.len() / 2);
-                continue;
-            }
-            match self.committer.commit(Action::Detach(candidates)).await.map(|effect| effect.dependents) {
-                Ok(None | Some(Dependents::Detached)) => return Ok(()),
-                Ok(Some(Dependents::Cascading(holder, dependents))) => (collection, ids) = (holder, dependents),
-                Ok(Some(Dependents::None)) => break,
-                Err(error) => {
-                    obstacle = Some(as_obstacle(error)?);
-                    break;
-                }
-            }
+            refusal = Some(error);
         }
+        if self.horizon < due.last().map(|item| item.expiry) {
+            self.set_horizon(Some(until)).await?;
+        }
+
+        let blocked = match refusal {
+            Some(error) => self.cursor.descent.begin(committer, candidates, as_obstacle(error)?).await?,
+            None => self.cursor.descent.resume(committer, cause).await?,
+        };
+        let Some(blocked) = blocked else { return Ok(()) };
+
         #[expect(clippy::disallowed_methods, reason = "it steps over one item of a queue, and continues no scan")]
         let behind = key::successor(&due[0].key);
         self.cursor.start = behind;
         if self.cursor.skipped.replace((self.cursor.start.clone(), runtime::now() + RETRY_PAUSE)).is_none() {
             self.cursor.skipped_expiry = Some(due[0].expiry);
             tracing::warn!(
-                collection = name,
-                cause = obstacle,
+                collection = view.collection(collection).name,
+                cause = blocked.obstacle,
                 "an expired record cannot be deleted, and stays hidden"
             );
         }
         Ok(())
-    }
-}
-
-/// The message of an error that a retry of the same deletion would hit again. Other errors are propagated.
-fn as_obstacle(error: TransactionError) -> Result<String, TransactionError> {
-    match error {
-        TransactionError::Failed(failure) => Ok(failure.message),
-        TransactionError::Consensus(error @ Error::TooLarge { .. }) => Ok(error.to_string()),
-        transient => Err(transient),
     }
 }

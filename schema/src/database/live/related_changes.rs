@@ -228,7 +228,7 @@ impl<'a> RelatedChanges<'a> {
         let (mut before, mut after) = (view.fork(Version(commit.0 - 1))?, view.fork(commit)?);
         let (mut before, mut after) = (view.through(&mut before), view.through(&mut after));
         let (old, new) = (before.horizons().await?, after.horizons().await?);
-        if old == new && new.backlogs().next().is_none() {
+        if old == new && new.is_empty() {
             return Ok(lapsed);
         }
         let mut ahead = Vec::new();
@@ -241,6 +241,9 @@ impl<'a> RelatedChanges<'a> {
                 let items = queue.items(&mut after, start, one.max(other), usize::MAX).await?;
                 ids.extend(items.iter().filter_map(|item| item.record));
             }
+            let deleted = old.deleted().chain(new.deleted());
+            let changed = deleted.filter(|record| old.get(record.data()) != new.get(record.data()));
+            ids.extend(changed.filter(|record| record.collection == collection).map(|record| record.id));
             ahead.push((collection, ids));
         }
         let mut cascades = foreign_keys(view.catalog());

@@ -88,6 +88,14 @@ impl<'c> Effects<'c> {
         let mut effects = Effects { catalog, records: Vec::new(), jobs, writes_buckets, warnings: Vec::new() };
         let mut view = caller.view(database, transaction);
         let (mut snapshot, entries) = (view.fork(view.version())?, view.written_entries());
+        for record in view.deleted_since(&mut snapshot).await? {
+            written.entry(record.collection).or_default().insert(record.id);
+            let name = &view.collection(record.collection).name;
+            let warning = format!("The delete of {name} has a large cascade, whose records the preview does not list.");
+            if !effects.warnings.contains(&warning) {
+                effects.warnings.push(warning);
+            }
+        }
         for collection in &catalog.collections {
             let mut relinked = Relinked::new();
             for field in &collection.fields {

@@ -13,7 +13,7 @@ use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::stage::{self, Stage};
 use super::transition;
 use super::validate::{self, Validator};
-use super::{Applied, ApplyOptions, Change, Error, access, compatibility, diff, gate, sealing};
+use super::{Applied, ApplyOptions, Change, Error, access, compatibility, diff, gate, sealing, unfinished_deletes};
 use crate::migrate::Migration;
 use crate::plan::Limits;
 use crate::{Catalog, commit, sdl};
@@ -207,6 +207,9 @@ async fn try_apply(
         gated.retain(|change| lossy.contains(&change.coordinate));
     }
     gate::check(&gated, (&previous, &last), options)?;
+    if !options.dry_run {
+        unfinished_deletes::check(&mut transaction, database, &previous, &[&stage.target, &last]).await?;
+    }
     access::check_applicable((node, database), &mut transaction, &stage.target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
     let held_writes = goal.writes().map(|writes| announce(&mut transaction, writes, &last)).transpose()?;

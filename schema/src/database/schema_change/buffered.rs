@@ -9,7 +9,7 @@ use super::catalog_history::{self, CommittedMigration};
 use super::catalog_store::{self, PendingChange};
 use super::migrated::Migrated;
 use super::record_migrator::{InvalidDocument, RecordMigrator};
-use super::{Error, access, gate, transition};
+use super::{Error, access, gate, transition, unfinished_deletes};
 use crate::catalog::{CatalogEncoder, Collection, Conversion, Logic};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
@@ -148,6 +148,7 @@ impl BufferedChange {
     ) -> Result<(), SchemaRefusal> {
         let (id, previous) = (database.id(), self.schema.catalog.clone());
         gate::check_step(&previous, &target)?;
+        unfinished_deletes::check(transaction, id, &previous, &[&target]).await?;
         let changed = target.collections.not_in(&previous.collections).into_iter().flat_map(numbered_fields);
         let mut created = BTreeSet::from_iter(changed.filter(|field| !is_numbered(&previous, *field)));
         created.extend(self.sequences.uncommitted_fields().filter(|field| is_numbered(&target, *field)));

@@ -59,6 +59,7 @@ mod sealing;
 mod stage;
 mod throttle;
 pub(crate) mod transition;
+mod unfinished_deletes;
 mod validate;
 
 pub(super) use apply::{begin_reseal, reseal};

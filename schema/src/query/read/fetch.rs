@@ -50,7 +50,17 @@ pub(super) struct PathScan<'a> {
 impl<'a> Fetch<'a> {
     /// The records with these ids.
     pub(super) fn of_ids(collection: CollectionId, ids: &'a [DocumentId], filter: Option<&'a Filter>) -> Fetch<'a> {
-        Fetch { collection, filter, ids: Cow::Borrowed(ids), fetched: 0, sieve: Sieve::default(), is_sifted: false, scan: None, size: BATCH, size_max: BATCH }
+        Fetch {
+            collection,
+            filter,
+            ids: Cow::Borrowed(ids),
+            fetched: 0,
+            sieve: Sieve::default(),
+            is_sifted: false,
+            scan: None,
+            size: BATCH,
+            size_max: BATCH,
+        }
     }
 
     /// The records whose ids an access path has collected.

@@ -61,7 +61,7 @@ impl Reader<'_> {
     ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
         let tried = match self.view.attempt() {
             Some(attempt) => {
-                let found = self.matching_ids(collection, filter, candidates).await;
+                let found = self.ids_matching_on_columns(collection, filter, candidates).await;
                 attempt.finish(&mut self.view, found)?
             }
             None => Tried::GaveUp,
@@ -82,7 +82,7 @@ impl Reader<'_> {
     }
 
     /// The candidates that are visible and match, ascending.
-    async fn matching_ids(
+    async fn ids_matching_on_columns(
         &mut self,
         collection: CollectionId,
         filter: Option<&Filter>,

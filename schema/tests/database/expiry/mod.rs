@@ -1,6 +1,7 @@
 //! `@ttl` and the lifetimes of key-value entries. Tests step the clock; a jump keeps expired data stored behind a horizon.
 
 mod horizon;
+mod large_cascade;
 mod sweeper;
 
 use crate::live::fixture::*;
@@ -11,6 +12,9 @@ mod planted_bugs {
         expiry_uses_local_clock: "horizon::old_versions_keep_the_horizon_of_their_time",
         sweeper_deletes_prolonged_record: "sweeper::a_record_that_is_prolonged_during_a_round_survives",
         index_count_includes_expired: "horizon::reads_are_the_same_before_and_after_the_deletion",
+        horizon_outlives_its_record: "large_cascade::one_mutation_sees_its_delete_and_may_use_the_id_again",
+        schema_change_interrupts_large_cascade: "large_cascade::an_unfinished_delete_keeps_its_keys_and_its_schema",
+        cascade_stops_at_known_records: "large_cascade::its_result_is_that_of_a_plain_delete",
     }
 }
 

@@ -110,7 +110,7 @@ fn a_cascade_has_a_bound_and_ends_in_cycles() {
             create_many(&fixture, "Category", (0..1000).map(child).collect()).await.unwrap();
         }
         assert_snapshot!(names.describe(delete(&fixture, "Category", top).await), @r#"
-AffectedLimitExceeded: Deleting Category (top) would change more than 10000 records: delete those that refer to it first, in steps.
+AffectedLimitExceeded: Deleting Category (top) would change more than 10000 records: delete those that refer to it first, in steps, or give the type Category the directive @largeCascade.
 {"affected":10001,"limit":10000}
 "#);
         for chunk in 0..2 {

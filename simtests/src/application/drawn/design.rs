@@ -38,6 +38,8 @@ pub(super) struct Feature {
     pub(super) commits_alone: bool,
     /// The records may not fit a schema change that adds or alters it.
     pub(super) may_be_refused: bool,
+    /// A schema change may be refused because of its work in the background.
+    pub(super) refuses_changes: bool,
     /// A collection that has it may have no cached columns.
     pub(super) prevents_columns: bool,
     /// It reads columns only with these `buggify` sites, since a run has few records.

@@ -137,8 +137,12 @@ impl Drawn {
             .unwrap_or_else(|error| panic!("a drawn application is invalid: {error}\n{}", self.first.sdl()))
     }
 
-    /// Whether the records may not fit the next schema.
+    /// Whether the records may not fit the next schema, or work in the background may be in its way.
     fn may_be_refused(&self) -> bool {
+        if self.next.is_some() && self.first.0.keys().any(|slot| slot.feature().refuses_changes) {
+            return true;
+        }
+
         let mut slots = self.next.iter().flat_map(|next| &next.0);
         slots.any(|(slot, seed)| slot.feature().may_be_refused && self.first.0.get(slot) != Some(seed))
     }

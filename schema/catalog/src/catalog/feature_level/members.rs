@@ -123,7 +123,8 @@ structs! {
     }
     Collection @ 0 {
         id, name, singular, plural, description, operations, read_only_id, fields, derived @ 9, indexes,
-        index_mappings, checks, rules @ 2, history @ 3, ttl @ 3, sealed @ 6, synonyms @ 9, table, next_field
+        index_mappings, checks, rules @ 2, history @ 3, ttl @ 3, has_large_cascade @ 11, sealed @ 6, synonyms @ 9,
+        table, next_field
     }
     Operations @ 0 { get, list, aggregate, create, update, upsert, delete, subscribe }
     AbstractType @ 0 { name, plural, description, interface, fields, members }

@@ -55,6 +55,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand holdsReference.",
     },
     Feature {
+        is_used: |catalog| catalog.collections.iter().any(|each| each.has_large_cascade),
+        level: FeatureLevel::PENDING_SIGN_UPS,
+        reason: "Older releases ignore @largeCascade, and would show records that were deleted.",
+    },
+    Feature {
         is_used: has_live_data,
         level: FeatureLevel::LIVE_DATA,
         reason: "Older releases ignore @history, @ttl and @bucket.",

@@ -25,6 +25,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`@access`", r#"{ a: Int @access(to: READ, role: "a") }"#),
     ("`@access`", r#"@access(to: READ, role: "a") { a: String @default(value: "$jwt.sub") }"#),
     ("`@history`", "@history { }"),
+    ("`@largeCascade`", "@largeCascade { }"),
     ("`@ttl`", r#"@ttl(field: "a") { a: DateTime }"#),
     ("a bucket rule", r#"{ } extend schema @bucket(name: "a", to: READ, role: "a")"#),
     ("`@strict`", "{ } extend schema @strict"),

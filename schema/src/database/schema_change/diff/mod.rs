@@ -152,6 +152,7 @@ impl Differ<'_> {
         self.history(known, collection);
         self.ttl(before, known, collection);
         self.cascaded_expiry(known, collection);
+        self.large_cascade(known, collection);
         self.rule_fields(before, after);
         self.table(known, collection);
     }

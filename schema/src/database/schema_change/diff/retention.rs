@@ -1,4 +1,4 @@
-//! Changes of `@history` and `@ttl`. Those that make data disappear sooner are breaking.
+//! Changes of `@history`, `@ttl` and `@largeCascade`. Those that make data disappear sooner are breaking.
 
 use super::effect::Effect;
 use super::rounding::Retyping;
@@ -55,6 +55,15 @@ impl Differ<'_> {
             );
             self.add_with(&collection.name, Safety::Breaking, sentence, Effect::ConcernsNulls(known.id, old.id));
         }
+    }
+
+    pub(super) fn large_cascade(&mut self, known: &Collection, collection: &Collection) {
+        let sentence = match (known.has_large_cascade, collection.has_large_cascade) {
+            (false, true) => "Adds @largeCascade: a delete takes along any number of records.",
+            (true, false) => "Removes @largeCascade: a delete that would change too many records is refused.",
+            _ => return,
+        };
+        self.add(&collection.name, Safety::Safe, sentence);
     }
 
     /// Existing records have no time in a new field, unless the change gives them one.

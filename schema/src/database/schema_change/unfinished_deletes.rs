@@ -1,0 +1,45 @@
+//! Refuses a schema change that would interrupt a large cascade: its hidden records would come back, or others would go.
+
+use super::Error;
+use crate::catalog::{Catalog, ForeignKey, foreign_keys};
+use crate::view::Horizons;
+use vivarium_consensus::Transaction;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DatabaseId};
+
+/// Checks each of the catalogs that follow `previous`. The transaction conflicts with a delete that commits before it.
+pub(super) async fn check(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    previous: &Catalog,
+    later: &[&Catalog],
+) -> Result<(), Error> {
+    let mut interrupted = Vec::from_iter(previous.collections.iter().filter(|each| each.has_large_cascade));
+    interrupted.retain(|collection| later.iter().any(|next| !keeps_cascade(previous, next, collection.id)));
+    if interrupted.is_empty() || mutant("schema-change-interrupts-large-cascade") {
+        return Ok(());
+    }
+
+    let horizons = Horizons::read(transaction, database).await?.of_deleted();
+    let Some(collection) = interrupted.iter().find(|collection| horizons.concerns(collection.id)) else {
+        return Ok(());
+    };
+    Err(Error::Refused(format!(
+        "The large cascade of a deleted {} is still being removed, and this change would interrupt that. Try again when \
+         `vivarium expiry status` shows no backlog.",
+        collection.name
+    )))
+}
+
+/// Whether `next` has the directive of `source`, and every reference that a delete of its records follows.
+fn keeps_cascade(previous: &Catalog, next: &Catalog, source: CollectionId) -> bool {
+    let kept = foreign_keys(next);
+    let is_kept = |old: &ForeignKey<'_>| {
+        let essence = (old.collection.id, &old.path, old.target, old.on_delete);
+        kept.iter().any(|new| (new.collection.id, &new.path, new.target, new.on_delete) == essence)
+    };
+
+    let mut followed = foreign_keys(previous);
+    followed.retain(|key| previous.cascades_from(key.target, |each| each.id == source));
+    next.collection(source).is_some_and(|each| each.has_large_cascade) && followed.iter().all(is_kept)
+}

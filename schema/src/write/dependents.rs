@@ -1,0 +1,153 @@
+//! Steps towards the deletion of a record whose cascade does not fit into a commit: finds the records that refer to it,
+//! a few at a time, and clears the references that the deletion would set to null.
+
+use super::Writer;
+use super::delete::{self, index_ref};
+use super::working_set::WorkingSet;
+use crate::TransactionError;
+use crate::catalog::{ForeignKey, OnDelete, foreign_keys};
+use crate::input_path::InputPath;
+use crate::view::{View, relation_prefix};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange};
+
+/// The dependents of one record that a step deletes or detaches, and the links of a chain that it follows.
+pub(crate) const DEPENDENTS_MAX: usize = 2_000;
+
+type RecordId = (CollectionId, DocumentId);
+
+/// What a step has found. A later step may start at one of the `entries`.
+pub(crate) enum Dependents {
+    /// The `SET_NULL` references with these index entries were cleared.
+    Detached {
+        entries: Vec<Key>,
+    },
+    /// These records have to be deleted first. Each has an index entry, unless it is the end of a chain.
+    Cascading {
+        holder: CollectionId,
+        ids: Vec<DocumentId>,
+        entries: Vec<Key>,
+    },
+    None,
+}
+
+/// Records that have the same reference, in the order of its index.
+pub(super) struct Holders<'r> {
+    pub(super) reference: &'r ForeignKey<'r>,
+    pub(super) ids: Vec<DocumentId>,
+    entries: Vec<Key>,
+}
+
+impl Writer<'_> {
+    /// Processes the next records that refer to one that is due, from the index entry `start` on.
+    pub(crate) async fn next_dependents(
+        &mut self,
+        record: RecordId,
+        start: Option<&Key>,
+    ) -> Result<Dependents, TransactionError> {
+        let mut working_set = self.working_set();
+        let all = foreign_keys(working_set.catalog);
+        let references = Vec::from_iter(all.iter().filter(|key| key.on_delete != OnDelete::Restrict));
+        let Some(found) = find(&mut working_set.view, &references, record, start, DEPENDENTS_MAX).await? else {
+            return Ok(Dependents::None);
+        };
+
+        if found.reference.on_delete == OnDelete::Cascade {
+            let Holders { reference, ids, entries } = found;
+            return Ok(Dependents::Cascading { holder: reference.collection.id, ids, entries });
+        }
+        clear(&mut working_set, &found, record.1).await?;
+        Ok(Dependents::Detached { entries: found.entries })
+    }
+
+    /// Clears some of the `SET_NULL` references to a record, and returns how many.
+    pub(crate) async fn detach(&mut self, collection: CollectionId, id: DocumentId) -> Result<usize, TransactionError> {
+        let mut working_set = self.working_set();
+        let all = foreign_keys(working_set.catalog);
+        let references = Vec::from_iter(all.iter().filter(|key| key.on_delete == OnDelete::SetNull));
+        let Some(found) = find(&mut working_set.view, &references, (collection, id), None, DEPENDENTS_MAX).await?
+        else {
+            return Ok(0);
+        };
+
+        clear(&mut working_set, &found, id).await?;
+        Ok(found.ids.len())
+    }
+}
+
+/// Up to `limit` records that hold the first of `references` that leads to `record`. If that is a cascade with a single
+/// holder, it is followed as long as it stays single, and the end of that chain is returned instead.
+pub(super) async fn find<'r>(
+    view: &mut View<'_>,
+    references: &[&'r ForeignKey<'r>],
+    record: RecordId,
+    start: Option<&Key>,
+    limit: usize,
+) -> Result<Option<Holders<'r>>, TransactionError> {
+    let is_link = |found: &Holders<'_>| found.reference.on_delete == OnDelete::Cascade && found.ids.len() == 1;
+    let Some(mut found) = holders(view, references, record, start, limit).await? else { return Ok(None) };
+    if !is_link(&found) {
+        return Ok(Some(found));
+    }
+
+    let cascades = Vec::from_iter(references.iter().copied().filter(|key| key.on_delete == OnDelete::Cascade));
+    for _ in 0..DEPENDENTS_MAX {
+        let link = (found.reference.collection.id, found.ids[0]);
+        let Some(next) = holders(view, &cascades, link, None, 2).await?.filter(is_link) else { break };
+        found = Holders { entries: Vec::new(), ..next };
+    }
+    Ok(Some(found))
+}
+
+async fn holders<'r>(
+    view: &mut View<'_>,
+    references: &[&'r ForeignKey<'r>],
+    (collection, id): RecordId,
+    start: Option<&Key>,
+    limit: usize,
+) -> Result<Option<Holders<'r>>, TransactionError> {
+    let database = view.database();
+    let mut start = start;
+    for &reference in references.iter().filter(|key| key.target == collection) {
+        let prefix = relation_prefix(database, reference.index.id, id);
+        let mut range = KeyRange::prefix(&prefix);
+        match start {
+            // The entries that earlier steps have deleted would make every scan slower than the last.
+            Some(entry) if entry.starts_with(&prefix) => range.start = entry.clone(),
+            Some(_) => continue,
+            None => {}
+        }
+        start = None;
+
+        // The record may refer to itself.
+        let scan = Scan { range, reverse: false, limit: limit + 1 };
+        let mut found = Holders { reference, ids: Vec::new(), entries: Vec::new() };
+        for entry in view.including_hidden().entries(index_ref(reference), &[scan]).await?.iter().flatten() {
+            let holder = entry.id()?;
+            if (reference.collection.id, holder) != (collection, id) && found.ids.len() < limit {
+                found.ids.push(holder);
+                found.entries.push(entry.key().into());
+            }
+        }
+        if !found.ids.is_empty() {
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
+}
+
+async fn clear(
+    working_set: &mut WorkingSet<'_>,
+    found: &Holders<'_>,
+    target: DocumentId,
+) -> Result<(), TransactionError> {
+    let holder = found.reference.collection.id;
+    let paths = [found.reference.path.clone()].into();
+    let gone = [(found.reference.target, [target].into())].into();
+
+    working_set.load_documents(holder, found.ids.clone()).await?;
+    for id in &found.ids {
+        delete::clear_references(working_set, holder, *id, &paths, &gone, &InputPath::Root(&[])).await?;
+    }
+    Ok(())
+}

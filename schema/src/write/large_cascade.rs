@@ -1,0 +1,61 @@
+//! Deleting records of a collection with `@largeCascade`.
+//!
+//! 1. A small cascade is deleted in the commit, as any other.
+//! 2. For a large one, the commit only gives each record a horizon. That hides the record and its cascade from all
+//!    readers and writers. The schema has no relation or trigger that could refuse the rest.
+//! 3. The sweeper deletes the cascade from its leaves, in many commits.
+//! 4. The commit that removes the record ends its horizon, so that a later record with the same id is visible.
+
+use super::delete::{self, Records};
+use super::working_set::WorkingSet;
+use crate::TransactionError;
+use crate::catalog::Collection;
+use crate::input_path::InputPath;
+use crate::view::Expiring;
+use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
+
+/// The most records that a small cascade changes. So many fit into a commit even with many index entries each.
+const SMALL_MAX: usize = 1_000;
+/// The deleted records that may wait for the sweeper. Every read of their collections decodes all their horizons.
+const WAITING_MAX: usize = 1_000;
+
+/// Deletes visible records, if the caller may.
+pub(super) async fn delete(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    // The next schema may lack the directive, or a part of the cascade.
+    let is_schema_changing = working_set.catalog.pending.is_some();
+    let mut horizons = working_set.view.horizons().await?;
+    if is_schema_changing || horizons.deleted().count() + ids.len() > WAITING_MAX {
+        return delete::delete_checked(working_set, collection, ids, path).await;
+    }
+
+    let deletable = working_set.permit_delete(collection.id, ids, path).await?;
+    let limit = if buggify_setting("buggify: every cascade is large") { 0 } else { SMALL_MAX };
+    if delete::delete_within(working_set, collection, deletable, limit, path).await?.is_some() {
+        return Ok(());
+    }
+
+    sometimes("a large cascade is left to the sweeper");
+    for id in ids {
+        horizons.set(Expiring::Record(collection.id, *id), Some(working_set.now_micros));
+    }
+    working_set.view.put_horizons(&horizons).await
+}
+
+/// Ends the horizons of records that the transaction has removed.
+pub(super) async fn end_horizons(working_set: &mut WorkingSet<'_>, removed: &Records) -> Result<(), TransactionError> {
+    let mut horizons = working_set.view.horizons().await?;
+    let is_removed = |collection, id| removed.get(&collection).is_some_and(|ids| ids.contains(&id));
+    let ended = Vec::from_iter(horizons.deleted().filter(|record| is_removed(record.collection, record.id)));
+    if ended.is_empty() || mutant("horizon-outlives-its-record") {
+        return Ok(());
+    }
+
+    ended.into_iter().for_each(|record| horizons.set(record.data(), None));
+    working_set.view.put_horizons(&horizons).await
+}
