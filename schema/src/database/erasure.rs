@@ -1,13 +1,15 @@
-//! Erasures outside of GraphQL: their preview, and their repetition in a database that was restored from a backup.
+//! Erasures outside of GraphQL: their preview, the step that detaches a record, and their repetition in a database that
+//! was restored from a backup.
 
 use super::Database;
 use super::transact::Attempt;
+use crate::auth::Scope;
 use crate::commit::TransactOptions;
 use crate::plan::Limits;
 use crate::plan::bind::IDS_MAX;
 use crate::view::View;
-use crate::write::{Deferred, Origin, Writer};
-use crate::{ApiError, Code, GlobalId, TransactionError};
+use crate::write::{DETACH, Deferred, Origin, Writer};
+use crate::{ApiError, Code, GlobalId, Session, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_consensus::{Error, Node};
 use vivarium_storage::runtime::BoxFuture;
@@ -72,6 +74,34 @@ impl Database {
         })
     }
 
+    /// Clears some of the references that the deletion of a record would set to null, in one commit. Returns how many
+    /// records it has changed, which is 0 once none is left.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller is an admin; `NOT_FOUND` for an invalid id; those of an update.
+    pub fn detach_record<'f>(
+        &'f self,
+        session: &'f Session,
+        id: &'f str,
+    ) -> BoxFuture<'f, Result<usize, TransactionError>> {
+        Box::pin(async move {
+            let invalid = || ApiError::new(Code::NotFound, format!("{id:.40} is not the id of a record."));
+            let record = GlobalId::parse(id).ok_or_else(invalid)?;
+
+            let detached = self.transact(self.control_options().without_quota(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    let count = self.detach(attempt, record).await?;
+                    if count > 0 {
+                        attempt.audit("record.detach", id)?;
+                    }
+                    Ok(count)
+                })
+            });
+            detached.await
+        })
+    }
+
     /// Erases records of any collections, in several commits. A record may restrict another of them.
     /// Returns them with their cascades.
     ///
@@ -85,9 +115,43 @@ impl Database {
         Box::pin(async move {
             // Without its background work, which would delete what has expired since the backup.
             let database = Database::first(node, id, Limits::default());
-            let options = || TransactOptions::until(database.default_deadline());
-            erase_in_batches(records, &|batch| Box::pin(database.erase(batch, options()))).await
+            erase_in_batches(records, &|batch| Box::pin(database.detach_and_erase(batch))).await
         })
+    }
+
+    /// As [`Database::erase`], after the commits that detach a record with too many references.
+    async fn detach_and_erase(&self, records: &[GlobalId]) -> Result<Vec<GlobalId>, TransactionError> {
+        let options = || TransactOptions::until(self.default_deadline());
+        loop {
+            match self.erase(records, options()).await {
+                Err(TransactionError::Failed(failure)) if failure.extra.iter().any(|(name, _)| *name == DETACH) => {}
+                outcome => return outcome,
+            }
+
+            // That refusal is of the one record that still exists.
+            for &record in records {
+                let options = options().without_quota().without_triggers();
+                self.transact(options, |attempt| Box::pin(self.detach(attempt, record))).await?;
+            }
+        }
+    }
+
+    async fn detach(&self, attempt: &mut Attempt<'_>, record: GlobalId) -> Result<usize, TransactionError> {
+        let mut deferred = Deferred::default();
+        let mut writer = self.erasing_writer(attempt, &mut deferred);
+        let count = writer.detach(record.collection, record.document).await?;
+        writer.check_deferred().await.map(|()| count)
+    }
+
+    fn erasing_writer<'w>(&'w self, attempt: &'w mut Attempt<'_>, deferred: &'w mut Deferred) -> Writer<'w> {
+        Writer {
+            view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
+            runtime: self.node().runtime(),
+            sequences: &self.inner.lasting.sequences,
+            now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+            deferred,
+            origin: Origin::Application,
+        }
     }
 
     /// One commit, for records of one collection.
@@ -96,14 +160,8 @@ impl Database {
         let ids = &Vec::from_iter(records.iter().map(|record| record.document));
         let erased = self.transact(options.without_quota().without_triggers(), |attempt| {
             Box::pin(async move {
-                let mut writer = Writer {
-                    view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
-                    runtime: self.node().runtime(),
-                    sequences: &self.inner.lasting.sequences,
-                    now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
-                    deferred: &mut Deferred::default(),
-                    origin: Origin::Application,
-                };
+                let mut deferred = Deferred::default();
+                let mut writer = self.erasing_writer(attempt, &mut deferred);
                 let erased = writer.erase(first.collection, ids, "").await?;
                 writer.check_deferred().await.map(|()| erased)
             })

@@ -1,9 +1,14 @@
 //! Erasing records: an ordinary delete, and in the same commit a marker for each record that it names or takes along.
 //! Cascades also lead to the records that were deleted earlier, through the history of their references.
+//!
+//! An erasure that does not fit into a commit is refused with the step to take before it: records to erase, or a record
+//! to detach.
 
 use super::Writer;
 use super::delete::{self, CASCADE_MAX};
-use crate::catalog::Collection;
+use super::dependents;
+use super::working_set::WorkingSet;
+use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
 use crate::erasure::Erasure;
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, PathItem, TransactionError};
@@ -13,6 +18,8 @@ use vivarium_storage::{CollectionId, DocumentId};
 
 /// How many ids the refusal of too large an erasure lists: as many as one call accepts.
 const LISTED_MAX: usize = 1_000;
+/// The member of that refusal which names a record to detach.
+pub(crate) const DETACH: &str = "detach";
 
 impl Writer<'_> {
     /// Erases records, whether or not they or their collection exist. Returns them and their cascades, ascending.
@@ -78,7 +85,7 @@ impl Writer<'_> {
                 found.retain(|id| erased.entry(cascade.holder).or_default().insert(*id));
                 count += found.len();
                 if count > CASCADE_MAX {
-                    return Err(too_many_deleted(self.view.collection(cascade.holder), &found).into());
+                    return Err(erase_first("deleted records", self.view.collection(cascade.holder), &found).into());
                 }
                 targets.extend(found.into_iter().map(|id| (cascade.holder, id)));
             }
@@ -99,13 +106,66 @@ impl Writer<'_> {
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
         let deletable = working_set.permit_delete(collection.id, &existing, &path).await?;
-        delete::delete(&mut working_set, collection, deletable, &path).await.map_err(with_advice)
+        let deleted = delete::delete_within(&mut working_set, collection, deletable, CASCADE_MAX, &path).await;
+        if let Some(deleted) = deleted.map_err(with_advice)? {
+            return Ok(deleted);
+        }
+
+        refuse_restricted(&mut working_set, collection, &existing, &path).await.map_err(with_advice)?;
+        Err(Box::pin(first_step(&mut working_set, collection, &existing)).await?.into())
     }
 }
 
-fn too_many_deleted(collection: &Collection, ids: &[DocumentId]) -> ApiError {
+/// Steps cannot be undone, so none is named if a record outside the cascade would refuse the last one.
+async fn refuse_restricted(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    let catalog = working_set.catalog;
+    let mut references = foreign_keys(catalog);
+    references.retain(|key| !catalog.cascades_from(key.collection.id, |each| each.id == collection.id));
+
+    let records = delete::Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
+    delete::restrict(working_set, &references, &records, path).await
+}
+
+/// The refusal of an erasure that would change too many existing records.
+async fn first_step(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+) -> Result<ApiError, TransactionError> {
+    let [id] = *ids else { return Ok(erase_first("records", collection, &ids[..ids.len() / 2])) };
+
+    // A record that restricts others must go before them, so the collections that nothing restricts come first.
+    let catalog = working_set.catalog;
+    let references = foreign_keys(catalog);
+    let is_restricted = |key: &&ForeignKey<'_>| {
+        let mut restricting = references.iter().filter(|other| other.on_delete == OnDelete::Restrict);
+        restricting.any(|other| catalog.cascades_from(other.target, |each| each.id == key.collection.id))
+    };
+    let mut cascades = Vec::from_iter(references.iter().filter(|key| key.on_delete == OnDelete::Cascade));
+    cascades.sort_by_key(is_restricted);
+
+    let found = dependents::find(&mut working_set.view, &cascades, (collection.id, id), None, LISTED_MAX).await?;
+    if let Some(found) = found {
+        return Ok(erase_first("records", found.reference.collection, &found.ids));
+    }
+
     let message = format!(
-        "The erasure would take along more than {CASCADE_MAX} deleted records: erase those of {} in `records` first, \
+        "The erasure would clear more than {CASCADE_MAX} references: clear them first with `detachRecord` of the admin \
+         API, and try again. `vivarium erase` does that in steps."
+    );
+    let record = GlobalId { collection: collection.id, document: id };
+    Ok(ApiError::new(Code::AffectedLimitExceeded, message).with("limit", CASCADE_MAX).with(DETACH, record.to_string()))
+}
+
+/// `kind` names what there are too many of.
+fn erase_first(kind: &str, collection: &Collection, ids: &[DocumentId]) -> ApiError {
+    let message = format!(
+        "The erasure would take along more than {CASCADE_MAX} {kind}: erase those of {} in `records` first, \
          and try again. `vivarium erase` does that in steps.",
         collection.name
     );

@@ -1,6 +1,6 @@
-//! What an erasure would take along.
+//! What an erasure would take along, and the step that prepares a large one.
 
-use super::context::database_of;
+use super::context::{database_of, session_of};
 use super::error::refused;
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_schema::database;
@@ -35,5 +35,21 @@ impl ErasureQuery {
             absent: count.absent.iter().map(ToString::to_string).collect(),
         };
         Ok(counts.into_iter().map(convert).collect())
+    }
+}
+
+#[derive(Default)]
+pub struct ErasureMutation;
+
+#[Object]
+impl ErasureMutation {
+    /// Clears up to 2,000 of the references that the erasure of a record would set to null, and returns their number.
+    /// `eraseXs` asks for it if they do not fit into its commit.
+    async fn detach_record(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The record's id.")] id: String,
+    ) -> Result<usize> {
+        database_of(context)?.detach_record(session_of(context)?, &id).await.map_err(refused)
     }
 }

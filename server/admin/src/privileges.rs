@@ -21,7 +21,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
         | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview" | "copies")
-        | ("Mutation", "cancelOperation" | "endSqlSession" | "purgeRemovedFields")
+        | ("Mutation", "cancelOperation" | "endSqlSession" | "purgeRemovedFields" | "detachRecord")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
         | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject" | "setPasswordHash") => {

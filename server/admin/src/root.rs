@@ -52,6 +52,7 @@ pub struct Mutation(
     undrop::UndropMutation,
     shards::ShardMutation,
     encryption::EncryptionMutation,
+    crate::erasure::ErasureMutation,
     crate::compaction::CompactionMutation,
     crate::leftovers::PurgeMutation,
     crate::jobs::JobMutation,

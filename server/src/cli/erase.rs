@@ -8,14 +8,16 @@ use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use vivarium_schema::catalog::{Collection, OnDelete, foreign_keys};
 use vivarium_schema::{Catalog, GlobalId, counted};
 
 const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records absent } }";
+const DETACH: &str = "mutation ($id: String!) { detachRecord(id: $id) }";
 const TOO_LARGE: &str = "AFFECTED_LIMIT_EXCEEDED";
 /// How many ids a warning lists.
 const NAMED_MAX: usize = 5;
-/// How many steps of a large erasure may wait for each other. Only a cycle of deleted records needs more.
+/// How many steps of a large erasure may wait for each other. Only a long cycle or chain of records needs more.
 const STEPS_WAITING_MAX: usize = 100;
 
 /// Delete records for good, with their cascades and their history.
@@ -106,9 +108,9 @@ impl Erase {
     }
 }
 
-/// One commit, unless too many deleted records go along. The server then names some of those, which are erased first.
+/// One commit, unless too many records are concerned. The server then names records to erase first, or one to detach.
 fn erase_in_steps(client: &Client, catalog: &Catalog, wanted: (&Collection, Value)) -> Result<Erased, CliError> {
-    let (mut waiting, mut earlier) = (vec![wanted], Vec::new());
+    let (mut waiting, mut progress) = (vec![wanted], Progress::default());
     loop {
         let (collection, ids) = waiting.last().expect("the last step returns");
         let field = collection.erase_field();
@@ -119,26 +121,62 @@ fn erase_in_steps(client: &Client, catalog: &Catalog, wanted: (&Collection, Valu
         let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
         let (error, extensions) = (&response["errors"][0], &response["errors"][0]["extensions"]);
         if let Some(message) = error["message"].as_str() {
+            if let Some(id) = extensions["detach"].as_str() {
+                progress.detach(client, id)?;
+                continue;
+            }
+
             let is_too_large = extensions["code"] == TOO_LARGE && waiting.len() < STEPS_WAITING_MAX;
             let first = extensions["collection"].as_str().and_then(|name| catalog.collection_named(name));
-            let first = first.filter(|_| is_too_large).ok_or_else(|| refusal(message, &earlier))?;
+            let first = first.filter(|_| is_too_large).ok_or_else(|| progress.refusal(message))?;
             waiting.push((first, extensions["records"].clone()));
             continue;
         }
         let erased = Erased::deserialize(&response["data"]["erased"]);
         let mut erased = erased.map_err(|_| client.not_vivarium(answer.status))?;
         waiting.pop();
-        erased.deleted_ids.append(&mut earlier);
         if waiting.is_empty() {
+            erased.deleted_ids.iter().for_each(|id| drop(progress.erased.take(id)));
+            erased.deleted_ids.extend(progress.erased);
             return Ok(erased);
         }
-        earlier = erased.deleted_ids;
+        progress.erased.extend(erased.deleted_ids);
     }
 }
 
-fn refusal(message: &str, erased: &[String]) -> CliError {
-    let steps = format!(" Earlier steps have erased {}.", counted(erased.len(), "deleted record"));
-    CliError::new(Exit::Refused, format!("{message}{}", if erased.is_empty() { "" } else { &steps }))
+/// What the earlier steps of an erasure have done.
+#[derive(Default)]
+struct Progress {
+    erased: BTreeSet<String>,
+    detached: usize,
+}
+
+impl Progress {
+    /// Clears all references that the erasure of a record would set to null.
+    fn detach(&mut self, client: &Client, id: &str) -> Result<(), CliError> {
+        loop {
+            let count = client.admin_field::<usize>(DETACH, &json!({ "id": id }));
+            match count.map_err(|error| CliError { message: self.with_steps(&error.message), ..error })? {
+                0 => return Ok(()),
+                count => self.detached += count,
+            }
+        }
+    }
+
+    fn refusal(&self, message: &str) -> CliError {
+        CliError::new(Exit::Refused, self.with_steps(message))
+    }
+
+    fn with_steps(&self, message: &str) -> String {
+        let mut message = message.to_owned();
+        if !self.erased.is_empty() {
+            message += &format!(" Earlier steps have erased {}.", counted(self.erased.len(), "record"));
+        }
+        if self.detached > 0 {
+            message += &format!(" Earlier steps have cleared {}.", counted(self.detached, "reference"));
+        }
+        message
+    }
 }
 
 /// A deleted record is found through the one that it referred to, so that one's history must last as long.

@@ -47,6 +47,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "copies { name }",
             "erasurePreview(collection: 'X', ids: []) { records }",
             "undrop(names: ['X']) { names }",
+            "detachRecord(id: 'x')",
             "cancelRestore",
             "purgeRemovedFields { records }",
             "applySchema(sdl: '{') { __typename }",

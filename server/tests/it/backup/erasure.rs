@@ -223,3 +223,33 @@ fn a_scrub_says_until_when_removed_values_stay() {
     succeed(&["schema", "purge", "--url", &server.url]);
     assert!(scrub().contains("the history of Pet in the database main keeps purged values until 2"));
 }
+
+#[test]
+fn an_erasure_of_more_records_than_one_commit_changes_finishes_by_itself() {
+    let dir = TestDir::new();
+    let schema = r#"
+        type User @collection { id: ID! name: String! @unique }
+        type Note @collection { id: ID! owner: User! @relation(onDelete: CASCADE) }
+        type Visit @collection { id: ID! user: User @relation(onDelete: SET_NULL) }
+        type Invoice @collection { id: ID! number: Int! @unique user: User! }"#;
+    let server = Server::start(&["--data", &dir.text("data"), "--schema", &dir.write("large.graphql", schema)]);
+    let created = server.data(r#"mutation { createUser(data: { name: "ann" }) { user { id } } }"#, json!({}));
+    let ann = created["createUser"]["user"]["id"].as_str().unwrap();
+    for (collection, column) in [("Note", "owner"), ("Visit", "user")] {
+        let file = dir.write(&format!("{collection}.csv"), &format!("{column}\n{}", format!("{ann}\n").repeat(10_001)));
+        succeed(&["import", &file, "--url", &server.url]);
+    }
+    let counts =
+        || server.data("{ notes { totalCount } visits(where: { user: { isNull: true } }) { totalCount } }", json!({}));
+
+    server.data(
+        r#"mutation { createInvoice(data: { number: 1, user: { connect: { name: "ann" } } }) { __typename } }"#,
+        json!({}),
+    );
+    assert!(fail(4, &["erase", "User", ann, "--url", &server.url]).contains("Invoice"));
+    assert_eq!(counts(), json!({ "notes": { "totalCount": 10_001 }, "visits": { "totalCount": 0 } }));
+
+    server.data("mutation { deleteInvoice(by: { number: 1 }) { __typename } }", json!({}));
+    assert_eq!(succeed(&["erase", "User", ann, "--url", &server.url]).lines().count(), 10_002);
+    assert_eq!(counts(), json!({ "notes": { "totalCount": 0 }, "visits": { "totalCount": 10_001 } }));
+}
