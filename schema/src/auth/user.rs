@@ -4,8 +4,10 @@ use super::mail::is_one_recipient;
 use super::{Digest, LinkedIdentity, Passkey, check_address};
 use crate::catalog::{FieldKind, Scalar, SignInMethods};
 use crate::login::{UserIndex, normalize_login};
+use crate::view::Horizons;
 use crate::{ApiError, Catalog, Code, GlobalId, Input, TransactionError, blind_keys, scalar};
 use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Document, FieldId, Key, Space, ValueRef, Version, key};
 
 /// A user, as admins see it.
@@ -51,6 +53,7 @@ pub(crate) struct Directory<'a> {
 }
 
 impl User {
+    /// `None` also for a deleted user whose large cascade is still being removed.
     pub(crate) async fn read(
         transaction: &mut Transaction,
         database: DatabaseId,
@@ -58,6 +61,11 @@ impl User {
     ) -> Result<Option<User>, Error> {
         let key = key::document(database, id.collection, id.document);
         transaction.depend_on(Space::Document, &key);
+        if Horizons::peek(transaction, database)?.has_deleted(id.collection, id.document)
+            && !mutant("deleted-user-signs-in")
+        {
+            return Ok(None);
+        }
         Ok(transaction.peek_in(Space::Document, &key).await?.map(|cell| User { database, id, cell }))
     }
 

@@ -7,6 +7,7 @@ use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
+use crate::view::Horizons;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::BoxFuture;
@@ -54,12 +55,15 @@ impl<'f> Users<'f> {
                 cursor.skip_through(&key::document(self.database.id(), collection, after.document));
             }
             let limit = limit.clamp(1, PAGE_MAX);
+            let horizons = Horizons::peek(&attempt.transaction, self.database.id())?;
             let mut users = Vec::new();
             while let Some(rows) = cursor.next(&mut attempt.transaction, limit - users.len()).await? {
                 for (row, cell) in rows {
                     Document::open(&cell.value)?;
                     let id = GlobalId { collection, document: key::document_id(&row)? };
-                    users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
+                    if !horizons.has_deleted(collection, id.document) {
+                        users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
+                    }
                 }
             }
             Ok(users)

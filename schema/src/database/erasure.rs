@@ -8,7 +8,7 @@ use crate::commit::TransactOptions;
 use crate::plan::Limits;
 use crate::plan::bind::IDS_MAX;
 use crate::view::View;
-use crate::write::{DETACH, Deferred, Origin, Writer};
+use crate::write::{Deferred, Origin, Writer};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_consensus::{Error, Node};
@@ -61,7 +61,7 @@ impl Database {
                 let all = records.iter().zip(&stored);
                 all.filter(|(id, cell)| id.collection == collection && cell.is_none()).map(|(id, _)| *id).collect()
             };
-            let erased = self.erase(&records, TransactOptions::until(self.default_deadline()).dry_run()).await?;
+            let erased = self.try_erasure(&records).await?;
             let count = |ids: &[GlobalId]| {
                 let collection = catalog.collection(ids[0].collection)?;
                 Some(ErasureCount {
@@ -91,7 +91,10 @@ impl Database {
             let detached = self.transact(self.control_options().without_quota(), |attempt| {
                 Box::pin(async move {
                     attempt.require_admin(session, Scope::Database).await?;
-                    let count = self.detach(attempt, record).await?;
+                    let mut deferred = Deferred::default();
+                    let mut writer = self.erasing_writer(attempt, &mut deferred);
+                    let count = writer.detach(record.collection, record.document).await?;
+                    writer.check_deferred().await?;
                     if count > 0 {
                         attempt.audit("record.detach", id)?;
                     }
@@ -115,32 +118,23 @@ impl Database {
         Box::pin(async move {
             // Without its background work, which would delete what has expired since the backup.
             let database = Database::first(node, id, Limits::default());
-            erase_in_batches(records, &|batch| Box::pin(database.detach_and_erase(batch))).await
+            erase_in_batches(records, &|batch| Box::pin(database.erase_or_detach(batch))).await
         })
     }
 
-    /// As [`Database::erase`], after the commits that detach a record with too many references.
-    async fn detach_and_erase(&self, records: &[GlobalId]) -> Result<Vec<GlobalId>, TransactionError> {
-        let options = || TransactOptions::until(self.default_deadline());
-        loop {
-            match self.erase(records, options()).await {
-                Err(TransactionError::Failed(failure)) if failure.extra.iter().any(|(name, _)| *name == DETACH) => {}
-                outcome => return outcome,
-            }
-
-            // That refusal is of the one record that still exists.
-            for &record in records {
-                let options = options().without_quota().without_triggers();
-                self.transact(options, |attempt| Box::pin(self.detach(attempt, record))).await?;
-            }
-        }
-    }
-
-    async fn detach(&self, attempt: &mut Attempt<'_>, record: GlobalId) -> Result<usize, TransactionError> {
-        let mut deferred = Deferred::default();
-        let mut writer = self.erasing_writer(attempt, &mut deferred);
-        let count = writer.detach(record.collection, record.document).await?;
-        writer.check_deferred().await.map(|()| count)
+    /// One commit towards the erasure of records of one collection.
+    async fn erase_or_detach(&self, records: &[GlobalId]) -> Result<Option<Vec<GlobalId>>, TransactionError> {
+        let ids = &Vec::from_iter(records.iter().map(|record| record.document));
+        let options = TransactOptions::until(self.default_deadline()).without_quota().without_triggers();
+        let erased = self.transact(options, |attempt| {
+            Box::pin(async move {
+                let mut deferred = Deferred::default();
+                let mut writer = self.erasing_writer(attempt, &mut deferred);
+                let erased = writer.erase_or_detach(records[0].collection, ids, "").await?;
+                writer.check_deferred().await.map(|()| erased)
+            })
+        });
+        erased.await
     }
 
     fn erasing_writer<'w>(&'w self, attempt: &'w mut Attempt<'_>, deferred: &'w mut Deferred) -> Writer<'w> {
@@ -154,10 +148,11 @@ impl Database {
         }
     }
 
-    /// One commit, for records of one collection.
-    async fn erase(&self, records: &[GlobalId], options: TransactOptions) -> Result<Vec<GlobalId>, TransactionError> {
+    /// What the erasure of records of one collection would erase.
+    async fn try_erasure(&self, records: &[GlobalId]) -> Result<Vec<GlobalId>, TransactionError> {
         let Some(first) = records.first() else { return Ok(Vec::new()) };
         let ids = &Vec::from_iter(records.iter().map(|record| record.document));
+        let options = TransactOptions::until(self.default_deadline()).dry_run();
         let erased = self.transact(options.without_quota().without_triggers(), |attempt| {
             Box::pin(async move {
                 let mut deferred = Deferred::default();
@@ -170,8 +165,9 @@ impl Database {
     }
 }
 
-/// One commit that erases records of one collection, and returns them with their cascades.
-type Erased<'f> = BoxFuture<'f, Result<Vec<GlobalId>, TransactionError>>;
+/// One commit that erases records of one collection, and returns them with their cascades. `None` if it has only
+/// prepared that, and must be repeated.
+type Erased<'f> = BoxFuture<'f, Result<Option<Vec<GlobalId>>, TransactionError>>;
 
 /// Erases records in batches. Those that are refused are tried again after the others, and then in halves.
 pub(crate) async fn erase_in_batches<'f>(
@@ -184,8 +180,12 @@ pub(crate) async fn erase_in_batches<'f>(
     loop {
         let (tried, mut refusal) = (std::mem::take(&mut batches), None);
         for batch in &tried {
-            match erase(batch).await {
-                Ok(ids) => erased.extend(ids),
+            let mut outcome = erase(batch).await;
+            while matches!(outcome, Ok(None)) {
+                outcome = erase(batch).await;
+            }
+            match outcome {
+                Ok(ids) => erased.extend(ids.into_iter().flatten()),
                 Err(error @ (TransactionError::Failed(_) | TransactionError::Consensus(Error::TooLarge { .. }))) => {
                     refusal = Some(error);
                     batches.push(*batch);

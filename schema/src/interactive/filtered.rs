@@ -12,7 +12,7 @@
 use super::{Interactive, Mode, ReadMark};
 use crate::catalog::{Collection, FieldKind};
 use crate::filter::{Criterion, Filter};
-use crate::view::{Record, document_keys};
+use crate::view::{Horizons, Record, document_keys};
 use crate::{TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -136,7 +136,14 @@ impl Interactive {
 
     /// Whether neither rules nor an expiry can hide records of the collection, or their fields.
     pub(super) fn shows_all(&self, collection: CollectionId) -> bool {
-        !self.may_hide(collection) && !self.whole_catalog().may_expire(collection)
+        !self.may_hide(collection) && !self.may_have_backlog(collection)
+    }
+
+    /// Whether a horizon may hide records of the collection. Each read of them depends on the horizons, so a block
+    /// conflicts with one that this does not see.
+    pub(super) fn may_have_backlog(&self, collection: CollectionId) -> bool {
+        self.whole_catalog().may_expire(collection)
+            && !Horizons::peek(&self.transaction, self.database.id()).is_ok_and(|horizons| horizons.is_empty())
     }
 
     /// Begins a read of the records that meet a condition.

@@ -178,7 +178,7 @@ impl Interactive {
         let is_stored = |each: &crate::catalog::Collection| each.fields.iter().all(|field| field.computed.is_none());
         let catalog = self.whole_catalog();
         self.caller.policy().is_none()
-            && !catalog.may_expire(collection)
+            && !self.may_have_backlog(collection)
             && catalog.collection(collection).is_some_and(is_stored)
     }
 

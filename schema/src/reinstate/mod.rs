@@ -105,7 +105,7 @@ impl<'f> Restores<'f> {
                 },
             };
             // The snapshot stays open, and so keeps the history that the copy reads.
-            let source = Source::of_history(self.database.id(), attempt.transaction, version)?;
+            let source = Source::of_history(self.database.node(), self.database.id(), attempt.transaction, version)?;
             let mut restore = self.restore_from(session, choice, (source, version));
             loop {
                 if let Ok(report) = runtime::timeout(REOPEN_CHECK_INTERVAL, &mut restore).await {

@@ -9,6 +9,7 @@ use crate::database::schema_change::{Archived, schema_version};
 use crate::file::chunks::Chunks;
 use crate::file::{FILE_BYTES_MAX, File};
 use crate::stored_catalog::read_catalog;
+use crate::view::{Horizons, View};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, commit, sdl};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -16,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, RangeCursor, Transaction};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::runtime::{self, BoxFuture};
+use vivarium_storage::runtime::{self, BoxFuture, mutant};
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key,
 };
@@ -30,6 +31,7 @@ const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One database at one earlier version.
 pub struct Source {
+    node: Node,
     database: DatabaseId,
     version: Version,
     newest: OpenTransaction,
@@ -126,12 +128,17 @@ impl Source {
         Box::pin(async move {
             let mut newest = commit::begin(node, Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await?;
             newest.read_only();
-            Ok(Source { database, version, newest, past: None, limit: 1 })
+            Ok(Source { node: node.clone(), database, version, newest, past: None, limit: 1 })
         })
     }
 
-    pub(super) fn of_history(database: DatabaseId, newest: OpenTransaction, version: Version) -> Result<Source, Error> {
-        Ok(Source { database, version, past: Some(newest.at(version)?), newest, limit: 1 })
+    pub(super) fn of_history(
+        node: &Node,
+        database: DatabaseId,
+        newest: OpenTransaction,
+        version: Version,
+    ) -> Result<Source, Error> {
+        Ok(Source { node: node.clone(), database, version, past: Some(newest.at(version)?), newest, limit: 1 })
     }
 
     /// Describes it for [`super::RestoreStep::Begin`].
@@ -174,7 +181,7 @@ impl Source {
         Box::pin(async move {
             let mut page = Page { cursor, records: Vec::new(), links: Vec::new(), rest: Rest::Nothing };
             match self.fill(&mut page).await {
-                Ok(()) => Ok(page),
+                Ok(()) => self.drop_deleted(&mut page).await.map(|()| page),
                 Err(Error::NotRetained { .. } | Error::VersionGone { .. }) => {
                     Ok(Page { rest: Rest::NotRetained, ..page })
                 }
@@ -225,6 +232,23 @@ impl Source {
             }
         }
         self.limit = (BYTES_WANTED * taken / bytes.max(1)).min(self.limit * 4).clamp(1, ROWS_MAX);
+        Ok(())
+    }
+
+    /// Drops the records of large cascades that were deleted, but not removed yet.
+    async fn drop_deleted(&mut self, page: &mut Page) -> Result<(), TransactionError> {
+        let (Range::Records(collection) | Range::Users(collection)) = page.cursor.range else { return Ok(()) };
+        let database = self.database;
+        let horizons = Horizons::read(self.transaction(), database).await?.of_deleted();
+        if horizons.is_empty() || mutant("restore-revives-large-cascade") {
+            return Ok(());
+        }
+
+        let (node, catalog) = (self.node.clone(), self.origin().await?.catalog);
+        let ids = Vec::from_iter(page.records.iter().map(|row| row.id));
+        let mut view = View::new(&node, database, &catalog, self.transaction());
+        let deleted = view.expired_under(&horizons, collection, &ids).await?;
+        page.records.retain(|row| !deleted.contains(&row.id));
         Ok(())
     }
 

@@ -151,7 +151,7 @@ impl<'a> View<'a> {
         id: DocumentId,
         cell: &Cell,
     ) -> Result<bool, TransactionError> {
-        if horizons.get(Expiring::Record(collection.id, id)).is_some() {
+        if horizons.has_deleted(collection.id, id) {
             return Ok(true);
         }
 

@@ -65,6 +65,11 @@ impl Horizons {
         cell.map_or_else(|| Ok(Horizons::default()), |cell| meta::decode(&cell.value))
     }
 
+    /// The newest horizons, or those that the transaction has written. They do not join its read set.
+    pub(crate) fn peek(transaction: &Transaction, database: DatabaseId) -> Result<Horizons> {
+        Ok(meta::peek(transaction, &meta::key(MetaKind::Expiry, database, &[CURRENT]))?.unwrap_or_default())
+    }
+
     /// The first commits after `after` that replaced the horizons, without their changes. They join the read set.
     pub(crate) async fn changes(
         transaction: &mut Transaction,
@@ -124,7 +129,7 @@ impl Horizons {
     }
 
     /// The queues that have a horizon.
-    pub(crate) fn backlogs(&self) -> impl Iterator<Item = Expiring> {
+    pub(crate) fn queues(&self) -> impl Iterator<Item = Expiring> {
         self.0.keys().copied().filter(|data| !matches!(data, Expiring::Record(..)))
     }
 
@@ -134,6 +139,11 @@ impl Horizons {
             Expiring::Record(collection, id) => Some(DeletedRecord { collection, id, time: *time }),
             Expiring::Collection(_) | Expiring::Buckets => None,
         })
+    }
+
+    /// Whether this very record was deleted with a large cascade.
+    pub(crate) fn has_deleted(&self, collection: CollectionId, id: DocumentId) -> bool {
+        self.0.contains_key(&Expiring::Record(collection, id))
     }
 
     /// Only the horizons of deleted records.

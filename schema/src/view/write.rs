@@ -4,7 +4,7 @@ use super::View;
 use super::index::{IndexRef, entry_id, relation_prefix};
 use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
-use vivarium_consensus::TombstoneId;
+use vivarium_consensus::{Subtransaction, TombstoneId};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key, Space, key};
 
 /// The key of one index entry, with the collection that the entry points to.
@@ -109,6 +109,22 @@ impl View<'_> {
         }
         let outdated = self.node.outdated_members().await?;
         Ok((!outdated.is_empty()).then_some(TombstoneObstacle::OutdatedNodes(outdated)))
+    }
+
+    /// Begins writes that [`View::keep_if_they_fit`] may undo.
+    pub(crate) fn begin_subtransaction(&mut self) -> Subtransaction {
+        self.transaction.begin_subtransaction()
+    }
+
+    /// Undoes the writes of a subtransaction if the transaction has become too large to commit. Returns whether they stay.
+    pub(crate) fn keep_if_they_fit(&mut self, subtransaction: Subtransaction) -> bool {
+        let fits = self.transaction.check_size().is_ok();
+        if fits {
+            self.transaction.keep(subtransaction);
+        } else {
+            self.transaction.undo(subtransaction);
+        }
+        fits
     }
 
     /// Hides all links of a record in one relation with a single write. The sweep removes them later.

@@ -51,8 +51,22 @@ pub(super) fn delete<'f>(
     })
 }
 
+/// As [`delete_within`], and also `None` if the commit would get too large. The working set is outdated after that.
+pub(super) async fn delete_if_it_fits(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+    limit: usize,
+    path: &InputPath<'_>,
+) -> Result<Option<Records>, TransactionError> {
+    let deletable = working_set.permit_delete(collection.id, ids, path).await?;
+    let subtransaction = working_set.view.begin_subtransaction();
+    let deleted = delete_within(working_set, collection, deletable, limit, path).await;
+    if working_set.view.keep_if_they_fit(subtransaction) { deleted } else { Ok(None) }
+}
+
 /// As [`delete`]. `None`, with nothing written, if it would change more than `limit` other records.
-pub(super) fn delete_within<'f>(
+fn delete_within<'f>(
     working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
     deletable: Deletable<'f>,
@@ -68,7 +82,10 @@ pub(super) fn delete_within<'f>(
             return Err(path.blame(failure).into());
         }
         let mut budget = Budget { left: limit };
-        let Some(to_delete) = cascade(working_set, collection, ids, &mut budget).await? else { return Ok(None) };
+        let references = foreign_keys(working_set.catalog);
+        let Some(to_delete) = cascade(working_set, &references, collection, ids, &mut budget).await? else {
+            return Ok(None);
+        };
         let is_redacted = working_set.is_restricted() && !mutant("delete-error-names-hidden-records");
         if is_redacted {
             Box::pin(restrict_visible(working_set, &to_delete, path)).await?;
@@ -82,7 +99,7 @@ pub(super) fn delete_within<'f>(
             }
             other => other,
         };
-        restrict(working_set, &foreign_keys(working_set.catalog), &to_delete, path).await.map_err(redact)?;
+        restrict(working_set, &references, &to_delete, path).await.map_err(redact)?;
         let Some(set_null) = set_null(working_set, &to_delete, &mut budget).await? else { return Ok(None) };
         let (links, unlinked) = links(working_set, &to_delete, path).await.map_err(redact)?;
         for (holder, ids) in &set_null {
@@ -112,6 +129,50 @@ pub(super) fn delete_within<'f>(
     })
 }
 
+/// Fails if a relation restricts a delete that is too large to compute whole. For each restricting relation, it computes
+/// only the part of the cascade that leads to its ends. If even that is too large, it checks only the given records.
+pub(super) async fn refuse_restricted(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    let catalog = working_set.catalog;
+    let is_reached = |other: CollectionId| catalog.cascades_from(other, |each| each.id == collection.id);
+    let given = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
+    for key in foreign_keys(catalog).iter().filter(|key| key.on_delete == OnDelete::Restrict && is_reached(key.target))
+    {
+        let found = cascade_towards(working_set, &[key.target, key.collection.id], collection, ids).await?;
+        // Holders that the cascade reaches may be deleted too.
+        if let Some(going) = found.as_ref().or((!is_reached(key.collection.id)).then_some(&given)) {
+            restrict(working_set, std::slice::from_ref(key), going, path).await?;
+        }
+    }
+
+    let mut sides = link_sides(catalog);
+    sides.retain(|side| side.on_delete == OnDelete::Restrict && is_reached(side.collection));
+    let ends = Vec::from_iter(sides.iter().flat_map(|side| [side.collection, side.other]));
+    if !ends.is_empty()
+        && let Some(going) = cascade_towards(working_set, &ends, collection, ids).await?
+    {
+        links(working_set, &going, path).await?;
+    }
+    Ok(())
+}
+
+/// The part of a cascade that has all its records of the collections `ends`.
+async fn cascade_towards(
+    working_set: &mut WorkingSet<'_>,
+    ends: &[CollectionId],
+    collection: &Collection,
+    ids: &[DocumentId],
+) -> Result<Option<Records>, TransactionError> {
+    let catalog = working_set.catalog;
+    let mut references = foreign_keys(catalog);
+    references.retain(|key| ends.iter().any(|end| catalog.cascades_from(*end, |each| each.id == key.collection.id)));
+    cascade(working_set, &references, collection, ids, &mut Budget { left: CASCADE_MAX }).await
+}
+
 /// The remaining number of records that a delete may change.
 struct Budget {
     left: usize,
@@ -139,16 +200,16 @@ pub(super) fn index_ref(key: &ForeignKey<'_>) -> IndexRef {
 /// `None` if they exceed the budget.
 async fn cascade(
     working_set: &mut WorkingSet<'_>,
+    references: &[ForeignKey<'_>],
     collection: &Collection,
     ids: &[DocumentId],
     budget: &mut Budget,
 ) -> Result<Option<Records>, TransactionError> {
-    let references = foreign_keys(working_set.catalog);
     let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
     let mut level = to_delete.clone();
     while !level.is_empty() {
         let mut next = Records::new();
-        for holder in &references {
+        for holder in references {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
             // Records that another reference has led to were already charged to the budget.
@@ -198,7 +259,7 @@ async fn deleted_along(
 }
 
 /// Fails if one of `references` restricts, and leads from a surviving record to a deleted one.
-pub(super) async fn restrict(
+async fn restrict(
     working_set: &mut WorkingSet<'_>,
     references: &[ForeignKey<'_>],
     to_delete: &Records,

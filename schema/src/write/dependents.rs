@@ -14,13 +14,19 @@ use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange};
 /// The dependents of one record that a step deletes or detaches, and the links of a chain that it follows.
 pub(crate) const DEPENDENTS_MAX: usize = 2_000;
 
+/// The size of the documents that a step detaches, unless a single one is larger.
+const DETACHED_BYTES_WANTED: usize = 4 << 20;
+/// The documents that it reads at once.
+const LOADED_MAX: usize = 100;
+
 type RecordId = (CollectionId, DocumentId);
 
 /// What a step has found. A later step may start at one of the `entries`.
 pub(crate) enum Dependents {
-    /// The `SET_NULL` references with these index entries were cleared.
+    /// The first `done` of the `SET_NULL` references with these index entries were cleared.
     Detached {
         entries: Vec<Key>,
+        done: usize,
     },
     /// These records have to be deleted first. Each has an index entry, unless it is the end of a chain.
     Cascading {
@@ -29,6 +35,19 @@ pub(crate) enum Dependents {
         entries: Vec<Key>,
     },
     None,
+}
+
+/// Which holders of a reference are wanted.
+#[derive(Clone, Copy)]
+pub(super) enum Portion<'k> {
+    /// The first ones, from an index entry on. The references before that entry's are skipped.
+    First {
+        start: Option<&'k Key>,
+        limit: usize,
+    },
+    Last {
+        limit: usize,
+    },
 }
 
 /// Records that have the same reference, in the order of its index.
@@ -48,7 +67,9 @@ impl Writer<'_> {
         let mut working_set = self.working_set();
         let all = foreign_keys(working_set.catalog);
         let references = Vec::from_iter(all.iter().filter(|key| key.on_delete != OnDelete::Restrict));
-        let Some(found) = find(&mut working_set.view, &references, record, start, DEPENDENTS_MAX).await? else {
+        let Some(found) =
+            find(&mut working_set.view, &references, record, Portion::First { start, limit: DEPENDENTS_MAX }).await?
+        else {
             return Ok(Dependents::None);
         };
 
@@ -56,8 +77,8 @@ impl Writer<'_> {
             let Holders { reference, ids, entries } = found;
             return Ok(Dependents::Cascading { holder: reference.collection.id, ids, entries });
         }
-        clear(&mut working_set, &found, record.1).await?;
-        Ok(Dependents::Detached { entries: found.entries })
+        let done = clear(&mut working_set, &found, record.1).await?;
+        Ok(Dependents::Detached { entries: found.entries, done })
     }
 
     /// Clears some of the `SET_NULL` references to a record, and returns how many.
@@ -65,27 +86,26 @@ impl Writer<'_> {
         let mut working_set = self.working_set();
         let all = foreign_keys(working_set.catalog);
         let references = Vec::from_iter(all.iter().filter(|key| key.on_delete == OnDelete::SetNull));
-        let Some(found) = find(&mut working_set.view, &references, (collection, id), None, DEPENDENTS_MAX).await?
+        let Some(found) =
+            find(&mut working_set.view, &references, (collection, id), Portion::Last { limit: DEPENDENTS_MAX }).await?
         else {
             return Ok(0);
         };
 
-        clear(&mut working_set, &found, id).await?;
-        Ok(found.ids.len())
+        clear(&mut working_set, &found, id).await
     }
 }
 
-/// Up to `limit` records that hold the first of `references` that leads to `record`. If that is a cascade with a single
+/// Some records that hold the first of `references` that leads to `record`. If that is a cascade with a single
 /// holder, it is followed as long as it stays single, and the end of that chain is returned instead.
 pub(super) async fn find<'r>(
     view: &mut View<'_>,
     references: &[&'r ForeignKey<'r>],
     record: RecordId,
-    start: Option<&Key>,
-    limit: usize,
+    portion: Portion<'_>,
 ) -> Result<Option<Holders<'r>>, TransactionError> {
     let is_link = |found: &Holders<'_>| found.reference.on_delete == OnDelete::Cascade && found.ids.len() == 1;
-    let Some(mut found) = holders(view, references, record, start, limit).await? else { return Ok(None) };
+    let Some(mut found) = holders(view, references, record, portion).await? else { return Ok(None) };
     if !is_link(&found) {
         return Ok(Some(found));
     }
@@ -93,7 +113,9 @@ pub(super) async fn find<'r>(
     let cascades = Vec::from_iter(references.iter().copied().filter(|key| key.on_delete == OnDelete::Cascade));
     for _ in 0..DEPENDENTS_MAX {
         let link = (found.reference.collection.id, found.ids[0]);
-        let Some(next) = holders(view, &cascades, link, None, 2).await?.filter(is_link) else { break };
+        let Some(next) = holders(view, &cascades, link, Portion::Last { limit: 2 }).await?.filter(is_link) else {
+            break;
+        };
         found = Holders { entries: Vec::new(), ..next };
     }
     Ok(Some(found))
@@ -103,11 +125,13 @@ async fn holders<'r>(
     view: &mut View<'_>,
     references: &[&'r ForeignKey<'r>],
     (collection, id): RecordId,
-    start: Option<&Key>,
-    limit: usize,
+    portion: Portion<'_>,
 ) -> Result<Option<Holders<'r>>, TransactionError> {
     let database = view.database();
-    let mut start = start;
+    let (mut start, limit) = match portion {
+        Portion::First { start, limit } => (start, limit),
+        Portion::Last { limit } => (None, limit),
+    };
     for &reference in references.iter().filter(|key| key.target == collection) {
         let prefix = relation_prefix(database, reference.index.id, id);
         let mut range = KeyRange::prefix(&prefix);
@@ -120,7 +144,7 @@ async fn holders<'r>(
         start = None;
 
         // The record may refer to itself.
-        let scan = Scan { range, reverse: false, limit: limit + 1 };
+        let scan = Scan { range, reverse: matches!(portion, Portion::Last { .. }), limit: limit + 1 };
         let mut found = Holders { reference, ids: Vec::new(), entries: Vec::new() };
         for entry in view.including_hidden().entries(index_ref(reference), &[scan]).await?.iter().flatten() {
             let holder = entry.id()?;
@@ -136,18 +160,27 @@ async fn holders<'r>(
     Ok(None)
 }
 
+/// Clears the references of the first holders, and returns how many those are: at least one.
 async fn clear(
     working_set: &mut WorkingSet<'_>,
     found: &Holders<'_>,
     target: DocumentId,
-) -> Result<(), TransactionError> {
+) -> Result<usize, TransactionError> {
     let holder = found.reference.collection.id;
     let paths = [found.reference.path.clone()].into();
     let gone = [(found.reference.target, [target].into())].into();
 
-    working_set.load_documents(holder, found.ids.clone()).await?;
-    for id in &found.ids {
-        delete::clear_references(working_set, holder, *id, &paths, &gone, &InputPath::Root(&[])).await?;
+    let (mut done, mut bytes) = (0, 0);
+    for ids in found.ids.chunks(LOADED_MAX) {
+        working_set.load_documents(holder, ids.to_vec()).await?;
+        for id in ids {
+            bytes += working_set.document(holder, *id).await?.map_or(0, |cell| cell.value.len());
+            if done > 0 && bytes > DETACHED_BYTES_WANTED {
+                return Ok(done);
+            }
+            delete::clear_references(working_set, holder, *id, &paths, &gone, &InputPath::Root(&[])).await?;
+            done += 1;
+        }
     }
-    Ok(())
+    Ok(done)
 }

@@ -6,7 +6,7 @@
 
 use super::Writer;
 use super::delete::{self, CASCADE_MAX};
-use super::dependents;
+use super::dependents::{self, Portion};
 use super::working_set::WorkingSet;
 use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
 use crate::erasure::Erasure;
@@ -19,7 +19,7 @@ use vivarium_storage::{CollectionId, DocumentId};
 /// How many ids the refusal of too large an erasure lists: as many as one call accepts.
 const LISTED_MAX: usize = 1_000;
 /// The member of that refusal which names a record to detach.
-pub(crate) const DETACH: &str = "detach";
+const DETACH: &str = "detach";
 
 impl Writer<'_> {
     /// Erases records, whether or not they or their collection exist. Returns them and their cascades, ascending.
@@ -62,6 +62,26 @@ impl Writer<'_> {
         })
     }
 
+    /// As [`Writer::erase`]. If that asks to detach the record first, it clears some references to it instead, and returns
+    /// `None`: commit that, and call it again.
+    pub(crate) async fn erase_or_detach(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+        actor: &str,
+    ) -> Result<Option<Vec<GlobalId>>, TransactionError> {
+        match self.erase(collection, ids, actor).await {
+            Err(TransactionError::Failed(failure)) if failure.extra.iter().any(|(name, _)| *name == DETACH) => {}
+            erased => return erased.map(Some),
+        }
+
+        // That refusal is of the one record that still exists.
+        for id in ids {
+            self.detach(collection, *id).await?;
+        }
+        Ok(None)
+    }
+
     /// An entry that a commit removes and writes again keeps its version, so the marker would cover the new record's.
     pub(super) async fn refuse_recreated(&mut self) -> Result<(), TransactionError> {
         if self.view.stored_documents(&self.deferred.erased).await?.iter().all(Option::is_none) {
@@ -85,7 +105,8 @@ impl Writer<'_> {
                 found.retain(|id| erased.entry(cascade.holder).or_default().insert(*id));
                 count += found.len();
                 if count > CASCADE_MAX {
-                    return Err(erase_first("deleted records", self.view.collection(cascade.holder), &found).into());
+                    let excess = format!("more than {CASCADE_MAX} deleted records");
+                    return Err(erase_first(&excess, self.view.collection(cascade.holder), &found).into());
                 }
                 targets.extend(found.into_iter().map(|id| (cascade.holder, id)));
             }
@@ -98,74 +119,66 @@ impl Writer<'_> {
         collection: CollectionId,
         ids: &BTreeSet<DocumentId>,
     ) -> Result<delete::Records, TransactionError> {
+        let Some(collection) = self.view.catalog().collection(collection) else { return Ok(delete::Records::new()) };
         let mut working_set = self.working_set();
-        let Some(collection) = working_set.catalog.collection(collection) else { return Ok(delete::Records::new()) };
         let mut existing = Vec::from_iter(ids.iter().copied());
         working_set.load_documents(collection.id, existing.clone()).await?;
         existing.retain(|id| working_set.exists(collection.id, *id));
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
-        let deletable = working_set.permit_delete(collection.id, &existing, &path).await?;
-        let deleted = delete::delete_within(&mut working_set, collection, deletable, CASCADE_MAX, &path).await;
+        let deleted = delete::delete_if_it_fits(&mut working_set, collection, &existing, CASCADE_MAX, &path).await;
         if let Some(deleted) = deleted.map_err(with_advice)? {
             return Ok(deleted);
         }
 
-        refuse_restricted(&mut working_set, collection, &existing, &path).await.map_err(with_advice)?;
+        // Steps cannot be undone, so none is named if the last one would be refused.
+        let mut working_set = self.working_set();
+        Box::pin(delete::refuse_restricted(&mut working_set, collection, &existing, &path))
+            .await
+            .map_err(with_advice)?;
         Err(Box::pin(first_step(&mut working_set, collection, &existing)).await?.into())
     }
 }
 
-/// Steps cannot be undone, so none is named if a record outside the cascade would refuse the last one.
-async fn refuse_restricted(
-    working_set: &mut WorkingSet<'_>,
-    collection: &Collection,
-    ids: &[DocumentId],
-    path: &InputPath<'_>,
-) -> Result<(), TransactionError> {
-    let catalog = working_set.catalog;
-    let mut references = foreign_keys(catalog);
-    references.retain(|key| !catalog.cascades_from(key.collection.id, |each| each.id == collection.id));
-
-    let records = delete::Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
-    delete::restrict(working_set, &references, &records, path).await
-}
-
-/// The refusal of an erasure that would change too many existing records.
+/// The refusal of an erasure whose existing records do not fit into a commit. A record that restricts others must go
+/// before them, so newer records come first, and so do the collections that nothing restricts.
 async fn first_step(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
 ) -> Result<ApiError, TransactionError> {
-    let [id] = *ids else { return Ok(erase_first("records", collection, &ids[..ids.len() / 2])) };
-
-    // A record that restricts others must go before them, so the collections that nothing restricts come first.
-    let catalog = working_set.catalog;
-    let references = foreign_keys(catalog);
-    let is_restricted = |key: &&ForeignKey<'_>| {
-        let mut restricting = references.iter().filter(|other| other.on_delete == OnDelete::Restrict);
-        restricting.any(|other| catalog.cascades_from(other.target, |each| each.id == key.collection.id))
-    };
-    let mut cascades = Vec::from_iter(references.iter().filter(|key| key.on_delete == OnDelete::Cascade));
-    cascades.sort_by_key(is_restricted);
-
-    let found = dependents::find(&mut working_set.view, &cascades, (collection.id, id), None, LISTED_MAX).await?;
-    if let Some(found) = found {
-        return Ok(erase_first("records", found.reference.collection, &found.ids));
+    let excess = "more records than fit into a commit";
+    if ids.len() > 1 {
+        return Ok(erase_first(excess, collection, &ids[ids.len() / 2..]));
     }
 
-    let message = format!(
-        "The erasure would clear more than {CASCADE_MAX} references: clear them first with `detachRecord` of the admin \
-         API, and try again. `vivarium erase` does that in steps."
-    );
+    let catalog = working_set.catalog;
+    let all = foreign_keys(catalog);
+    let is_restricted = |key: &ForeignKey<'_>| {
+        let mut restricting = all.iter().filter(|other| other.on_delete == OnDelete::Restrict);
+        restricting.any(|other| catalog.cascades_from(other.target, |each| each.id == key.collection.id))
+    };
+    let mut references = Vec::from_iter(all.iter().filter(|key| key.on_delete != OnDelete::Restrict));
+    references.sort_by_key(|key| (key.on_delete == OnDelete::SetNull, is_restricted(key)));
+
+    let too_large = || ApiError::new(Code::QueryTooComplex, "The erasure writes more than fits into a commit.");
+    let id = *ids.first().ok_or_else(too_large)?;
+    let found =
+        dependents::find(&mut working_set.view, &references, (collection.id, id), Portion::Last { limit: LISTED_MAX });
+    let found = found.await?.ok_or_else(too_large)?;
+    if found.reference.on_delete == OnDelete::Cascade {
+        return Ok(erase_first(excess, found.reference.collection, &found.ids));
+    }
+
+    let message = "The erasure would clear more references than fit into a commit: clear them first with `detachRecord` \
+                   of the admin API, and try again. `vivarium erase` does that in steps.";
     let record = GlobalId { collection: collection.id, document: id };
     Ok(ApiError::new(Code::AffectedLimitExceeded, message).with("limit", CASCADE_MAX).with(DETACH, record.to_string()))
 }
 
-/// `kind` names what there are too many of.
-fn erase_first(kind: &str, collection: &Collection, ids: &[DocumentId]) -> ApiError {
+fn erase_first(excess: &str, collection: &Collection, ids: &[DocumentId]) -> ApiError {
     let message = format!(
-        "The erasure would take along more than {CASCADE_MAX} {kind}: erase those of {} in `records` first, \
+        "The erasure would take along {excess}: erase those of {} in `records` first, \
          and try again. `vivarium erase` does that in steps.",
         collection.name
     );

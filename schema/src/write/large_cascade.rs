@@ -1,6 +1,6 @@
 //! Deleting records of a collection with `@largeCascade`.
 //!
-//! 1. A small cascade is deleted in the commit, as any other.
+//! 1. A small cascade is deleted in the commit, as any other, unless its bytes do not fit.
 //! 2. For a large one, the commit only gives each record a horizon. That hides the record and its cascade from all
 //!    readers and writers. The schema has no relation or trigger that could refuse the rest.
 //! 3. The sweeper deletes the cascade from its leaves, in many commits.
@@ -15,7 +15,7 @@ use crate::view::Expiring;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 
-/// The most records that a small cascade changes. So many fit into a commit even with many index entries each.
+/// The most records that a small cascade changes. So many fit into the time and the memory of a request on a small node.
 const SMALL_MAX: usize = 1_000;
 /// The deleted records that may wait for the sweeper. Every read of their collections decodes all their horizons.
 const WAITING_MAX: usize = 1_000;
@@ -34,9 +34,8 @@ pub(super) async fn delete(
         return delete::delete_checked(working_set, collection, ids, path).await;
     }
 
-    let deletable = working_set.permit_delete(collection.id, ids, path).await?;
     let limit = if buggify_setting("buggify: every cascade is large") { 0 } else { SMALL_MAX };
-    if delete::delete_within(working_set, collection, deletable, limit, path).await?.is_some() {
+    if delete::delete_if_it_fits(working_set, collection, ids, limit, path).await?.is_some() {
         return Ok(());
     }
 

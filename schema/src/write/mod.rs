@@ -86,7 +86,6 @@ pub use delete::CASCADE_MAX;
 pub(crate) use dependents::{DEPENDENTS_MAX, Dependents};
 pub use edit::Edit;
 pub use entries::of_document;
-pub(crate) use erase::DETACH;
 pub(crate) use input_errors::InputErrors;
 pub(crate) use referenced::referenced_documents;
 pub(crate) use revive::{Rejection, Reviver};

@@ -89,10 +89,7 @@ impl Descent {
                     }
                     (Vec::new(), 0)
                 }
-                Some(Dependents::Detached { entries }) => {
-                    let done = entries.len();
-                    (entries, done)
-                }
+                Some(Dependents::Detached { entries, done }) => (entries, done),
                 Some(Dependents::Cascading { holder, ids, entries }) => {
                     let done =
                         self.delete_first(committer, Candidates { collection: holder, ids: &ids, cause }).await?;

@@ -104,7 +104,7 @@ impl Sweeper {
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
-        let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none() && !has_jobs;
+        let is_idle = self.cursors.iter().all(is_empty) && horizons.queues().next().is_none() && !has_jobs;
         let needs_clock = !is_idle || old.is_some();
         if !needs_clock && horizons.is_empty() {
             lag.set(None);
@@ -142,7 +142,7 @@ impl Sweeper {
             }
         }
         let has_queue = |data: &_| self.cursors.iter().any(|cursor| cursor.queue.data() == *data);
-        let orphans: Vec<_> = horizons.backlogs().filter(|data| !has_queue(data)).collect();
+        let orphans: Vec<_> = horizons.queues().filter(|data| !has_queue(data)).collect();
         for data in orphans {
             committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
         }

@@ -3,6 +3,7 @@
 use super::Error;
 use crate::catalog::{Catalog, ForeignKey, foreign_keys};
 use crate::view::Horizons;
+use std::collections::BTreeMap;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId};
@@ -26,20 +27,18 @@ pub(super) async fn check(
     };
     Err(Error::Refused(format!(
         "The large cascade of a deleted {} is still being removed, and this change would interrupt that. Try again when \
-         `vivarium expiry status` shows no backlog.",
+         `vivarium expiry status` says that deletion is up to date.",
         collection.name
     )))
 }
 
-/// Whether `next` has the directive of `source`, and every reference that a delete of its records follows.
+/// Whether `next` has the directive of `source`, and a delete of its records follows the same references.
 fn keeps_cascade(previous: &Catalog, next: &Catalog, source: CollectionId) -> bool {
-    let kept = foreign_keys(next);
-    let is_kept = |old: &ForeignKey<'_>| {
-        let essence = (old.collection.id, &old.path, old.target, old.on_delete);
-        kept.iter().any(|new| (new.collection.id, &new.path, new.target, new.on_delete) == essence)
+    let followed = |catalog: &Catalog| {
+        let mut keys = foreign_keys(catalog);
+        keys.retain(|key| catalog.cascades_from(key.target, |each| each.id == source));
+        let essence = |key: ForeignKey<'_>| ((key.collection.id, key.path), (key.target, key.on_delete));
+        BTreeMap::from_iter(keys.into_iter().map(essence))
     };
-
-    let mut followed = foreign_keys(previous);
-    followed.retain(|key| previous.cascades_from(key.target, |each| each.id == source));
-    next.collection(source).is_some_and(|each| each.has_large_cascade) && followed.iter().all(is_kept)
+    next.collection(source).is_some_and(|each| each.has_large_cascade) && followed(previous) == followed(next)
 }

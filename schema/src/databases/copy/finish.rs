@@ -144,7 +144,7 @@ impl Copier<'_> {
         catalog: &Catalog,
         records: &[GlobalId],
         repeated: &[GlobalId],
-    ) -> Result<Vec<GlobalId>, TransactionError> {
+    ) -> Result<Option<Vec<GlobalId>>, TransactionError> {
         sometimes("a copy repeats an erasure of its source");
         let (collection, ids) = (records[0].collection, Vec::from_iter(records.iter().map(|record| record.document)));
         let keys = Vec::from_iter(ids.iter().map(|id| key::document(self.id, collection, *id)));
@@ -162,10 +162,10 @@ impl Copier<'_> {
             deferred: &mut Deferred::default(),
             origin: Origin::Application,
         };
-        let erased = writer.erase(collection, &ids, &self.job.actor).await?;
+        let erased = writer.erase_or_detach(collection, &ids, &self.job.actor).await?;
         writer.check_deferred().await?;
 
-        let incidental = Vec::from_iter(erased.iter().filter(|id| repeated.binary_search(id).is_err()));
+        let incidental = Vec::from_iter(erased.iter().flatten().filter(|id| repeated.binary_search(id).is_err()));
         for id in &incidental {
             let record = ErasedRecord { database: self.id, collection: id.collection, id: id.document };
             transaction.put(Space::Meta, record.marker(), ErasedRecord::INCIDENTAL.to_vec());

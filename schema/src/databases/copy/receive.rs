@@ -149,7 +149,7 @@ impl UploadRequest {
         info.origin = Some(origin.clone());
         info.save(transaction)?;
         copied::seal((node, info.id), transaction, None, &self.catalog).await?;
-        if self.horizons.backlogs().next().is_some() {
+        if !self.horizons.is_empty() {
             self.horizons.write(transaction, info.id, Version(0)).await?;
         }
         let job = Job {

@@ -1,6 +1,7 @@
 //! A copy whose rows a client sends from a backup.
 
 use super::*;
+use crate::fixtures::unfinished_delete::unfinished_delete;
 use std::time::Duration;
 use vivarium_schema::auth::Scope;
 use vivarium_schema::control::Accounts;
@@ -148,4 +149,14 @@ async fn a_restore_needs_a_cluster_admin_a_free_name_a_quota_and_room() {
         send(&host, &step).await.unwrap();
     }
     assert_eq!(code(send(&host, &first).await), Code::UniqueViolation);
+}
+
+#[tokio::test]
+async fn a_copy_lacks_a_large_cascade_that_was_being_removed() {
+    let host = Host::without_tasks().await;
+    unfinished_delete(&host).await;
+
+    let past = Backup::of(&host).await.restore(&host).await;
+    let counts = data(&past, "{ users { totalCount } notes { totalCount } }").await;
+    assert_eq!(counts, serde_json::json!({ "users": { "totalCount": 1 }, "notes": { "totalCount": 1 } }));
 }

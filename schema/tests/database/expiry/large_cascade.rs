@@ -1,7 +1,9 @@
 //! `@largeCascade`: one commit hides a record with all that its deletion takes along, and the sweeper removes them.
 
 use super::*;
+use crate::fixtures::unfinished_delete::{DELETED, STATE, unfinished_delete};
 use serde_json::json;
+use vivarium_schema::control::Users;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::write::CASCADE_MAX;
 
@@ -147,35 +149,57 @@ async fn a_preview_shows_the_deleted_record_and_warns_of_the_rest() {
 }
 
 #[tokio::test]
-async fn an_unfinished_delete_keeps_its_keys_and_its_schema() {
-    let Host { main: db, .. } = &Host::open(CHAT).await;
-    // An hour later, the check refuses the update that would clear the reference.
-    let schema = format!(
-        "{CHAT} type Link {{ room: Room @relation(onDelete: SET_NULL) }}
-        type Pin @collection {{ id: ID! name: String! @unique link: Link at: DateTime @updatedAt @check(expr: {{ {} }}) }}",
-        ends(db, 1).replace("ends", "lt")
-    );
-    apply(db, &schema).await;
-    fill(db, 1_001).await;
-    let id = read(db, r#"room(by: { name: "gone" }) { id }"#).await;
-    create(db, "Pin", "p", &format!("link: {{ room: {id:?} }}")).await;
-    set_clock(db, 2).await;
-
-    delete(db, "Room", "gone").await;
-    db.expire().await.unwrap();
+async fn an_unfinished_delete_is_absent_for_writes_and_accounts() {
+    let host = &Host::without_tasks().await;
+    let db = &host.main;
+    unfinished_delete(host).await;
     assert!(db.expiry_status().await.unwrap().has_backlog);
-    assert_eq!(read(db, "rooms { nodes { name } } pins { nodes { link { room { name } } } }").await, "kept null");
-    let late = format!("mutation {{ createMessage(data: {{ {} }}) {{ __typename }} }}", connect("room", "gone"));
+    assert_eq!(values(&ask(db, &Session::admin(), STATE.0).await), STATE.1);
+
+    let late = format!(
+        "mutation {{ createNote(data: {{ owner: {{ connect: {{ email: {DELETED:?} }} }} }}) {{ __typename }} }}"
+    );
     assert_error(&ask(db, &Session::admin(), &late).await, "NOT_FOUND", "");
+    let again = format!("mutation {{ createUser(data: {{ email: {DELETED:?} }}) {{ __typename }} }}");
+    assert_error(&ask(db, &Session::admin(), &again).await, "UNIQUE_VIOLATION", "try again later");
+    assert_eq!(
+        [host.password(DELETED).await.is_some(), host.password("bob@example.com").await.is_some()],
+        [false, true]
+    );
+    assert_eq!(Users::of(db).list(&Session::admin(), None, 10).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn no_schema_change_interrupts_an_unfinished_delete() {
+    let host = &Host::without_tasks().await;
+    let db = &host.main;
+    let schema = unfinished_delete(host).await;
 
     let without = schema.replace("@largeCascade", "");
-    let refusal = db.apply_schema(&without, ApplyOptions { force: true, ..ApplyOptions::default() }).await;
-    assert!(matches!(&refusal, Err(Error::Refused(reason)) if reason.contains("deleted Room")), "{refusal:?}");
+    let wider = schema.replace("link: Link", "link: Link user: User @relation(onDelete: CASCADE)");
+    for next in [&without, &wider] {
+        let refusal = db.apply_schema(next, ApplyOptions { force: true, ..ApplyOptions::default() }).await;
+        assert!(matches!(&refusal, Err(Error::Refused(reason)) if reason.contains("deleted User")), "{refusal:?}");
+    }
     apply(db, &format!("{schema} type Other @collection {{ id: ID! }}")).await;
 
-    delete(db, "Pin", "p").await;
+    write(db, "deleteAPins(where: { at: { isNull: false } })").await;
     assert_eq!(finish(db).await, 2);
-    apply(db, &format!("{without} type Other @collection {{ id: ID! }}")).await;
+    apply(db, &without).await;
+}
+
+#[tokio::test]
+async fn few_records_whose_entries_exceed_a_commit_are_a_large_cascade() {
+    let schema = CHAT.replace("number: Int @unique", "number: Int @unique tags: [String!] @index");
+    let Host { main: db, .. } = &Host::open(&schema).await;
+    fill(db, 0).await;
+    let tags = Vec::from_iter((0..100).map(|number| format!("{number:0900}")));
+    for _ in 0..10 {
+        create_many(db, "Messages", vec![format!("{{ tags: {tags:?} {} }}", connect("room", "gone")); 20]).await;
+    }
+
+    delete(db, "Room", "gone").await;
+    assert_eq!(finish(db).await, 2);
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Chosen collections from a backup, into a database that has moved on.
 
 use super::*;
+use crate::fixtures::unfinished_delete::{STATE, unfinished_delete};
 use vivarium_schema::reinstate::Restores;
 use vivarium_storage::Space;
 
@@ -217,4 +218,25 @@ async fn restore_chain(count: usize) {
     apply(db, &without(STEPS, &["Step"])).await;
     let report = backup.restore(db, &["Step"]).await;
     assert_eq!((report.records, losses(&report), report.incomplete), (count as u64, Vec::new(), false));
+}
+
+#[tokio::test]
+async fn a_large_cascade_that_was_being_removed_does_not_come_back() {
+    let host = Host::without_tasks().await;
+    let db = &host.main;
+    unfinished_delete(&host).await;
+    let mut backup = Backup::of(&host).await;
+    mutate(db, "deleteAPins(where: { at: { isNull: false } })").await;
+    db.expire().await.unwrap();
+
+    assert_eq!(counts(&backup.restore(db, &["User", "Note"]).await), [0, 0, 0]);
+    assert_eq!(read(db, STATE.0).await, STATE.1);
+}
+
+#[test]
+#[cfg(debug_assertions)]
+#[ignore = "make planted"]
+fn the_planted_bug_of_large_cascades_is_found() {
+    let test = "undrop::backups::a_large_cascade_that_was_being_removed_does_not_come_back";
+    vivarium_storage::runtime::mutation_testing::assert_killed("restore-revives-large-cascade", test);
 }

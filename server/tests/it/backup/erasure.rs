@@ -229,27 +229,32 @@ fn an_erasure_of_more_records_than_one_commit_changes_finishes_by_itself() {
     let dir = TestDir::new();
     let schema = r#"
         type User @collection { id: ID! name: String! @unique }
-        type Note @collection { id: ID! owner: User! @relation(onDelete: CASCADE) }
+        type Note @collection { id: ID! number: Int @unique answers: Note owner: User! @relation(onDelete: CASCADE) }
         type Visit @collection { id: ID! user: User @relation(onDelete: SET_NULL) }
-        type Invoice @collection { id: ID! number: Int! @unique user: User! }"#;
+        type Order @collection { id: ID! user: User! @relation(onDelete: CASCADE) }
+        type Invoice @collection { id: ID! number: Int! @unique order: Order! }"#;
     let server = Server::start(&["--data", &dir.text("data"), "--schema", &dir.write("large.graphql", schema)]);
-    let created = server.data(r#"mutation { createUser(data: { name: "ann" }) { user { id } } }"#, json!({}));
-    let ann = created["createUser"]["user"]["id"].as_str().unwrap();
-    for (collection, column) in [("Note", "owner"), ("Visit", "user")] {
-        let file = dir.write(&format!("{collection}.csv"), &format!("{column}\n{}", format!("{ann}\n").repeat(10_001)));
-        succeed(&["import", &file, "--url", &server.url]);
-    }
+    let mutate = |field: &str| server.data(&format!("mutation {{ {field} {{ __typename }} }}"), json!({}));
     let counts =
         || server.data("{ notes { totalCount } visits(where: { user: { isNull: true } }) { totalCount } }", json!({}));
 
-    server.data(
-        r#"mutation { createInvoice(data: { number: 1, user: { connect: { name: "ann" } } }) { __typename } }"#,
-        json!({}),
-    );
-    assert!(fail(4, &["erase", "User", ann, "--url", &server.url]).contains("Invoice"));
-    assert_eq!(counts(), json!({ "notes": { "totalCount": 10_001 }, "visits": { "totalCount": 0 } }));
+    // The newest note restricts the oldest, and an invoice restricts an order of the user.
+    let owner = r#"{ connect: { name: "ann" } }"#;
+    mutate(r#"createUser(data: { name: "ann" })"#);
+    mutate(&format!("createNote(data: {{ number: 1, owner: {owner} }})"));
+    for (collection, column) in [("Note", "owner.name"), ("Visit", "user.name")] {
+        let file = dir.write(&format!("{collection}.csv"), &format!("{column}\n{}", "ann\n".repeat(10_001)));
+        succeed(&["import", &file, "--url", &server.url]);
+    }
+    mutate(&format!("createNote(data: {{ answers: {{ connect: {{ number: 1 }} }}, owner: {owner} }})"));
+    mutate(&format!("createInvoice(data: {{ number: 1, order: {{ create: {{ user: {owner} }} }} }})"));
+    let found = server.data(r#"{ user(by: { name: "ann" }) { id } }"#, json!({}));
+    let erase = ["erase", "User", found["user"]["id"].as_str().unwrap(), "--url", &server.url];
 
-    server.data("mutation { deleteInvoice(by: { number: 1 }) { __typename } }", json!({}));
-    assert_eq!(succeed(&["erase", "User", ann, "--url", &server.url]).lines().count(), 10_002);
+    assert!(fail(4, &erase).contains("Invoice"));
+    assert_eq!(counts(), json!({ "notes": { "totalCount": 10_003 }, "visits": { "totalCount": 0 } }));
+
+    mutate("deleteInvoice(by: { number: 1 })");
+    assert_eq!(succeed(&erase).lines().count(), 10_005);
     assert_eq!(counts(), json!({ "notes": { "totalCount": 0 }, "visits": { "totalCount": 10_001 } }));
 }

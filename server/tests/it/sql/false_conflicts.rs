@@ -215,3 +215,24 @@ fn planted_bugs_are_detected() {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::false_conflicts::{test}"));
     }
 }
+
+#[test]
+fn the_directive_of_large_cascades_causes_no_conflict_by_itself() {
+    let server = SqlServer::with(
+        r#"type Topic @collection @table(key: "name") @largeCascade { id: ID! name: String! @unique views: Int }
+           type Reply @collection { id: ID! text: String likes: Int topic: Topic! @relation(onDelete: CASCADE) }"#,
+        "",
+    );
+    let mut other = server.session("INSERT INTO topics (name) VALUES ('a')");
+    let mut block = server.session("INSERT INTO replies (topic_id, text) VALUES ('a', 'one'), ('a', 'two')");
+
+    block.run("BEGIN; UPDATE replies SET likes = 1 WHERE text = 'one'");
+    other.run("UPDATE replies SET likes = 2 WHERE text = 'two'; UPDATE topics SET views = 1");
+    block.run("COMMIT");
+
+    other.run("INSERT INTO replies (topic_id) SELECT 'a' FROM generate_series(1, 1000)");
+    block.run("BEGIN; UPDATE replies SET likes = 3 WHERE text = 'one'");
+    other.run("DELETE FROM topics");
+    assert_eq!(block.query("COMMIT").code(), "40001");
+    assert_eq!(other.rows("SELECT count(*) FROM replies"), "0");
+}
