@@ -28,6 +28,8 @@ const LOG_SEGMENTS_MAX: u64 = 4;
 const SLOW_APPLY: Duration = Duration::from_millis(200);
 /// The interval of [`Store::tick`].
 const TICK_EVERY: Duration = Duration::from_secs(1);
+/// An import writes many journals' worth between two ticks, so the journal is also checked after this many bytes of entries.
+const JOURNAL_CHECK_BYTES: usize = 1 << 20;
 
 /// A committed entry queued for the applier.
 pub(crate) struct ApplyTask {
@@ -68,6 +70,7 @@ pub(crate) struct Applier {
     config: ApplierConfig,
     state_machine: StateMachine,
     bytes_since_checkpoint: u64,
+    bytes_since_journal_check: usize,
     /// The log's newest segment at the last checkpoint.
     checkpoint_segment: u32,
     /// When to call [`Store::tick`] next.
@@ -83,6 +86,7 @@ impl Applier {
             state_machine,
             // Check after the first batch whether the log is already too long.
             bytes_since_checkpoint: u64::MAX,
+            bytes_since_journal_check: 0,
             checkpoint_segment: 0,
             tick_at: now() + TICK_EVERY,
         };
@@ -228,6 +232,11 @@ impl Applier {
         }
         if self.config.maintains {
             self.config.store.maintain()?;
+        }
+        self.bytes_since_journal_check += bytes;
+        if self.bytes_since_journal_check >= JOURNAL_CHECK_BYTES {
+            self.bytes_since_journal_check = 0;
+            self.config.store.check_journal();
         }
         self.checkpoint_if_due(bytes as u64)
     }

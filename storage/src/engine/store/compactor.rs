@@ -38,7 +38,7 @@ const MEMTABLES_DURING_MERGE_MAX: u64 = 4;
 /// More journals than this are stuck: fjall flushes what holds the oldest of three.
 const JOURNALS_MAX: usize = 4;
 /// A busy store empties a journal of this many memtables, because a start after a crash replays all of it.
-const JOURNAL_MEMTABLES_MAX: u64 = 4;
+const JOURNAL_MEMTABLES_MAX: u64 = 2;
 /// It does so only with memtables up to this size, because commits wait for a part of their flush.
 const SMALL_MEMTABLE_BYTES_MAX: u64 = 8 << 20;
 /// The ticks before a table is tried again, if it found no room or could not be read.
@@ -419,8 +419,8 @@ fn release_until(store: &Store, is_done: &dyn Fn() -> bool) -> Result<bool> {
     Ok(is_done())
 }
 
-/// Empties the journal of a store with small memtables once it is several times their size.
-fn shorten_journal(store: &Store) -> Result<()> {
+/// Empties the journal of a store with small memtables once it is twice their size.
+pub(super) fn shorten_journal(store: &Store) -> Result<()> {
     let memtable_bytes = tables(store).memtable_bytes();
     if memtable_bytes <= SMALL_MEMTABLE_BYTES_MAX
         && tables(store).journal_bytes() >= JOURNAL_MEMTABLES_MAX * memtable_bytes

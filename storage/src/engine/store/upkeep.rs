@@ -1,7 +1,7 @@
 //! The store's background work: its public calls, and the thread that does it. Without workers the caller does it.
 
 use super::Store;
-use super::compactor::Compactor;
+use super::compactor::{Compactor, shorten_journal};
 use crate::engine::fjall::closed;
 use crate::runtime::{BoxFuture, buggify, mutant};
 use crate::{Error, Result, Version};
@@ -51,6 +51,7 @@ pub(super) struct Upkeep {
 struct Requests {
     tick: bool,
     sweep: bool,
+    journal: bool,
     compactions: VecDeque<oneshot::Sender<Result<Compaction>>>,
     /// What has happened since the last [`Store::tick`].
     shrunk: Option<Shrunk>,
@@ -75,6 +76,11 @@ impl Store {
         self.wake();
         self.measure();
         self.exclusively(|| Ok(self.requests().shrunk.take()))
+    }
+    /// Has a long journal emptied before the next [`Store::tick`]. Call this after many writes.
+    pub fn check_journal(&self) {
+        self.requests().journal = true;
+        self.wake();
     }
     /// Removes all dead rows and ended history, and empties the journal. Reads and writes go on meanwhile. The future
     /// does not keep the store open.
@@ -149,6 +155,7 @@ impl Store {
         let mut compactor = self.inner.upkeep.compactor.lock().unwrap_or_else(PoisonError::into_inner);
         let mut requests = self.requests();
         let (tick, sweep) = (std::mem::take(&mut requests.tick), std::mem::take(&mut requests.sweep));
+        let journal = std::mem::take(&mut requests.journal);
         let mut compactions = std::mem::take(&mut requests.compactions);
         drop(requests);
         let (mut shrunk, mut answers) = (None, Vec::new());
@@ -159,6 +166,7 @@ impl Store {
         let done = match (tick, sweep) {
             (true, _) => compactor.tick(self),
             (false, true) => compactor.sweep_history(self),
+            (false, false) if journal => shorten_journal(self).map(|()| false),
             (false, false) => Ok(false),
         };
         if done.inspect_err(|error| self.report(error)).is_ok_and(|is_smaller| is_smaller) {

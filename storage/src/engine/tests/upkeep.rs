@@ -255,6 +255,10 @@ fn a_busy_store_with_small_memtables_empties_its_journal_without_a_loss() {
             store.tick().unwrap();
             assert_eq!(store.usage().journal_bytes == 0, is_emptied, "in second {second}");
         }
+        write(&store, Space::Document, 180..200, Some(&noise(4_096)));
+        store.check_journal();
+        let journal = std::fs::metadata(dir.path().join("store/0.jnl")).unwrap();
+        assert_eq!(std::os::unix::fs::MetadataExt::blocks(&journal) < 100, is_emptied, "between two ticks");
 
         write(&store, Space::Document, 0..40, None);
         drop(store);
