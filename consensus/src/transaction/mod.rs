@@ -154,6 +154,17 @@ impl Transaction {
         self.budget.count_as_speculative(since);
     }
 
+    /// The rows that can still be counted as speculative.
+    pub fn speculative_room(&self) -> u64 {
+        self.budget.speculative_room()
+    }
+
+    /// Makes its reads fail with `ReadsTooMuch` once [`Transaction::rows_read`] exceeds a cap below its limit. Returns the
+    /// previous cap, which the caller must put back.
+    pub fn replace_rows_cap(&mut self, rows_cap: u64) -> u64 {
+        self.budget.replace_cap(rows_cap)
+    }
+
     /// How long its reads have waited for the shards of other nodes. That time cost this node no work.
     pub fn remote_wait(&self) -> std::time::Duration {
         self.budget.remote_wait()

@@ -60,6 +60,8 @@ pub(crate) struct ReadBudget {
     /// Replaces `rows` once the transaction has been forked.
     shared_rows: OnceLock<Arc<Mutex<RowCounts>>>,
     limit: Option<ReadLimit>,
+    /// A lower limit on the rows that are read, for the time of one access path.
+    rows_cap: u64,
     slice_start: Instant,
     /// For the work on what is read.
     pub meter: Meter,
@@ -75,6 +77,7 @@ impl ReadBudget {
             rows: RowCounts::default(),
             shared_rows: OnceLock::new(),
             limit: None,
+            rows_cap: u64::MAX,
             slice_start: runtime::now(),
             meter: Meter::default(),
             claim: TransactionClaim::default(),
@@ -97,6 +100,7 @@ impl ReadBudget {
 
     pub fn limit(&mut self, limit: ReadLimit) {
         self.limit = Some(limit);
+        self.rows_cap = u64::MAX;
         self.meter = self.meter.until(limit.deadline);
     }
 
@@ -124,6 +128,14 @@ impl ReadBudget {
 
     pub fn speculative_rows(&self) -> u64 {
         self.counts().speculative
+    }
+
+    pub fn speculative_room(&self) -> u64 {
+        self.limit.map_or(0, |limit| limit.speculative_rows_max.saturating_sub(self.speculative_rows()))
+    }
+
+    pub fn replace_cap(&mut self, rows_cap: u64) -> u64 {
+        std::mem::replace(&mut self.rows_cap, rows_cap)
     }
 
     pub fn allows_attempts(&self) -> bool {
@@ -181,7 +193,7 @@ impl ReadBudget {
         });
         let now = runtime::now();
         if let Some(limit) = &self.limit {
-            if read > limit.rows_max {
+            if read > limit.rows_max.min(self.rows_cap) {
                 return Err(Error::ReadsTooMuch { limit: limit.rows_max });
             }
             if now > limit.deadline {

@@ -75,6 +75,12 @@ impl Transaction {
             && records <= (lookups as u64 * ROWS_FOR_EACH_LOOKUP).min(cache.bytes_max() as u64 / ROW_BYTES)
     }
 
+    /// How many lookups among so many records are worth as much as all their segments.
+    pub fn lookups_like_segments(&self, records: u64) -> u64 {
+        let lookups_min = self.snapshot.segments().segment_rows() / LOOKUPS_SHARE;
+        (records / ROWS_FOR_EACH_LOOKUP).max(lookups_min as u64)
+    }
+
     /// As [`Transaction::segment`], for a caller that uses only the rows of some ascending ids, none of which is before
     /// `from`. Returns how many of them it covers. Only those join the read set and count against the limit.
     ///

@@ -23,6 +23,13 @@ pub struct PathAttempt {
     rows_kept: Option<u64>,
 }
 
+/// The reads of a plain path that is stopped after some rows.
+#[must_use]
+pub(crate) struct CappedRead {
+    attempt: PathAttempt,
+    outer_cap: u64,
+}
+
 impl<T> Tried<T> {
     /// The result of a path that has no cutoff.
     pub(crate) fn without_cutoff(self) -> T {
@@ -42,6 +49,29 @@ impl View<'_> {
     /// As [`View::attempt`] for an optional path. For a plain path, the attempt changes no outcome and no count.
     pub(crate) fn attempt_if(&self, is_optional: bool) -> Option<PathAttempt> {
         if is_optional { self.attempt() } else { Some(PathAttempt { rows_kept: None }) }
+    }
+}
+
+impl CappedRead {
+    /// Begins a path that may read so many rows; `None` if a test has turned optional paths off.
+    pub(crate) fn begin(view: &mut View<'_>, rows: u64) -> Option<CappedRead> {
+        let attempt = view.attempt()?;
+        let outer_cap = view.transaction.replace_rows_cap(view.transaction.rows_read() + rows);
+        Some(CappedRead { attempt, outer_cap })
+    }
+
+    /// Gives up if the path has exceeded its rows, which then count as speculative. Otherwise they count as usual.
+    pub(crate) fn finish<T>(
+        self,
+        view: &mut View<'_>,
+        outcome: Result<T, TransactionError>,
+    ) -> Result<Tried<T>, TransactionError> {
+        view.transaction.replace_rows_cap(self.outer_cap);
+        if let Err(TransactionError::Consensus(Error::ReadsTooMuch { .. })) = outcome {
+            self.attempt.refund(view);
+            return Ok(Tried::GaveUp);
+        }
+        outcome.map(Tried::Done)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Invariant: such a scan selects the records that the gate admits and the filter matches, and shows their fields as
 //! the gate would. Where columns cannot tell that, none is opened.
 
-use super::reference_rule::ReferenceRule;
+use super::reference_filter::ReferenceFilter;
 use super::{Record, View};
 use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value};
 
 /// What the meter is charged for one value of a computed field.
@@ -26,9 +26,11 @@ const COMPUTED_STEPS: usize = 100;
 pub(crate) struct ColumnScan<'p> {
     collection: CollectionId,
     /// The rule, if it follows references.
-    rule: Option<ReferenceRule>,
-    /// Any other rule, and then the filter.
+    rule: Option<ReferenceFilter>,
+    /// The rule and then the filter, unless they follow references.
     predicates: Vec<Cow<'p, Predicate>>,
+    /// The filter, if it follows references.
+    filter: Option<ReferenceFilter>,
     fields: Vec<FieldId>,
     /// The shown fields that are not stored. `fields` has those that they read.
     computed: Vec<Field>,
@@ -65,9 +67,12 @@ impl<'a> View<'a> {
         // Only the gate notices that a rule with questions has hidden a record, which ends the sharing of a result.
         let asks = policy.is_some_and(|policy| policy.asks);
         let rule = read.filter(|read| !asks && read.root.follows_relations() && !read.root.has_ball());
-        let rule = rule.and_then(ReferenceRule::of);
+        let rule = rule.and_then(ReferenceFilter::of);
         let other_rule: Option<&'p Filter> = read.filter(|_| rule.is_none()).map(Arc::as_ref);
-        let predicates = Vec::from_iter(other_rule.into_iter().chain(filter).map(|filter| &filter.root));
+        let by_references = filter.filter(|filter| filter.root.follows_relations() && !filter.root.has_ball());
+        let by_references = by_references.and_then(|filter| ReferenceFilter::of(&Arc::new(filter.clone())));
+        let other_filter = filter.filter(|_| by_references.is_none());
+        let predicates = Vec::from_iter(other_rule.into_iter().chain(other_filter).map(|filter| &filter.root));
         let needs_records = self.segment_rows().is_none()
             || self.collection(collection).sealed.is_some()
             || predicates.iter().any(|predicate| predicate.follows_relations() || predicate.has_ball())
@@ -82,9 +87,7 @@ impl<'a> View<'a> {
             Vec::from_iter(shown.iter().copied().filter(|id| computed.iter().all(|field| field.id != *id)));
         computed.iter().flat_map(|field| &field.computed).for_each(|each| each.expression.fields(&mut fields));
         predicates.iter().for_each(|predicate| predicate.add_fields(&mut fields));
-        if let Some(rule) = &rule {
-            rule.add_fields(&mut fields);
-        }
+        rule.iter().chain(&by_references).for_each(|each| each.add_fields(&mut fields));
         fields.sort_unstable();
         fields.dedup();
         let is_as_stored = |field: &Field| {
@@ -98,8 +101,9 @@ impl<'a> View<'a> {
         Ok(has_columns.then_some(ColumnScan {
             collection,
             has_ids: predicates.iter().any(|predicate| predicate.reads_id())
-                || rule.as_ref().is_some_and(ReferenceRule::reads_id),
+                || rule.iter().chain(&by_references).any(ReferenceFilter::reads_id),
             rule,
+            filter: by_references,
             predicates: predicates.into_iter().map(Cow::Borrowed).collect(),
             fields,
             computed,
@@ -108,33 +112,33 @@ impl<'a> View<'a> {
         }))
     }
 
-    /// Those of the ascending, distinct ids whose records are visible and match `filter`; `None` if columns cannot tell.
-    /// The caller asks [`View::prefers_columns_for`] first.
+    /// Those of the ascending, distinct ids whose records are visible and match `filter`; `None` if fetching them is
+    /// cheaper, or if columns cannot tell.
     pub(crate) async fn matching_on_columns(
         &mut self,
         collection: CollectionId,
         filter: Option<&Filter>,
         mut ids: &[DocumentId],
     ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
+        if !self.transaction.prefers_segments_for(ids.len(), self.estimated_count(collection)) {
+            return Ok(None);
+        }
         let declared = self.collection(collection);
         let has_short_values =
             |scan: &ColumnScan<'_>| scan.fields.iter().all(|id| declared.field(*id).is_none_or(is_short));
         let Some(mut scan) = self.column_scan(collection, filter, &[]).await?.filter(has_short_values) else {
             return Ok(None);
         };
+        sometimes("the candidates of a search are tested on columns");
         let (of, mut matching) = ((self.database, collection), Vec::new());
         // Also through segments without any of the ids, so that the cache has the same ones as after a scan.
         while let Some(from) = scan.next.filter(|_| !ids.is_empty()) {
             let (segment, covered) =
                 self.transaction.segment_for(of, (from, ids), &scan.fields, &mut scan.ahead).await?;
             let (own, later) = ids.split_at(covered);
-            if own.is_empty() {
-                self.pause().await?;
-            } else {
-                let asked = self.compute(|| rows_of(&segment, own))?;
-                let rows = scan.matching(self, &segment, asked).await?;
-                matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
-            }
+            let asked = self.compute(|| rows_of(&segment, own))?;
+            let rows = scan.matching(self, &segment, asked).await?;
+            matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
             (scan.next, ids) = (segment.range().end, later);
         }
         Ok(Some(matching))
@@ -145,9 +149,13 @@ impl<'a> View<'a> {
         self.transaction.segment_rows().filter(|_| self.newest.is_none() && self.upgrades.is_none())
     }
 
-    /// Whether so many records of a collection are cheaper to look up in its columns than to fetch.
-    pub(crate) fn prefers_columns_for(&self, collection: CollectionId, lookups: usize) -> bool {
-        self.transaction.prefers_segments_for(lookups, self.estimated_count(collection))
+    /// The rows after which a read along an index should give way to a scan of the collection's columns. `None` if it has
+    /// none that stay cached, or if the scan would use up much of what optional paths may read.
+    pub(crate) fn rows_before_columns(&self, collection: CollectionId) -> Option<u64> {
+        let records = self.estimated_count(collection);
+        let has_room = records <= self.transaction.speculative_room() / 2;
+        let is_useful = has_room && self.segment_rows().is_some() && self.prefers_columns(collection);
+        is_useful.then(|| self.transaction.lookups_like_segments(records))
     }
 
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.
@@ -166,9 +174,9 @@ impl ColumnScan<'_> {
 
     /// Copies its conditions, so that it can go on in another view of the same transaction.
     pub(crate) fn into_owned(self) -> ColumnScan<'static> {
-        let ColumnScan { collection, rule, predicates, fields, computed, has_ids, next, ahead } = self;
+        let ColumnScan { collection, rule, predicates, filter, fields, computed, has_ids, next, ahead } = self;
         let predicates = predicates.into_iter().map(|predicate| Cow::Owned(predicate.into_owned())).collect();
-        ColumnScan { collection, rule, predicates, fields, computed, has_ids, next, ahead }
+        ColumnScan { collection, rule, predicates, filter, fields, computed, has_ids, next, ahead }
     }
 
     /// Skips the records up to and including `id`.
@@ -184,7 +192,7 @@ impl ColumnScan<'_> {
         let segment = view.transaction.segment((view.database, self.collection), from, wanted, &mut self.ahead).await?;
         self.next = segment.range().end;
         let first = segment.rows_before(from);
-        let rows = if self.rule.is_none() && self.predicates.is_empty() {
+        let rows = if self.rule.is_none() && self.predicates.is_empty() && self.filter.is_none() {
             view.pause().await?;
             Vec::from_iter(first as u32..segment.rows() as u32)
         } else {
@@ -209,7 +217,8 @@ impl ColumnScan<'_> {
         Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, computed, rows }))
     }
 
-    /// Those of the `asked` rows that are visible and match, ascending.
+    /// Those of the `asked` rows that are visible and match, ascending. The rule runs before the caller's filter, so what
+    /// is read does not depend on whether a hidden row matches that.
     async fn matching(
         &mut self,
         view: &mut View<'_>,
@@ -220,9 +229,16 @@ impl ColumnScan<'_> {
             if mutant("column-rule-follows-the-filter") {
                 view.compute(|| self.predicates.iter().for_each(|each| each.retain_rows(segment, &mut asked)))?;
             }
-            rule.retain(view, segment, &mut asked).await?;
+            rule.retain(&mut view.without_rules(), segment, &mut asked).await?;
         }
-        let predicates = Vec::from_iter(self.predicates.iter().map(|predicate| &**predicate));
+
+        let mut predicates = Vec::from_iter(self.predicates.iter().map(|predicate| &**predicate));
+        if let Some(filter) = &self.filter {
+            view.compute(|| predicates.drain(..).for_each(|rule| rule.retain_rows(segment, &mut asked)))?;
+            filter
+                .retain(&mut view.unless_mutant(mutant("column-filter-sees-hidden-targets")), segment, &mut asked)
+                .await?;
+        }
         let rows = view.compute(|| Predicate::matching_among(&predicates, segment, asked))?;
         view.pause().await?;
         Ok(rows)
@@ -230,6 +246,11 @@ impl ColumnScan<'_> {
 }
 
 impl ColumnBatch {
+    /// About the memory that it does not share with the cache.
+    pub(crate) fn own_bytes(&self) -> usize {
+        size_of_val(self.rows.as_slice()) + self.computed.len() * self.segment.rows() * size_of::<Value>()
+    }
+
     /// The column of a field that the scan shows.
     pub(crate) fn column(&self, field: FieldId) -> &Column {
         let computed = self.computed.iter().find(|(id, _)| *id == field);

@@ -36,7 +36,7 @@ mod postings;
 mod question;
 mod reach;
 mod record;
-mod reference_rule;
+mod reference_filter;
 mod referenced;
 mod scan;
 mod sequence;
@@ -64,7 +64,7 @@ use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Version, key};
 
 pub use attempt::PathAttempt;
-pub(crate) use attempt::Tried;
+pub(crate) use attempt::{CappedRead, Tried};
 pub(crate) use columns::{ColumnBatch, ColumnScan};
 pub(crate) use derive::{Derived, overflow};
 pub(crate) use erasure::ErasedRecords;
@@ -290,6 +290,11 @@ impl<'a> View<'a> {
         let count = self.full_scan(source).count(self).await?;
         self.transaction.cache_count(self.database, collection, count);
         Ok(count)
+    }
+
+    /// As [`Statistics::counted_records`].
+    pub(crate) fn counted_records(&self, collection: CollectionId) -> Option<u64> {
+        Statistics::of(self.node).counted_records(self.database, collection)
     }
 
     /// The cached count of a collection, or else the approximate count of all collections together.

@@ -8,6 +8,7 @@ pub(crate) mod access_path;
 pub(crate) mod aggregate;
 pub(crate) mod alternatives;
 mod candidate;
+pub(crate) mod column_path;
 mod combine;
 pub(crate) mod cost;
 mod filter_to_index_range;
@@ -30,6 +31,7 @@ use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
 use alternatives::{Alternative, Cutoff, Paths};
+use column_path::ColumnPath;
 use optimizer::Requirements;
 use place::Circles;
 use std::sync::Arc;
@@ -69,6 +71,8 @@ pub struct SelectPlan {
     pub(crate) order_index: Option<Box<AccessPath>>,
     /// Tried before the access path, which remains for pages that no circle holds.
     pub(crate) circles: Option<Box<Circles>>,
+    /// A scan with the whole filter, whose columns take over from a path that proves to be wide.
+    pub(crate) column_path: Option<Box<ColumnPath>>,
     pub(crate) via: Option<RelationPath>,
     pub(crate) order: Order,
     pub(crate) window: Window,
@@ -133,7 +137,8 @@ impl Planner<'_> {
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
-        SelectPlan { circles, aggregates, ..SelectPlan::new(paths, via, order, window, outputs) }
+        let plan = SelectPlan { circles, aggregates, ..SelectPlan::new(paths, via, order, window, outputs) };
+        SelectPlan { column_path: self.column_path(&plan, predicate), ..plan }
     }
 
     /// `None` also if it would scan the collection, for lack of an equality on a `per`.
@@ -177,6 +182,7 @@ impl SelectPlan {
             alternatives: paths.alternatives,
             order_index: paths.order_index,
             circles: None,
+            column_path: None,
             via,
             order,
             window,
@@ -251,6 +257,7 @@ impl SelectPlan {
             alternatives: self.alternatives.clone(),
             order_index: self.order_index.clone(),
             circles: self.circles.clone(),
+            column_path: self.column_path.clone(),
             order,
             window: Window { count, ..self.window.clone() },
             aggregates: Vec::new(),

@@ -5,6 +5,7 @@ use super::fetch::Fetch;
 use super::groups::Aggregator;
 use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
+use super::wide::Rows;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::filter::{Derivation, Route};
@@ -13,8 +14,9 @@ use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
 use crate::query::planner::alternatives::Alternative;
+use crate::query::planner::column_path::ColumnPath;
 use crate::query::planner::key_ranges::key_ranges;
-use crate::view::{Record, ScanSource, Tried};
+use crate::view::{ColumnBatch, Record, ScanSource, Tried};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DocumentId, FieldId, KeyRange, key};
@@ -31,6 +33,7 @@ const OWED_STEPS_MAX: usize = 100_000;
 struct Pass<'p> {
     access_path: &'p AccessPath,
     alternatives: &'p [Alternative],
+    column_path: Option<&'p ColumnPath>,
     fields: &'p [FieldId],
     /// Those of the fields that are derived.
     derivations: &'p [Derivation],
@@ -43,10 +46,11 @@ impl Reader<'_> {
     /// gives its `hits`, for each distinct parent in ascending order.
     pub(super) async fn aggregates(
         &mut self,
-        plans: &[AggregatePlan],
+        select: &SelectPlan,
         parents: Option<&[DocumentId]>,
         hits: Option<&[Vec<DocumentId>]>,
     ) -> Result<Vec<AggregateRows>, TransactionError> {
+        let plans = select.aggregates.as_slice();
         if plans.is_empty() {
             return Ok(Vec::new());
         }
@@ -84,6 +88,7 @@ impl Reader<'_> {
             let pass = Pass {
                 access_path: &first.access_path,
                 alternatives: &first.alternatives,
+                column_path: select.column_path.as_deref(),
                 fields: &fields,
                 derivations: &derivations,
                 relations: &relations,
@@ -197,6 +202,20 @@ impl Reader<'_> {
             aggregators.iter_mut().try_for_each(|aggregator| aggregator.columns(&batch, budget))?;
         }
         Ok(true)
+    }
+
+    async fn add_batches(
+        &mut self,
+        batches: &[ColumnBatch],
+        aggregators: &mut [&mut Aggregator<'_>],
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        for batch in batches {
+            aggregators.iter_mut().try_for_each(|aggregator| aggregator.columns(batch, budget))?;
+            self.check_deadline()?;
+            self.view.pause().await?;
+        }
+        Ok(())
     }
 
     /// Aggregates the entries of a covering index.
@@ -358,14 +377,24 @@ impl Reader<'_> {
             }
             return Ok(());
         }
+
+        let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
+        let takes_columns = uncovered.iter().all(|each| each.bound.nodes().is_empty() && each.bound.has_plain_keys());
+        let mut capped = match pass.column_path.filter(|_| takes_columns) {
+            Some(column_path) => Box::pin(self.rows_unless_wide(access_path, column_path, fields)).await?,
+            None => None,
+        };
+
         let mut path = access_path;
         let mut alternatives = pass.alternatives.iter();
         let mut fetch = loop {
+            match capped.take() {
+                Some(Rows::Candidates(candidates)) => break Fetch::of_candidates(path, candidates),
+                Some(Rows::Columns(batches)) => return self.add_batches(&batches, &mut uncovered, budget).await,
+                None => {}
+            }
             if let Access::Documents { .. } = path.access {
-                let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
-                if uncovered.iter().all(|each| each.bound.nodes().is_empty() && each.bound.has_plain_keys())
-                    && Box::pin(self.aggregate_columns((path, fields), &mut uncovered, budget)).await?
-                {
+                if takes_columns && Box::pin(self.aggregate_columns((path, fields), &mut uncovered, budget)).await? {
                     return Ok(());
                 }
                 break self.fetch_collection(path).await;

@@ -69,7 +69,7 @@ impl Reader<'_> {
     }
 }
 
-fn own_field(key: &OrderKey) -> Option<FieldId> {
+pub(super) fn own_field(key: &OrderKey) -> Option<FieldId> {
     if let (OrderLeaf::Field(field), []) = (&key.leaf, &key.steps[..]) { Some(*field) } else { None }
 }
 

@@ -3,7 +3,6 @@
 //! Invariant: a batch ends at a number of records or of bytes, so the size of the candidates refuses no operation.
 
 use super::index_ids::CandidateIds;
-use super::sieve::Sieve;
 use super::sort::SortKeys;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
@@ -27,9 +26,6 @@ pub(super) struct Fetch<'a> {
     ids: Cow<'a, [DocumentId]>,
     /// How many of `ids` have been fetched.
     fetched: usize,
-    pub(super) sieve: Sieve,
-    /// Whether `ids` have been tested on columns.
-    is_sifted: bool,
     scan: Option<PathScan<'a>>,
     /// The candidates of the next batch. Each batch doubles the size, up to `size_max`.
     size: usize,
@@ -50,17 +46,7 @@ pub(super) struct PathScan<'a> {
 impl<'a> Fetch<'a> {
     /// The records with these ids.
     pub(super) fn of_ids(collection: CollectionId, ids: &'a [DocumentId], filter: Option<&'a Filter>) -> Fetch<'a> {
-        Fetch {
-            collection,
-            filter,
-            ids: Cow::Borrowed(ids),
-            fetched: 0,
-            sieve: Sieve::default(),
-            is_sifted: false,
-            scan: None,
-            size: BATCH,
-            size_max: BATCH,
-        }
+        Fetch { collection, filter, ids: Cow::Borrowed(ids), fetched: 0, scan: None, size: BATCH, size_max: BATCH }
     }
 
     /// The records whose ids an access path has collected.
@@ -78,11 +64,6 @@ impl<'a> Fetch<'a> {
     /// Makes its batches double from one size to another.
     pub(super) fn sized(self, size: usize, size_max: usize) -> Fetch<'a> {
         Fetch { size, size_max, ..self }
-    }
-
-    /// Lets it continue with what an earlier fetch of the same read has learned.
-    pub(super) fn after(self, sieve: Sieve) -> Fetch<'a> {
-        Fetch { sieve, ..self }
     }
 
     /// Makes its scan a step of its own in `EXPLAIN ANALYZE`.
@@ -119,9 +100,7 @@ impl Reader<'_> {
         if mutant("filtered-batch-loses-last-row") && fetch.scan.is_some() && found.len() == size {
             found.pop();
         }
-        let matching = self.matching(fetch.filter, found).await?;
-        fetch.sieve.count_matched(matching.len());
-        Ok(Some(matching))
+        self.matching(fetch.filter, found).await.map(Some)
     }
 
     /// As [`Reader::fetch_matching`], for a caller that keeps only ids between batches. Takes at most `count` of them
@@ -187,7 +166,7 @@ impl Reader<'_> {
             // Each read of a scan checks the deadline itself.
             let Some(scan) = &mut fetch.scan else { return Ok(None) };
             let began = if scan.is_timed { self.start_step() } else { None };
-            let rows = scan.range.next_piece(&mut self.view, size.max(fetch.sieve.read_ahead())).await?;
+            let rows = scan.range.next_piece(&mut self.view, size).await?;
             self.record_step(scan.path, rows.len(), began);
             let Some(last) = rows.ids().next_back().transpose()? else { return Ok(None) };
             scan.rows += rows.len();
@@ -197,10 +176,6 @@ impl Reader<'_> {
             }
             fetch.ids = Cow::Owned(rows.ids().collect::<Result<Vec<DocumentId>, TransactionError>>()?);
             fetch.fetched = 0;
-            fetch.is_sifted = false;
-        }
-        if !fetch.is_sifted && self.should_sift(&fetch.sieve, fetch.collection, fetch.ids.len() - fetch.fetched) {
-            Box::pin(self.sift_rest(fetch)).await?;
         }
         let ids = &fetch.ids[fetch.fetched..fetch.ids.len().min(fetch.fetched + size)];
         let shows_hidden = mutant("scan-returns-hidden-records") && fetch.scan.is_some();
@@ -210,18 +185,6 @@ impl Reader<'_> {
             fetch.size = fetch.size.min(fetch.size_max);
         }
         fetch.fetched += count;
-        fetch.sieve.count_fetched(count);
         Ok(Some(found))
-    }
-
-    /// Drops those of the ids that have yet to be fetched whose columns show them to be hidden or not to match.
-    async fn sift_rest(&mut self, fetch: &mut Fetch<'_>) -> Result<(), TransactionError> {
-        let rest = &fetch.ids[fetch.fetched..];
-        if let Some(kept) = self.sift(&mut fetch.sieve, fetch.collection, fetch.filter, rest).await? {
-            fetch.ids = Cow::Owned(kept);
-            fetch.fetched = 0;
-            fetch.is_sifted = true;
-        }
-        Ok(())
     }
 }

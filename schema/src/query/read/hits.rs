@@ -13,7 +13,7 @@ use crate::search::{Correction, Posting, Search, Vocabulary};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::DocumentId;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::mutant;
 
 /// The best records that are held at once to look at the order of their words. Their texts may be long.
 const REORDERED_BATCH: usize = 20;
@@ -200,17 +200,11 @@ impl Reader<'_> {
                 (postings, ids)
             }
         };
-        let tested = if matches!(source, Source::Indexes(_))
-            && !search.needs_records()
-            && self.view.prefers_columns_for(access_path.collection, ids.len())
-        {
+        let tested = if matches!(source, Source::Indexes(_)) && !search.needs_records() {
             Box::pin(self.view.matching_on_columns(access_path.collection, access_path.residual.as_ref(), &ids)).await?
         } else {
             None
         };
-        if tested.is_some() {
-            sometimes("the candidates of a search are tested on columns");
-        }
         let (mut passing, untested) = tested.map_or((Vec::new(), ids), |passing| (passing, Vec::new()));
         let mut fetch = Fetch::of_ids(access_path.collection, &untested, access_path.residual.as_ref());
         while let Some(records) = self.fetch_matching(&mut fetch).await? {

@@ -26,11 +26,11 @@ mod postings;
 pub(crate) mod ranked;
 mod related_pages;
 pub(crate) mod selection;
-mod sieve;
 pub(crate) mod sort;
 mod streams;
 mod top_k;
 mod typos;
+mod wide;
 
 use super::planner::SelectPlan;
 use crate::TransactionError;
@@ -74,7 +74,7 @@ impl<'a> Reader<'a> {
         }
         let pages = self.root_page(plan, plan.outputs).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
-        let aggregates = self.aggregates(&plan.aggregates, None, None).await?;
+        let aggregates = self.aggregates(plan, None, None).await?;
         Ok(Selection { pages, ranks: Vec::new(), corrections: Vec::new(), depths: Vec::new(), aggregates })
     }
 
@@ -98,7 +98,7 @@ impl<'a> Reader<'a> {
             ranks: Vec::new(),
             corrections: Vec::new(),
             depths,
-            aggregates: self.aggregates(&plan.aggregates, Some(parents), None).await?,
+            aggregates: self.aggregates(plan, Some(parents), None).await?,
         })
     }
 

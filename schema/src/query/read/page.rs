@@ -84,17 +84,13 @@ impl Reader<'_> {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
         let began = self.start_step();
-        let mut path = &list.access_path;
-        let mut alternatives = list.alternatives.iter();
-        let (mut records, mut page) = loop {
-            let next = alternatives.next();
-            if let Some(attempt) = self.view.attempt_if(next.is_some()) {
-                let found = self.page_by(list, outputs, path, next).await;
-                if let Tried::Done(found) = self.finish_page(attempt, found)? {
-                    break found;
-                }
-            }
-            path = &next.expect("the last path does not give up").path;
+        let capped = match &list.column_path {
+            Some(path) => Box::pin(self.page_unless_wide(list, path, outputs)).await?,
+            None => None,
+        };
+        let (mut records, mut page) = match capped {
+            Some(found) => found,
+            None => self.planned_page(list, outputs).await?,
         };
         self.record_step(&list.access_path, 0, began);
         page.count = records.len();
@@ -103,6 +99,26 @@ impl Reader<'_> {
         }
         let keys = if outputs.cursors { self.sort_keys(&list.order, &records).await? } else { Vec::new() };
         Ok(Pages { records, keys, pages: vec![page] })
+    }
+
+    /// The page from the first of a list's paths that does not give up.
+    pub(super) async fn planned_page(
+        &mut self,
+        list: &SelectPlan,
+        outputs: Outputs,
+    ) -> Result<PageRecords, TransactionError> {
+        let mut path = &list.access_path;
+        let mut alternatives = list.alternatives.iter();
+        loop {
+            let next = alternatives.next();
+            if let Some(attempt) = self.view.attempt_if(next.is_some()) {
+                let found = self.page_by(list, outputs, path, next).await;
+                if let Tried::Done(found) = self.finish_page(attempt, found)? {
+                    return Ok(found);
+                }
+            }
+            path = &next.expect("the last path does not give up").path;
+        }
     }
 
     /// Ends an attempt to read a page.

@@ -89,7 +89,7 @@ impl Reader<'_> {
             pages.pages = parents.iter().map(|parent| pages.pages[place(parent)]).collect();
             corrections = parents.iter().map(|parent| corrections[place(parent)].clone()).collect();
         }
-        let aggregates = self.aggregates(&list.aggregates, parents, Some(&all_hits)).await?;
+        let aggregates = self.aggregates(list, parents, Some(&all_hits)).await?;
         Ok(Selection { pages, ranks, corrections, depths, aggregates })
     }
 

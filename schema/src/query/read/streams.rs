@@ -6,7 +6,6 @@
 use super::fetch::Fetch;
 use super::ordered_range::OrderedRange;
 use super::page::{PageRecords, PageRequest};
-use super::sieve::Sieve;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
 use crate::TransactionError;
@@ -148,23 +147,19 @@ impl Reader<'_> {
         let (path, mut merge) = (streams.path, Merge::new(self, streams, span));
         let cursors = usize::from(if span.backward { span.to } else { span.from }.is_some());
         let mut batch = (missing(top_k) + cursors).min(BATCH);
-        let mut sieve = Sieve::default();
         while missing(top_k) > 0 {
-            // The merge reads ahead by itself, so a test on columns takes only what it holds.
-            let wanted = batch.max(sieve.read_ahead().min(merge.held.len()));
-            let Tried::Done(ids) = merge.next(self, wanted).await? else { return Ok(Tried::GaveUp) };
+            let Tried::Done(ids) = merge.next(self, batch).await? else { return Ok(Tried::GaveUp) };
             if ids.is_empty() && merge.has_ended() {
                 break;
             }
             // A few ties are not worth a batch of their own.
             let size = if ids.len() <= 2 * batch { 2 * batch } else { batch };
-            let mut fetch = Fetch::of_ids(path.collection, &ids, path.residual.as_ref()).sized(size, size).after(sieve);
+            let mut fetch = Fetch::of_ids(path.collection, &ids, path.residual.as_ref()).sized(size, size);
             while self.offer(&mut fetch, streams.order, top_k).await? {
                 if missing(top_k) == 0 && streams.tell_all_keys() {
                     break;
                 }
             }
-            sieve = fetch.sieve;
             batch = (2 * batch).min(BATCH);
         }
         Ok(Tried::Done(()))

@@ -39,10 +39,13 @@ const CONDITIONS: [&str; 9] = [
     r#"{ author: { id: { eq: "$user.id" } } }"#,
     "{ size: { lt: 20 } }",
 ];
-const FILTERS: [&str; 5] = [
+const FILTERS: [&str; 8] = [
     "",
     r#"text: { contains: "zebra" }"#,
     "size: { in: [3, 23] }",
+    "room: { isNull: true }",
+    "not: { room: { open: { eq: true } } }",
+    "or: [{ room: { worth: { gt: 0 } } } { size: { lt: 3 } }]",
     "not: { size: { gt: 2 } }",
     r#"room: { n: { in: [1, 2] } } text: { contains: "zebra" }"#,
 ];
@@ -254,7 +257,7 @@ async fn no_refusal_tells_whether_a_hidden_record_matches() {
 fn planted_bugs_are_detected() {
     let answers = "laws::rules_on_columns::columns_show_what_the_records_show";
     assert_killed("column-rule-skips-a-verdict", answers);
-    assert_killed("sifted-candidates-lose-their-order", answers);
+    assert_killed("column-filter-sees-hidden-targets", answers);
     let costs = "laws::rules_on_columns::no_refusal_tells_whether_a_hidden_record_matches";
     assert_killed("column-rule-follows-the-filter", costs);
 }

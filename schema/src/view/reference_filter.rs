@@ -1,11 +1,10 @@
-//! A read rule whose relations are all references of the record itself, as in `room: { … }`, evaluated on columns.
+//! A filter or a read rule whose relations are all references of the record itself, as in `room: { … }`, evaluated on columns.
 //!
-//! 1. The rule's conditions on stored values decide the rows that they can.
-//! 2. Each record that one of the other rows refers to gets its verdict, as in the gate. The operation remembers it.
+//! 1. Its conditions on stored values decide the rows that they can.
+//! 2. Each record that one of the other rows refers to gets its verdict. The operation remembers it.
 //! 3. Each relation is replaced with a test of its column against those verdicts, and that predicate selects the rows.
 //!
-//! Invariant: it admits the rows whose records the gate admits, and reads no record that the gate would not read for
-//! them. It runs before the caller's filter, so what it reads does not depend on whether a hidden row matches that.
+//! Invariant: it keeps the rows whose records [`View::matches`] accepts, and reads no record that is not read for those.
 
 use super::filter_match::ascending;
 use super::follow::Starts;
@@ -21,17 +20,17 @@ use vivarium_storage::meter;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
-/// A read rule that follows only references.
-pub(super) struct ReferenceRule {
+/// A filter that follows only references.
+pub(super) struct ReferenceFilter {
     filter: Arc<Filter>,
     references: Vec<Reference>,
-    /// Holds for the rows that the rule admits whatever their references lead to.
+    /// Holds for the rows that match whatever their references lead to.
     surely: Predicate,
-    /// Holds for the rows that the rule may admit.
+    /// Holds for the rows that may match.
     possibly: Predicate,
 }
 
-/// A relation that the rule tests.
+/// A relation that the filter tests.
 struct Reference {
     /// Its position in [`Filter::relations`].
     number: usize,
@@ -40,9 +39,9 @@ struct Reference {
     is_negated: bool,
 }
 
-impl ReferenceRule {
-    /// `None` if the rule follows another kind of relation, or a reference in an embedded value.
-    pub(super) fn of(filter: &Arc<Filter>) -> Option<ReferenceRule> {
+impl ReferenceFilter {
+    /// `None` if the filter follows another kind of relation, or a reference in an embedded value.
+    pub(super) fn of(filter: &Arc<Filter>) -> Option<ReferenceFilter> {
         let mut used = Vec::new();
         let surely = filter.root.with_relations(&mut |number, is_negated| {
             used.push((number, is_negated));
@@ -58,7 +57,7 @@ impl ReferenceRule {
             let RelationKind::Reference { field, .. } = filter.relations[number].kind else { return None };
             references.push(Reference { number, field, is_negated });
         }
-        Some(ReferenceRule { filter: Arc::clone(filter), references, surely, possibly })
+        Some(ReferenceFilter { filter: Arc::clone(filter), references, surely, possibly })
     }
 
     /// Adds the fields whose columns it reads.
@@ -72,7 +71,7 @@ impl ReferenceRule {
         self.surely.reads_id()
     }
 
-    /// Clears the `rows` that the rule hides. Boxed, because a relation's condition may scan columns in turn.
+    /// Clears the `rows` that do not match in this view. Boxed, because a relation's condition may scan columns in turn.
     pub(super) fn retain<'f>(
         &'f self,
         view: &'f mut View<'_>,
@@ -80,7 +79,7 @@ impl ReferenceRule {
         rows: &'f mut [bool],
     ) -> Evaluation<'f, ()> {
         Box::pin(async move {
-            sometimes("a rule follows a reference from columns");
+            sometimes("a reference is followed from columns");
             let open = view.compute(|| {
                 self.possibly.retain_rows(segment, rows);
                 self.open_rows(segment, rows)
@@ -90,12 +89,12 @@ impl ReferenceRule {
             for reference in &self.references {
                 let relation = &self.filter.relations[reference.number];
                 let ids = view.compute(|| referenced_ids(segment.column(reference.field), &open))?;
-                let verdicts = verdicts_on(&mut view.without_rules(), relation, &ids).await?;
+                let verdicts = verdicts_on(view, relation, &ids).await?;
                 tests.insert(reference.number, reference.test(relation, &ids, &verdicts));
             }
 
-            let rule = self.filter.root.with_relations(&mut |number, _| tests[&number].clone());
-            view.compute(|| rule.retain_rows(segment, rows))
+            let resolved = self.filter.root.with_relations(&mut |number, _| tests[&number].clone());
+            view.compute(|| resolved.retain_rows(segment, rows))
         })
     }
 
@@ -110,7 +109,7 @@ impl ReferenceRule {
 impl Reference {
     /// The predicate on its column that has the relation's truth for the rows that refer to one of `ids`, or to nothing.
     fn test(&self, relation: &Relation, ids: &[DocumentId], verdicts: &[Verdict]) -> Predicate {
-        // As in the gate, an undecided relation works against a match.
+        // As for a record, an undecided relation works against a match.
         let holds = |verdict: Verdict| verdict == Verdict::Yes || verdict == Verdict::Undecided && self.is_negated;
         let matching = ids.iter().zip(verdicts).filter(|(_, verdict)| holds(**verdict)).map(|(id, _)| *id);
         let test = Predicate::refers_to(self.field, matching);

@@ -1,0 +1,85 @@
+//! Decides whether a select may turn to columns if its path along an index proves to be wide.
+//!
+//! The estimates cannot tell how much of a collection one caller sees, or how far a filtered read in order must go.
+
+use super::access_path::{Access, AccessPath};
+use super::{Planner, SelectPlan};
+use crate::catalog::AccessOperation;
+use crate::filter::{Filter, RelationKind};
+use crate::view::View;
+use vivarium_storage::{CollectionId, meter};
+
+/// Columns follow a reference once for each target. That is cheap if a target has so many holders on average.
+const HOLDERS_MIN: f64 = 16.0;
+/// In a larger store, the targets of a reference are not counted to find that out.
+const COUNTED_MAX: f64 = 2_000_000.0;
+
+/// A scan of a select's collection with its whole filter.
+#[derive(Clone, Debug)]
+pub(crate) struct ColumnPath {
+    pub(crate) scan: AccessPath,
+    /// The collections that the filter and the rule refer to, and whose sizes were not known.
+    uncounted: Vec<CollectionId>,
+}
+
+impl Planner<'_> {
+    /// `None` if the select cannot gain from columns.
+    pub(super) fn column_path(&self, plan: &SelectPlan, filter: Option<Filter>) -> Option<Box<ColumnPath>> {
+        let collection = plan.access_path.collection;
+        let rule = self.policy.and_then(|policy| policy.filter(collection, AccessOperation::Read));
+        let mut paths = plan.aggregates.iter().map(|each| &each.access_path).chain([&plan.access_path]);
+        let may_be_wide = paths.any(|path| path.may_be_wide() && (rule.is_some() || path.residual.is_some()));
+        if !may_be_wide || plan.via.is_some() || self.refuses_scans {
+            return None;
+        }
+
+        let records = self.statistics.estimated_records(self.database, collection);
+        let mut uncounted = Vec::new();
+        for relation in rule.into_iter().chain(&filter).flat_map(|each| each.relations.iter()) {
+            let known = self.statistics.known_records(self.database, relation.target);
+            let is_cheap = match known {
+                Some(targets) => targets as f64 * HOLDERS_MIN <= records,
+                None => self.statistics.estimated_records(self.database, relation.target) < COUNTED_MAX,
+            };
+            if !is_cheap || !matches!(relation.kind, RelationKind::Reference { .. }) {
+                return None;
+            }
+            uncounted.extend(known.is_none().then_some(relation.target));
+        }
+
+        meter::keep(filter.as_ref().map_or(0, Filter::bytes));
+        let scan = AccessPath {
+            collection,
+            access: Access::Documents { reverse: false },
+            residual: filter,
+            full_filter: None,
+            ordered: false,
+            sorts_ties: false,
+            scans: true,
+            is_of_rule: false,
+            is_speculative: false,
+            rows: records,
+            cost: records,
+        };
+        Some(Box::new(ColumnPath { scan, uncounted }))
+    }
+}
+
+impl ColumnPath {
+    /// Whether its references have few targets. It counts them, so that later plans know.
+    pub(crate) fn has_few_targets(&self, view: &View<'_>) -> bool {
+        let is_few = |targets: u64| targets as f64 * HOLDERS_MIN <= self.scan.rows;
+        self.uncounted.iter().all(|target| view.counted_records(*target).is_some_and(is_few))
+    }
+}
+
+impl AccessPath {
+    /// Whether it may read many index entries.
+    pub(crate) fn may_be_wide(&self) -> bool {
+        match &self.access {
+            Access::Ids(_) | Access::Documents { .. } => false,
+            Access::Index { unique, rest, .. } => !unique || !rest.is_empty(),
+            _ => true,
+        }
+    }
+}
