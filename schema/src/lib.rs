@@ -17,6 +17,7 @@ mod exact_sum;
 pub mod execute;
 mod feature_level;
 pub mod file;
+mod horizon;
 pub mod interactive;
 #[doc(hidden)]
 pub mod internals;

@@ -3,8 +3,8 @@
 use super::mail::is_one_recipient;
 use super::{Digest, LinkedIdentity, Passkey, check_address};
 use crate::catalog::{FieldKind, Scalar, SignInMethods};
+use crate::horizon::Horizons;
 use crate::login::{UserIndex, normalize_login};
-use crate::view::Horizons;
 use crate::{ApiError, Catalog, Code, GlobalId, Input, TransactionError, blind_keys, scalar};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::mutant;

@@ -7,7 +7,7 @@ use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
-use crate::view::Horizons;
+use crate::horizon::Horizons;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::BoxFuture;

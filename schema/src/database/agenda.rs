@@ -6,8 +6,8 @@
 use super::expiry::Queue;
 use super::jobs::{self, ClockHold, QueueSummary};
 use super::{Database, JobStatus};
+use crate::horizon::Horizons;
 use crate::stored_catalog::read_catalog;
-use crate::view::Horizons;
 use crate::{Catalog, TransactionError, meta};
 use std::sync::OnceLock;
 use vivarium_consensus::{Error, Node, ReadSet, Transaction, tombstones};

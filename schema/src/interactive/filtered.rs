@@ -12,7 +12,8 @@
 use super::{Interactive, Mode, ReadMark};
 use crate::catalog::{Collection, FieldKind};
 use crate::filter::{Criterion, Filter};
-use crate::view::{Horizons, Record, document_keys};
+use crate::horizon::Horizons;
+use crate::view::{Record, document_keys};
 use crate::{TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

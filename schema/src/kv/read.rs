@@ -2,7 +2,8 @@
 
 use super::{Entry, List, Page, access, layout, validate};
 use crate::catalog::AccessOperation;
-use crate::view::{Expiring, UNCOMMITTED, View};
+use crate::horizon::Expiring;
+use crate::view::{UNCOMMITTED, View};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::RangeCursor;
 use vivarium_storage::runtime::mutant;

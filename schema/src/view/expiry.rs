@@ -2,10 +2,11 @@
 //!
 //! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
 
-use super::{DeletedRecord, Expiring, Fork, Horizons, UNCOMMITTED, View};
+use super::{Fork, UNCOMMITTED, View};
 use crate::TransactionError;
 use crate::catalog::{Collection, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
+use crate::horizon::{DeletedRecord, Expiring, Horizons};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Space, key};

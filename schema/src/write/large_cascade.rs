@@ -10,8 +10,8 @@ use super::delete::{self, Records};
 use super::working_set::WorkingSet;
 use crate::TransactionError;
 use crate::catalog::Collection;
+use crate::horizon::Expiring;
 use crate::input_path::InputPath;
-use crate::view::Expiring;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 

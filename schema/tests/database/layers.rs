@@ -17,7 +17,7 @@ const SCHEMA: &[&str] = &[
     "erasure file s3 sequence record_key",
     "auth",
     "commit",
-    "running_sum stored_catalog",
+    "horizon running_sum stored_catalog",
     "blind_keys cache exact_sum feature_level hex login meta name_pattern percent_encode resume_token shared_pool surrogate",
     "transaction_error",
 ];

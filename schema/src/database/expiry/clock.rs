@@ -1,7 +1,7 @@
 //! The last time that the sweeper trusted, stored so that it notices a jump of the clock across restarts and elections.
 
+use crate::horizon::CLOCK;
 use crate::meta;
-use crate::view::CLOCK;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::{DatabaseId, MetaKind, Space};

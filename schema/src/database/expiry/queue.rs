@@ -2,8 +2,9 @@
 
 use crate::TransactionError;
 use crate::catalog::{Catalog, Ttl};
+use crate::horizon::Expiring;
 use crate::kv::layout;
-use crate::view::{Expiring, IndexRef, View};
+use crate::view::{IndexRef, View};
 use vivarium_consensus::Transaction;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction};

@@ -2,7 +2,7 @@
 
 use super::Error;
 use crate::catalog::{Catalog, ForeignKey, foreign_keys};
-use crate::view::Horizons;
+use crate::horizon::Horizons;
 use std::collections::BTreeMap;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::mutant;

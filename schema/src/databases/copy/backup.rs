@@ -10,7 +10,7 @@ use crate::commit::{self, OpenTransaction};
 use crate::database::jobs::transfer;
 use crate::database::registry::{self, DatabaseInfo};
 use crate::database::schema_change::copied;
-use crate::view::Horizons;
+use crate::horizon::Horizons;
 use crate::{ApiError, Catalog, Code, TransactionError, reinstate};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, RangeCursor};

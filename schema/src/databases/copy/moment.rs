@@ -8,7 +8,7 @@ use super::pace::{BatchSize, FIRST_ROWS, Pace};
 use crate::auth::account::Account;
 use crate::auth::cells::CellKind;
 use crate::database::schema_change::copied;
-use crate::view::{CLOCK, Expiring, Horizons};
+use crate::horizon::{CLOCK, Expiring, Horizons};
 use crate::{Catalog, GlobalId, TransactionError, meta};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Error, RangeCursor, Transaction};

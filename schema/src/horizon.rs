@@ -4,7 +4,6 @@
 //! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written. That of
 //! a record ends in the commit that removes the record.
 
-use super::UNCOMMITTED;
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -55,7 +54,7 @@ impl Horizons {
         transaction.depend_on(Space::Meta, &key);
         let cell = match transaction.peek(&key)? {
             // The meta space has no history. A replaced value has its first version in its key, and ends at that of its cell.
-            Some(cell) if cell.version > version && cell.version != UNCOMMITTED => {
+            Some(cell) if cell.version > version && cell.version != Transaction::OWN => {
                 let scan = Scan { range: replaced_until(database, version), reverse: true, limit: 1 };
                 let last = Box::pin(transaction.scan_rows(Space::Meta, &scan)).await?.pop();
                 last.map(|(_, cell)| cell).filter(|cell| cell.version > version)
@@ -106,7 +105,7 @@ impl Horizons {
             }
         }
         let key = meta::key(MetaKind::Expiry, database, &[CURRENT]);
-        if let Some(cell) = transaction.peek(&key)?.filter(|cell| cell.version != UNCOMMITTED) {
+        if let Some(cell) = transaction.peek(&key)?.filter(|cell| cell.version != Transaction::OWN) {
             transaction.put(Space::Meta, replaced_key(database, cell.version), cell.value.to_vec());
         }
         meta::put(transaction, key, self);
