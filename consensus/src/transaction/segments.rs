@@ -39,11 +39,20 @@ impl Transaction {
     /// Whether the segments of so many records are cheaper to read than a whole index. They must stay cached, the store
     /// must be small enough to build them quickly, and their wider read set must not matter.
     pub fn prefers_segments(&self, records: u64) -> bool {
-        let (usage, cache) = (self.node.store.usage(), self.snapshot.segments());
-        let bytes_max = cache.bytes_max() as u64;
-        !self.recording
-            && (cache.segment_rows() as u64 / 4..bytes_max / ROW_BYTES).contains(&records)
-            && usage.disk_bytes - usage.journal_bytes <= STORED_FACTOR * bytes_max
+        let usage = self.node.store.usage();
+        self.keeps_segments(records) && self.builds_segments_quickly(usage.disk_bytes - usage.journal_bytes)
+    }
+
+    /// Whether so many records are worth segments, which stay cached, and whose wider read set does not matter.
+    pub fn keeps_segments(&self, records: u64) -> bool {
+        let cache = self.snapshot.segments();
+        let worthwhile = cache.segment_rows() as u64 / 4..cache.bytes_max() as u64 / ROW_BYTES;
+        !self.recording && worthwhile.contains(&records)
+    }
+
+    /// Whether segments are quickly built from documents of this total size.
+    pub fn builds_segments_quickly(&self, bytes: u64) -> bool {
+        bytes <= STORED_FACTOR * self.snapshot.segments().bytes_max() as u64
     }
 
     /// The segment that covers the id `from`, with at least the wanted parts. Requires [`Transaction::segment_rows`],

@@ -4,7 +4,7 @@
 //! the gate would. Where columns cannot tell that, none is opened.
 
 use super::reference_filter::ReferenceFilter;
-use super::{Record, View};
+use super::{COUNTED_MAX, Record, Statistics, View};
 use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
 use crate::compute;
@@ -152,10 +152,29 @@ impl<'a> View<'a> {
     /// The rows after which a read along an index should give way to a scan of the collection's columns. `None` if it has
     /// none that stay cached, or if the scan would use up much of what optional paths may read.
     pub(crate) fn rows_before_columns(&self, collection: CollectionId) -> Option<u64> {
+        let segment_rows = self.segment_rows().filter(|_| self.collection(collection).sealed.is_none())?;
         let records = self.estimated_count(collection);
         let has_room = records <= self.transaction.speculative_room() / 2;
-        let is_useful = has_room && self.segment_rows().is_some() && self.prefers_columns(collection);
+
+        // Without a count, the estimate is that of the whole store. The collection is counted if the path proves wide.
+        let can_count =
+            self.transaction.known_count(self.database, collection).is_none() && records < COUNTED_MAX as u64;
+        let fewest = if can_count { records.min(segment_rows as u64) } else { records };
+        let is_useful = has_room && self.transaction.keeps_segments(fewest);
         is_useful.then(|| self.transaction.lookups_like_segments(records))
+    }
+
+    /// Whether a collection's columns are quickly built, and stay cached. In a large store, its count and a sample of its
+    /// documents decide that.
+    pub(crate) fn builds_columns_quickly(&self, collection: CollectionId) -> bool {
+        if self.prefers_columns(collection) {
+            return true;
+        }
+
+        let counted = self.counted_records(collection);
+        let Some(records) = counted.filter(|records| self.transaction.keeps_segments(*records)) else { return false };
+        let document_bytes = Statistics::of(self.node).document_bytes(self.database, collection);
+        document_bytes.is_some_and(|bytes| self.transaction.builds_segments_quickly(bytes * records))
     }
 
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.

@@ -81,7 +81,7 @@ pub(crate) use referenced::document_keys;
 pub(crate) use scan::{RangeScan, ScanSource};
 pub(crate) use stand_in::{Basis, BasisDigest, Sharing, StandIn};
 pub use statistics::Statistics;
-pub(crate) use statistics::{EntryCount, Sample};
+pub(crate) use statistics::{COUNTED_MAX, EntryCount, Sample};
 pub(crate) use vector_bounds::{Extent, VectorBounds};
 pub(crate) use vector_cache::VectorCache;
 pub(crate) use vector_candidates::VectorCandidates;

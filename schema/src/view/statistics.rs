@@ -22,7 +22,10 @@ const ENTRIES_MAX: usize = 4_096;
 /// The minimum assumed size of a collection. Below it every plan is cheap.
 const RECORDS_MIN: f64 = 10_000.0;
 /// The most records that are counted to learn a collection's size: less than a second, once after a start.
-const COUNTED_MAX: usize = 2_000_000;
+pub(crate) const COUNTED_MAX: usize = 2_000_000;
+/// The documents whose sizes stand for those of their collection. Fewer do so if they exceed the bytes.
+const SAMPLE_DOCUMENTS: usize = 16;
+const SAMPLE_BYTES_MAX: u64 = 1 << 20;
 /// The cost of opening a range, in entries.
 const SEEK_COST: usize = 8;
 
@@ -129,6 +132,24 @@ impl<'n> Statistics<'n> {
         }
         snapshot.cache_count(database, collection, records);
         Some(records)
+    }
+
+    /// The mean size of a collection's last documents; `None` if this node cannot read any.
+    pub(crate) fn document_bytes(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        let snapshot = self.snapshot()?;
+        let scan = Scan { range: key::documents(database, collection), reverse: true, limit: SAMPLE_DOCUMENTS };
+
+        let mut documents = 0;
+        let mut bytes = 0;
+        for row in snapshot.scan(Space::Document, &scan, snapshot.version()).ok()? {
+            let (_, cell) = row.ok()?;
+            documents += 1;
+            bytes += cell.value.len() as u64;
+            if bytes > SAMPLE_BYTES_MAX {
+                break;
+            }
+        }
+        bytes.checked_div(documents)
     }
 
     /// Whether one of `ids` was ever erased; without them, any record of the collection. True if that is not known.

@@ -6,13 +6,11 @@ use super::access_path::{Access, AccessPath};
 use super::{Planner, SelectPlan};
 use crate::catalog::AccessOperation;
 use crate::filter::{Filter, RelationKind};
-use crate::view::View;
+use crate::view::{COUNTED_MAX, View};
 use vivarium_storage::{CollectionId, meter};
 
 /// Columns follow a reference once for each target. That is cheap if a target has so many holders on average.
 const HOLDERS_MIN: f64 = 16.0;
-/// In a larger store, the targets of a reference are not counted to find that out.
-const COUNTED_MAX: f64 = 2_000_000.0;
 
 /// A scan of a select's collection with its whole filter.
 #[derive(Clone, Debug)]
@@ -39,7 +37,7 @@ impl Planner<'_> {
             let known = self.statistics.known_records(self.database, relation.target);
             let is_cheap = match known {
                 Some(targets) => targets as f64 * HOLDERS_MIN <= records,
-                None => self.statistics.estimated_records(self.database, relation.target) < COUNTED_MAX,
+                None => self.statistics.estimated_records(self.database, relation.target) < COUNTED_MAX as f64,
             };
             if !is_cheap || !matches!(relation.kind, RelationKind::Reference { .. }) {
                 return None;
@@ -66,10 +64,11 @@ impl Planner<'_> {
 }
 
 impl ColumnPath {
-    /// Whether its references have few targets. It counts them, so that later plans know.
-    pub(crate) fn has_few_targets(&self, view: &View<'_>) -> bool {
+    /// Whether its documents are short and its references have few targets. It counts those, so that later plans know.
+    pub(crate) fn is_cheap(&self, view: &View<'_>) -> bool {
         let is_few = |targets: u64| targets as f64 * HOLDERS_MIN <= self.scan.rows;
-        self.uncounted.iter().all(|target| view.counted_records(*target).is_some_and(is_few))
+        view.builds_columns_quickly(self.scan.collection)
+            && self.uncounted.iter().all(|target| view.counted_records(*target).is_some_and(is_few))
     }
 }
 

@@ -47,7 +47,7 @@ impl Reader<'_> {
             return Ok(Some(found));
         }
 
-        let Some(attempt) = self.view.attempt().filter(|_| column_path.has_few_targets(&self.view)) else {
+        let Some(attempt) = self.view.attempt().filter(|_| column_path.is_cheap(&self.view)) else {
             return Ok(None);
         };
         let found = self.page_of_columns(list, &column_path.scan, outputs).await;
@@ -71,7 +71,7 @@ impl Reader<'_> {
         }
 
         // An aggregator cannot forget rows, so it gets none before the attempt has succeeded.
-        let Some(attempt) = self.view.attempt().filter(|_| column_path.has_few_targets(&self.view)) else {
+        let Some(attempt) = self.view.attempt().filter(|_| column_path.is_cheap(&self.view)) else {
             return Ok(None);
         };
         let found = self.column_batches(&column_path.scan, fields).await;

@@ -18,7 +18,7 @@ const CACHE_BYTES: u64 = 512 << 10;
 const ROWS_READ_MAX: usize = 3_300;
 const SCHEMA: &str = r#"
 type User @collection @history @account(login: "name") { id: ID! name: String! @unique team: String }
-type Pad @collection @access(to: [READ], role: "user") { id: ID! n: Int }
+type Pad @collection @access(to: [READ], role: "user") { id: ID! n: Int text: String }
 type Room @collection @history @access(to: [READ, SUBSCRIBE, HISTORY], role: "user", where: { n: { gt: 0 } }) {
   id: ID! n: Int! @unique open: Boolean owner: User members: [Member!]! @relation(inverse: "room")
   price: BigInt! @default(value: "4611686018427387904") worth: BigInt! @computed(expr: "price * count(members)") }
@@ -45,7 +45,7 @@ const FILTERS: [&str; 8] = [
     "size: { in: [3, 23] }",
     "room: { isNull: true }",
     "not: { room: { open: { eq: true } } }",
-    "or: [{ room: { worth: { gt: 0 } } } { size: { lt: 3 } }]",
+    "or: [{ room: { n: { gt: 4 } } } { size: { lt: 3 } }]",
     "not: { size: { gt: 2 } }",
     r#"room: { n: { in: [1, 2] } } text: { contains: "zebra" }"#,
 ];
@@ -194,6 +194,32 @@ async fn check(seed: u64) {
 #[test]
 fn columns_show_what_the_records_show() {
     law_seeds(8, STEPS).for_each(|seed| run(check(seed)));
+}
+
+#[tokio::test]
+async fn a_member_gets_columns_in_a_large_store_unless_the_documents_are_long() {
+    for (large, has_columns) in [("Pads", true), ("Messages", false)] {
+        let mut rng = Rng::new(1);
+        let mut data = draw_data(&mut rng);
+        data.extend((0..ROOMS).map(|n| {
+            format!(
+                r#"createMember(data: {{ user: {{ connect: {{ name: "u0" }} }} room: {{ connect: {{ n: {n} }} }} }})"#
+            )
+        }));
+        for n in MESSAGES..2 * MESSAGES {
+            let noise = String::from_iter((0..4_000).map(|_| char::from(b'a' + rng.below(26) as u8)));
+            let at = if large == "Messages" { format!("at: {n}") } else { String::new() };
+            data.push(format!("create{large}(data: [{{ n: {n} {at} text: {noise:?} }}])"));
+        }
+        // The columns of all these records would not stay cached.
+        data.extend(vec![format!("createPads(data: [{}])", "{}".repeat(1_000)); 2]);
+        let world = World::new(CONDITIONS[0], CACHE_BYTES, &data).await;
+        let store = world.server.database.node().store().unwrap();
+        store.compact().await.unwrap();
+
+        world.read(0, "messages { aggregate { size { sum } } }", None).await;
+        assert_eq!(store.memory().columns > 0, has_columns, "with long {large}");
+    }
 }
 
 /// The response to a field beside others that read about `padding` rows; `None` if the limit on rows refuses it.
