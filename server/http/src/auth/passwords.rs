@@ -3,7 +3,7 @@
 //! Invariant: a hash holds its slot until it is finished, even if its client has disconnected.
 
 use argon2::password_hash::SaltString;
-use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
+use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, Version};
 use ring::rand::{SystemRandom, generate};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -117,12 +117,19 @@ fn check_length(password: &Secret) -> Result<(), ApiError> {
     Err(ApiError::new(Code::BadUserInput, message))
 }
 
-/// Whether a password matches; `None` for a malformed hash.
+/// Whether a password matches; `None` for a malformed hash, and for the empty password, whose hash some systems store for
+/// the users who have no password.
 fn compare(password: &Secret, stored: &Secret) -> Option<bool> {
+    if password.expose().is_empty() {
+        return None;
+    }
     if is_bcrypt(stored) {
         return bcrypt::verify(password.expose(), stored.expose()).ok();
     }
-    let stored = PasswordHash::new(stored.expose()).ok()?;
+
+    let mut stored = PasswordHash::new(stored.expose()).ok()?;
+    // A hash without a version is of version 16, but the library would assume its newest.
+    stored.version.get_or_insert(Version::V0x10.into());
     Some(argon2id().verify_password(password.expose().as_bytes(), &stored).is_ok())
 }
 
@@ -177,6 +184,24 @@ mod tests {
         for (from, to) in [("$04$", "$15$"), ("$04$", "$03$"), ("$2a$", "$2x$"), (&given[10..14], "!!!!")] {
             assert!(!accepts(given.replace(from, to)), "{to}");
         }
+    }
+
+    #[test]
+    fn the_hash_of_the_empty_password_opens_nothing() {
+        let empty = Secret::new(String::new());
+        let of_bcrypt = Secret::new("$2a$10$tYhjWBSbWW4BxeOwe5L.Qu.yhSTaloRV2PdYqricKfmuPr560U84K".to_owned());
+        assert!(bcrypt::verify("", of_bcrypt.expose()).unwrap());
+
+        for stored in [of_bcrypt, hash(&empty)] {
+            assert_ne!(compare(&empty, &stored), Some(true));
+        }
+    }
+
+    #[test]
+    fn an_argon2_hash_without_a_version_is_of_version_16() {
+        // From argon2-cffi.
+        let stored = "$argon2i$m=1024,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$46ZaRU8sOeJ33WyvfMuG+OuAQTJizXuASkYKTlggBOc";
+        assert_eq!(compare(&Secret::new("password1".to_owned()), &Secret::new(stored.to_owned())), Some(true));
     }
 
     #[tokio::test]
