@@ -183,14 +183,16 @@ impl Attempt<'_> {
                 }
                 (account, Proof::TokenAndPassword)
             }
-            _ if is_token_enough => (self.redeem(token, MailKind::Verify).await?, Proof::Token),
             Companion::Jwt(session) => {
                 let account = self.redeem(token, MailKind::Verify).await?;
-                if self.identify(session).await?.user != Some(account.user.id) {
+                // The owner of an address would otherwise verify the record that another subject has given it to.
+                let must_be_caller = !is_token_enough || account.user.subject(&self.catalog).is_some();
+                if must_be_caller && self.identify(session).await?.user != Some(account.user.id) {
                     return Err(invalid_verification().into());
                 }
-                (account, Proof::TokenAndJwt)
+                (account, if is_token_enough { Proof::Token } else { Proof::TokenAndJwt })
             }
+            Companion::Nothing if is_token_enough => (self.redeem(token, MailKind::Verify).await?, Proof::Token),
             // One click would confirm a stranger's password, and the owner would later join that account.
             Companion::Nothing => {
                 let message = "The token alone does not say whose sign-up this is: send \"password\" with it.";
