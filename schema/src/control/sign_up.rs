@@ -30,6 +30,15 @@ use vivarium_storage::{DocumentId, Space};
 /// The longest mail address.
 const LOGIN_BYTES_MAX: usize = 254;
 
+/// How a sign-up is rehearsed.
+#[derive(Clone, Copy)]
+enum Rehearsal {
+    /// As it will be committed.
+    Whole,
+    /// The user stays unverified, so its triggers read nothing by its address.
+    Unverified,
+}
+
 impl<'f> Accounts<'f> {
     /// Signs a user up with a password, under the schema's CREATE rules. `data_json` holds the record's other fields.
     /// A `hash` that equals that of [`Accounts::password_of_sign_up`] shows that the same person signs up again.
@@ -130,14 +139,19 @@ impl Attempt<'_> {
 
     /// Creates a user, who is verified if its address is proved.
     pub(super) async fn create_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
-        let document = self.database.node().runtime().document_id();
-        self.database.create_account(&mut self.transaction, document, record).await?;
-        let account = self.new_account(document).await?;
+        let account = self.create_unverified_user(record).await?;
         if record.is_proved {
+            let document = account.user.id.document;
             self.database.mark_verified(&mut self.transaction, document).await?;
             self.fire_triggers_as(document).await?;
         }
         Ok(account)
+    }
+
+    async fn create_unverified_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
+        let document = self.database.node().runtime().document_id();
+        self.database.create_account(&mut self.transaction, document, record).await?;
+        self.new_account(document).await
     }
 
     /// The empty account of a user that this transaction has created, who is also the caller of its triggers.
@@ -198,8 +212,29 @@ impl Attempt<'_> {
 
     /// Fails if creating the user would fail even if the login were free, which may be taken in the spelling `stored`.
     /// Writes nothing.
+    ///
+    /// The triggers of a pending sign-up run as the address's owner, so their rejection may quote what only the owner can
+    /// read. It is reported only if an unverified user gets the same one. Any other waits for the proof.
     async fn rehearse(&mut self, form: &SignUpForm, stored: &str) -> Result<(), TransactionError> {
-        let record = NewRecord { is_proved: self.has_pending_sign_ups(), ..unproved_record(form) };
+        let is_proved = self.has_pending_sign_ups();
+        let record = NewRecord { is_proved, ..unproved_record(form) };
+        let rejection = match self.rehearse_record(record, stored, Rehearsal::Whole).await {
+            Err(TransactionError::Failed(refusal)) if is_proved && refusal.code == Code::Rejected => refusal,
+            outcome => return outcome,
+        };
+
+        match self.rehearse_record(record, stored, Rehearsal::Unverified).await {
+            Err(TransactionError::Failed(refusal)) if refusal != rejection => Ok(()),
+            outcome => outcome,
+        }
+    }
+
+    async fn rehearse_record(
+        &mut self,
+        record: NewRecord<'_>,
+        stored: &str,
+        rehearsal: Rehearsal,
+    ) -> Result<(), TransactionError> {
         self.database
             .transact(self.database.control_options().nested().dry_run(), |attempt| {
                 Box::pin(async move {
@@ -209,7 +244,10 @@ impl Attempt<'_> {
                             transaction.delete(Space::Index, entry);
                         }
                     }
-                    attempt.create_user(record).await.map(drop)
+                    match rehearsal {
+                        Rehearsal::Whole => attempt.create_user(record).await.map(drop),
+                        Rehearsal::Unverified => attempt.create_unverified_user(record).await.map(drop),
+                    }
                 })
             })
             .await
@@ -224,7 +262,7 @@ impl Attempt<'_> {
             Err(TransactionError::Failed(refusal)) if refusal.code != Code::Forbidden => refusal,
             outcome => return outcome,
         };
-        let is_duplicate = refusal.code == Code::UniqueViolation;
+        let is_duplicate = is_duplicate(&refusal);
         if !is_duplicate && !self.has_user_trigger(ChangeKind::Created) {
             return Err(TransactionError::Failed(refusal));
         }
@@ -318,4 +356,11 @@ impl Attempt<'_> {
 
 fn unproved_record(form: &SignUpForm) -> NewRecord<'_> {
     NewRecord { login: &form.login, data_json: form.data_json.as_deref(), is_proved: false }
+}
+
+/// Whether a unique value has caused a refusal, also one that a trigger has written.
+fn is_duplicate(refusal: &ApiError) -> bool {
+    let cause = refusal.extra.iter().find(|(name, _)| *name == "cause");
+    let is_of_trigger = cause.is_some_and(|(_, cause)| cause["code"] == serde_json::json!(Code::UniqueViolation));
+    refusal.code == Code::UniqueViolation || is_of_trigger
 }

@@ -108,6 +108,48 @@ fn a_trigger_that_stores_addresses_as_unique_values_reveals_no_user() {
 }
 
 #[test]
+fn a_trigger_that_also_demands_an_invitation_answers_for_a_user_as_for_a_stranger() {
+    let users = PENDING.replace("@collection", r#"@collection @trigger(run: "setUp", on: [CREATED])"#);
+    let schema = format!("{users} type Inbox @collection {{ id: ID! address: String! @unique }}");
+    let module = r#"export async function setUp([{ after }], tx) {
+        if (!after.email.startsWith("ann@")) tx.fail("UNINVITED", "You are not invited.");
+        await tx.admin(`mutation ($to: String!) { createInbox(data: { address: $to }) { __typename } }`, { to: after.email });
+    }"#;
+    run(async {
+        let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+        crate::functions::fixture::apply(&host.main, &schema, Some(module)).await.unwrap();
+        verify(&host, &sign_up(&host, ANN, "ann").await.unwrap()).await.unwrap();
+
+        let refusal =
+            async |login| host.accounts().sign_up(login, &hash("x"), None).await.err().unwrap().into_failure();
+        assert_eq!(refusal(ANN).await, refusal(BOB).await);
+    });
+}
+
+#[test]
+fn a_rejection_that_quotes_the_records_of_an_address_waits_for_its_proof() {
+    let users = PENDING.replace("@collection", r#"@collection @trigger(run: "check", on: [CREATED])"#);
+    let invitations = r#"type Invitation @collection
+      @access(to: [READ], role: "user", where: { email: { eq: "$user.email" } }) { id: ID! email: Email! team: String! }"#;
+    let module = r#"export async function check([{ after }], tx) {
+        const { invitations } = await tx.run("{ invitations { nodes { team } } }");
+        if (after.name === "") tx.fail("NAME", "Give your name.");
+        if (invitations.nodes.length > 0) tx.fail("FULL", `${invitations.nodes[0].team} is full.`);
+    }"#;
+    run(async {
+        let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+        crate::functions::fixture::apply(&host.main, &format!("{users} {invitations}"), Some(module)).await.unwrap();
+        mutate(&host.main, &format!(r#"createInvitation(data: {{ email: "{ANN}", team: "Secret" }})"#)).await;
+
+        let nameless = host.accounts().sign_up(ANN, &hash("x"), Some(r#"{"name": ""}"#)).await;
+        assert_eq!(nameless.err().unwrap().into_failure().message, "Give your name.");
+
+        let mail = sign_up(&host, ANN, "ann").await.unwrap();
+        assert_eq!(verify(&host, &mail).await.unwrap_err().into_failure().message, "Secret is full.");
+    });
+}
+
+#[test]
 fn another_unique_index_on_the_login_reveals_no_user() {
     for schema in [PENDING.to_owned(), early()] {
         let schema = schema
