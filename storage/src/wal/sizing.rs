@@ -83,8 +83,13 @@ impl Sizing {
             return Some(unkept);
         }
 
+        // A backup that resumes begins a full segment at once. That must not push out the one in which it has paused.
+        let mut sizes = segments.newest_first().map(|(_, bytes)| bytes);
+        let newest_bytes = sizes.next();
+        let has_grown = sizes.next().is_some_and(|before| newest_bytes > Some(before));
+
         let mut total_bytes = 0;
-        for (number, bytes) in segments.newest_first() {
+        for (number, bytes) in segments.newest_first().skip(usize::from(has_grown)) {
             total_bytes += bytes;
             if total_bytes <= u64::from(self.segments_kept) * bytes.min(self.bytes_max) {
                 unkept = unkept.min(number - 1);

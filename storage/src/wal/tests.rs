@@ -664,6 +664,19 @@ fn a_large_segment_is_kept_until_as_many_bytes_follow_it() {
 }
 
 #[test]
+fn a_large_segment_is_kept_when_the_log_is_lengthened_again() {
+    let dir = scratch();
+    let wal = open_growing(dir.path());
+    wal.lengthen();
+    append_singly(&wal, 1..=30);
+
+    wal.lengthen();
+    append_singly(&wal, 31..=31);
+    assert_eq!(segment_kibibytes(dir.path()), [16, 64, 16, 16, 16, 16, 64]);
+    assert_eq!(wal.purgeable_index(GROUP), 3);
+}
+
+#[test]
 #[cfg(debug_assertions)]
 #[ignore = "make planted"]
 fn the_planted_bug_of_an_early_purge_is_detected() {
