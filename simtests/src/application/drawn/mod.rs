@@ -206,8 +206,8 @@ mod tests {
     fn the_steps_of_all_features_are_valid_side_by_side() {
         let (mut first, _) = accepted(None, &mut {
             let mut rng = Rng::stream(1, "all features");
-            // It has no steps, and the compiler refuses it beside a tree and a trigger.
-            let has_place = |slot: &Slot| slot.feature().name != "expiry";
+            // The compiler refuses these beside a tree and a trigger.
+            let has_place = |slot: &Slot| !["expiry", "large cascade"].contains(&slot.feature().name.as_str());
             move || Design(Slot::all().filter(has_place).map(|slot| (slot, rng.next())).collect())
         });
         // A workload has no room for the operations of all slots, so only the first collection has these features.
