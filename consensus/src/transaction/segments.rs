@@ -55,6 +55,11 @@ impl Transaction {
         bytes <= STORED_FACTOR * self.snapshot.segments().bytes_max() as u64
     }
 
+    /// Whether segments stay cached that hold half of the bytes of documents of this total size.
+    pub fn keeps_wide_segments(&self, bytes: u64) -> bool {
+        bytes / 2 <= self.snapshot.segments().bytes_max() as u64
+    }
+
     /// The segment that covers the id `from`, with at least the wanted parts. Requires [`Transaction::segment_rows`],
     /// and a collection without sealed documents.
     ///

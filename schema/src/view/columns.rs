@@ -177,6 +177,13 @@ impl<'a> View<'a> {
         document_bytes.is_some_and(|bytes| self.transaction.builds_segments_quickly(bytes * records))
     }
 
+    /// Whether the columns of a collection stay in memory even if they hold much of its documents.
+    pub(crate) fn keeps_long_columns(&self, collection: CollectionId) -> bool {
+        let document_bytes = Statistics::of(self.node).document_bytes(self.database, collection);
+        let records = self.estimated_count(collection);
+        document_bytes.is_some_and(|bytes| self.transaction.keeps_wide_segments(bytes * records))
+    }
+
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.
     pub(crate) fn prefers_columns(&self, collection: CollectionId) -> bool {
         self.collection(collection).sealed.is_none()

@@ -2,10 +2,10 @@
 //!
 //! The estimates cannot tell how much of a collection one caller sees, or how far a filtered read in order must go.
 
-use super::access_path::{Access, AccessPath};
+use super::access_path::{Access, AccessPath, ElementBound};
 use super::{Planner, SelectPlan};
-use crate::catalog::AccessOperation;
-use crate::filter::{Filter, RelationKind};
+use crate::catalog::{AccessOperation, Catalog, ElementKind, Index};
+use crate::filter::{Filter, RelationKind, RowCost};
 use crate::view::{COUNTED_MAX, View};
 use vivarium_storage::{CollectionId, meter};
 
@@ -18,11 +18,13 @@ pub(crate) struct ColumnPath {
     pub(crate) scan: AccessPath,
     /// The collections that the filter and the rule refer to, and whose sizes were not known.
     uncounted: Vec<CollectionId>,
+    /// Whether the filter reads values that may be most of their documents.
+    has_long_values: bool,
 }
 
 impl Planner<'_> {
     /// `None` if the select cannot gain from columns.
-    pub(super) fn column_path(&self, plan: &SelectPlan, filter: Option<Filter>) -> Option<Box<ColumnPath>> {
+    pub(super) fn column_path(&self, plan: &SelectPlan, mut filter: Option<Filter>) -> Option<Box<ColumnPath>> {
         let collection = plan.access_path.collection;
         let rule = self.policy.and_then(|policy| policy.filter(collection, AccessOperation::Read));
         let mut paths = plan.aggregates.iter().map(|each| &each.access_path).chain([&plan.access_path]);
@@ -30,6 +32,13 @@ impl Planner<'_> {
         if !may_be_wide || plan.via.is_some() || self.refuses_scans {
             return None;
         }
+
+        if filter.as_ref().is_some_and(|filter| !can_test_all_rows(self.catalog, plan, filter)) {
+            return None;
+        }
+        // An index has applied its conditions before the others, and so do the columns.
+        filter.iter_mut().for_each(|filter| filter.root.sort_by_row_cost());
+        let has_long_values = filter.as_ref().is_some_and(|filter| filter.root.row_cost() > RowCost::Comparison);
 
         let records = self.statistics.estimated_records(self.database, collection);
         let mut uncounted = Vec::new();
@@ -59,7 +68,7 @@ impl Planner<'_> {
             rows: records,
             cost: records,
         };
-        Some(Box::new(ColumnPath { scan, uncounted }))
+        Some(Box::new(ColumnPath { scan, uncounted, has_long_values }))
     }
 }
 
@@ -68,11 +77,49 @@ impl ColumnPath {
     pub(crate) fn is_cheap(&self, view: &View<'_>) -> bool {
         let is_few = |targets: u64| targets as f64 * HOLDERS_MIN <= self.scan.rows;
         view.builds_columns_quickly(self.scan.collection)
+            && (!self.has_long_values || view.keeps_long_columns(self.scan.collection))
             && self.uncounted.iter().all(|target| view.counted_records(*target).is_some_and(is_few))
     }
 }
 
+/// Whether a scan would run a filter's costly conditions on few more rows than the planned paths do.
+fn can_test_all_rows(catalog: &Catalog, plan: &SelectPlan, filter: &Filter) -> bool {
+    let cost = filter.root.row_cost();
+    if cost == RowCost::Comparison {
+        return true;
+    }
+
+    let alternatives = plan.alternatives.iter().map(|each| &each.path);
+    let aggregates = plan.aggregates.iter().map(|each| &each.access_path);
+    let mut paths = alternatives.chain(aggregates).chain([&plan.access_path]);
+    let spares_rows =
+        |path: &AccessPath| path.searches_values(catalog) || cost == RowCost::Analysis && path.stops_early();
+    // Columns follow a relation only after the other conditions.
+    !filter.root.follows_relations() && !paths.any(spares_rows)
+}
+
 impl AccessPath {
+    /// Whether it can end with its page, before it has passed the rows of its range.
+    fn stops_early(&self) -> bool {
+        self.ordered || matches!(self.access, Access::Union { merged: true, .. })
+    }
+
+    /// Whether an index of words, trigrams, prefixes or places serves one of its conditions.
+    fn searches_values(&self, catalog: &Catalog) -> bool {
+        match &self.access {
+            Access::Index { index, elements, .. } => {
+                let declared = catalog.collection(self.collection).and_then(|collection| collection.index(*index));
+                let holds_parts = |index: &Index| index.elements.iter().any(|each| each.kind != ElementKind::Value);
+                declared.is_some_and(holds_parts)
+                    || elements.iter().any(|element| matches!(element.bound, ElementBound::Prefix(_)))
+            }
+            Access::Intersection(parts) | Access::Union { parts, .. } => {
+                parts.iter().any(|part| part.searches_values(catalog))
+            }
+            _ => false,
+        }
+    }
+
     /// Whether it may read many index entries.
     pub(crate) fn may_be_wide(&self) -> bool {
         match &self.access {

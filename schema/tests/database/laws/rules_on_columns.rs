@@ -39,7 +39,8 @@ const CONDITIONS: [&str; 9] = [
     r#"{ author: { id: { eq: "$user.id" } } }"#,
     "{ size: { lt: 20 } }",
 ];
-const FILTERS: [&str; 8] = [
+const FILTERS: [&str; 9] = [
+    r#"text: { contains: "ZEBRA" ignoreCase: true } at: { gte: 300 }"#,
     "",
     r#"text: { contains: "zebra" }"#,
     "size: { in: [3, 23] }",
@@ -219,6 +220,19 @@ async fn a_member_gets_columns_in_a_large_store_unless_the_documents_are_long() 
 
         world.read(0, "messages { aggregate { size { sum } } }", None).await;
         assert_eq!(store.memory().columns > 0, has_columns, "with long {large}");
+    }
+}
+
+#[tokio::test]
+async fn a_costly_test_of_texts_stays_with_an_index_that_spares_it_rows() {
+    let costly = r#"where: { text: { contains: "NONE" ignoreCase: true } at: { gte: 0 } }"#;
+    let quick = r#"where: { text: { contains: "none" } at: { gte: 0 } }"#;
+    for (filter, has_columns) in [(costly, false), (quick, true)] {
+        let world = World::new(CONDITIONS[8], CACHE_BYTES, &draw_data(&mut Rng::new(1))).await;
+        let store = world.server.database.node().store().unwrap();
+
+        world.read(0, &format!("messages({filter} orderBy: {{ at: DESC }} first: 3) {{ nodes {{ n }} }}"), None).await;
+        assert_eq!(store.memory().columns > 0, has_columns, "{filter}");
     }
 }
 
