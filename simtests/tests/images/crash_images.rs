@@ -193,9 +193,9 @@ fn no_image_loses_what_was_acknowledged() {
 
 #[test]
 fn no_image_around_a_journal_rotation_loses_what_was_acknowledged() {
-    // fjall rotates its journal after 64 MB.
+    // fjall rotates its journal after 64 MB. With memtables of up to 8 MiB, the store would empty it before that.
     let load = Load {
-        memtable_bytes: 4 << 20,
+        memtable_bytes: 9 << 20,
         commits: 80,
         bytes: |rng| rng.between(50_000, 200_000),
         met: |root| journals(root).iter().any(|name| name != "0.jnl"),
