@@ -178,8 +178,9 @@ export class Sender {
       const isFinal = verdict === 'committed' || !isTransient(response.status, errors);
       return { verdict, error: errorOf(response, text), isFinal };
     } catch (error) {
-      if (error instanceof OutcomeUnknownError) return { verdict: 'unknown', error: error.cause as Error };
-      return { verdict: 'refused', error: error as Error };
+      if (!(error instanceof OutcomeUnknownError)) return { verdict: 'refused', error: error as Error };
+      const cause = error.cause as Error;
+      return { verdict: 'unknown', error: cause, isFinal: isInterruptedAction(cause) };
     }
   }
 
@@ -190,6 +191,11 @@ export class Sender {
     this.strikes = { key, count: this.strikes.key === key ? this.strikes.count + 1 : 1 };
     return this.strikes.count >= STRIKES_MAX;
   }
+}
+
+/** The server never runs such an action again. An unknown outcome that a retry can resolve comes without `data`. */
+function isInterruptedAction(error: Error): boolean {
+  return error instanceof VivariumError && error.errors[0].extensions.outcome === 'UNKNOWN' && error.data === null;
 }
 
 function hasExpired(since: Moment, now: Moment): boolean {

@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { connect, VivariumError } from '@vivarium-db/client';
 import { Server, scratch, until } from '../../../server/tests/clients/src/server.js';
+import { Browser, IN_TAB } from './browser.js';
+import { NO_BACKOFF, patchedPackage } from './patched.js';
 
 const SCHEMA = `type Note @collection { id: ID! text: String }
 type Mutation { ask: String! @action(role: "admin") }`;
@@ -57,5 +59,23 @@ test('a slow action that fails has its own error, and no unknown outcome', async
   const error = await outcome;
   assert.ok(error instanceof VivariumError);
   assert.equal(error.code, 'QUERY_TOO_COMPLEX');
+  assert.equal(asked.length, 0);
+});
+
+test('a stored action whose node went down has an unknown outcome, and the later writes go on', async t => {
+  const browser = new Browser(await patchedPackage([NO_BACKOFF], IN_TAB));
+  t.after(() => browser.kill());
+  const { db } = await browser.open({ url: server.origin });
+  await db.write('ask', 'mutation { ask }')({});
+  const later = await db.write('note', 'mutation { createNote(data: {}) { note { id } } }')({});
+  await until('the request to the model', () => asked.pop());
+
+  const { host } = new URL(server.origin);
+  await server.stop();
+  await server.start(host);
+  await until('the end of both writes', () => db.outbox.get().waiting.length === 0);
+  await later.result();
+  const failures = db.outbox.get().failed.map(({ name, error }) => [name, error.name]);
+  assert.deepEqual(failures, [['ask', 'OutcomeUnknownError']]);
   assert.equal(asked.length, 0);
 });

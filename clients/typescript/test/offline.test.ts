@@ -241,6 +241,21 @@ test('a write waits for a server that is unavailable, however many attempts that
   assert.deepEqual(await chat.stored('unavailable'), ['a']);
 });
 
+test('a write is repeated while the server does not know whether it has committed', async t => {
+  const extensions = { code: 'UNAVAILABLE', retryable: false, outcome: 'UNKNOWN' };
+  // So many requests would use up the rate limit of the shared server.
+  const own = await startChat(t);
+  let losses = 30;
+  const unsure: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    if (!isWrite(init) || losses-- <= 0) return response;
+    return Response.json({ errors: [{ message: 'The result is lost.', extensions }] }, { status: 503 });
+  };
+  const { send } = await start(t, { url: own.server.origin, fetch: unsure }).load();
+  await (await send({ room: 'unsure', text: 'a' })).result();
+  assert.deepEqual(await own.stored('unsure'), ['a']);
+});
+
 for (const [clock, shiftMs, hasDate, outcome] of [
   ["a wrong clock does not matter while the server's time is known", 30 * DAY_MS, true, 'committed'],
   ["without the server's time, a day on the device's clock ends it", DAY_MS, false, 'OutcomeUnknownError'],
