@@ -135,7 +135,10 @@ function store<State, Value>(
   const result = () => stores.results.get(kind.key);
   const retry = () => result()?.source.restart();
   const stateOf = ({ value, error, loadingMore, stale }: Snapshot) => {
-    if (!skip && generation === account.generation) value ??= initial;
+    if (initial && !skip && generation === account.generation && (!value || stale)) {
+      value = initial;
+      stale = false;
+    }
     const own = kind.stateOf(value as Value | undefined, !error && !!loadingMore);
     return { ...own, error, loading: !skip && !value && !error, retry, ...(stale && { stale }) };
   };

@@ -105,6 +105,25 @@ test('a list is stored too, and `first` prefers the result of the server', async
   assert.deepEqual(texts((await list(db).first()).nodes), ['rank 3']);
 });
 
+test('a stored result does not replace `initial`', async t => {
+  const { network, load, storesResult } = start(t);
+  const room = 'initial';
+  await chat.open().request(Send, { room, text: 'old' });
+  await (await load()).db.live(Posts, { room }).first();
+  await storesResult('old');
+  await chat.open().request(Send, { room, text: 'new' });
+  const initial = await chat.open().live(Posts, { room }).first();
+
+  network.isOnline = false;
+  const { db } = await load();
+  const { reaches, states } = record(t, db.live(Posts, { room }, { initial }));
+  await record(t, db.live(Posts, { room })).reaches(state => state.stale && shown(state) === 'old');
+  assert.ok(states.every(state => state.data === initial && !state.stale));
+  await chat.open().request(Send, { room, text: 'live' });
+  network.isOnline = true;
+  await reaches(state => shown(state) === 'old,new,live');
+});
+
 test('a committed write shows on a result that was stored before it', async t => {
   const { network, load, storesResult } = start(t);
   const room = 'before';
