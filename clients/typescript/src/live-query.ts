@@ -13,6 +13,8 @@ export interface Snapshot<Value = unknown> {
   loadingMore?: boolean;
   /** The value was stored on the device. */
   stale?: boolean;
+  /** Of a stored value: when it came from the server. */
+  receivedAtMs?: number;
 }
 
 export interface Source<Value = unknown> {

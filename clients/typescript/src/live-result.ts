@@ -12,8 +12,8 @@ export interface Change {
   target: string;
   apply(value: unknown): unknown;
   isInFlight?: boolean;
-  /** No stored result includes a stored write that is in flight. */
-  isStored?: boolean;
+  /** When the write was first sent. Absent for a stored write, which no stored result includes while it is in flight. */
+  sentAtMs?: number;
   /** Set when the write has ended: the version of its commit, or 0 if it has failed. */
   version?: bigint;
 }
@@ -39,12 +39,12 @@ export function liveResult(session: Session, target: string, start: Start): Live
 
   const publish = () => {
     const { snapshot } = result.source;
-    // While a write is in flight, nothing tells whether a result includes it.
-    if (![...changes].some(change => change.isInFlight && !(change.isStored && snapshot.stale))) shown = snapshot;
+    // While a write is in flight, nothing tells whether a result of the server includes it.
+    if (snapshot.stale || ![...changes].some(change => change.isInFlight)) shown = snapshot;
     let { value, version = 0n } = shown;
     for (const change of changes) {
       if (change.version !== undefined && change.version <= version) changes.delete(change);
-      else if (value) {
+      else if (value && !mayInclude(shown, change)) {
         isolate(() => {
           value = change.apply(value);
         });
@@ -80,4 +80,9 @@ export function liveResult(session: Session, target: string, start: Start): Live
     },
   };
   return result;
+}
+
+/** Whether it is a stored result that some tab received after the write in flight was sent. */
+function mayInclude({ receivedAtMs = 0 }: Snapshot, { isInFlight, sentAtMs = Infinity }: Change): boolean {
+  return Boolean(isInFlight) && receivedAtMs > sentAtMs;
 }

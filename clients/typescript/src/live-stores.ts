@@ -111,7 +111,7 @@ export function showChanges(stores: Stores, updates: readonly OptimisticEntry<Do
   offer(stores, changes);
   return {
     onSend() {
-      for (const change of changes) change.isInFlight = true;
+      for (const change of changes) Object.assign(change, { isInFlight: true, sentAtMs: Date.now() });
     },
     onEnd(version) {
       for (const change of changes) Object.assign(change, { isInFlight: false, version });

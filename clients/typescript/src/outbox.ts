@@ -256,7 +256,6 @@ export class Outbox implements Queue {
         entry.changes = changes;
       }
       for (const change of entry.changes ?? []) {
-        change.isStored = true;
         change.isInFlight = isInDoubt(row);
         if (!isWaiting(row)) change.version = row.commit?.version ?? 0n;
         stores.pending.add(change);

@@ -41,7 +41,7 @@ export class StoredResults {
       if (value || isRefusal(error)) stored = undefined;
       // The caller may have lost the right to what is stored.
       if (isRefusal(error)) this.held.set(key, {});
-      else if (value) this.held.set(key, snapshot);
+      else if (value) this.held.set(key, { ...snapshot, receivedAtMs: Date.now() });
       this.saveHeld();
       // An outage is no error for a store that has a result.
       show(stored ? { ...stored, error: error instanceof NetworkError ? undefined : error } : snapshot);
@@ -53,7 +53,8 @@ export class StoredResults {
       const result = await this.outbox.store.result(key);
       if (!result) return undefined;
       await this.outbox.read();
-      return { value: parse(result.text), version: result.version, stale: true };
+      const { text, version, receivedAtMs } = result;
+      return { value: parse(text), version, receivedAtMs, stale: true };
     } catch (error) {
       this.outbox.report(key, error as Error);
       return undefined;
@@ -78,11 +79,13 @@ export class StoredResults {
     this.isSaving = false;
   }
 
-  private async saveOne(key: string, { value, version = 0n }: Snapshot): Promise<void> {
+  private async saveOne(key: string, { value, version = 0n, receivedAtMs = 0 }: Snapshot): Promise<void> {
     const { store } = this.outbox;
     if (!this.outbox.isCurrent()) return;
     try {
-      await (value ? store.saveResult(key, { text: stringify(value), version }) : store.removeResult(key));
+      await (value
+        ? store.saveResult(key, { text: stringify(value), version, receivedAtMs })
+        : store.removeResult(key));
       this.outbox.report(key);
     } catch (error) {
       this.outbox.report(key, error as Error);

@@ -11,6 +11,7 @@ export interface StoredResult {
   /** The value as JSON, which keeps the digits of long numbers. */
   text: string;
   version: bigint;
+  receivedAtMs: number;
 }
 
 interface Size {

@@ -124,6 +124,49 @@ test('a stored result does not replace `initial`', async t => {
   await reaches(state => shown(state) === 'old,new,live');
 });
 
+const sendOptimistically = (db: Client, room: string, text: string) => {
+  const add = ({ posts }: Room) => ({ posts: { nodes: [...posts.nodes, { id: 'draft', text }] } });
+  return db.request(Send, { room, text }, { optimistic: [[Posts, { room }, add]] });
+};
+
+test('a store that starts while an optimistic request waits shows its stored result', async t => {
+  const { network, load, storesResult } = start(t);
+  const room = 'request';
+  await chat.open().request(Send, { room, text: 'old' });
+  await (await load()).db.live(Posts, { room }).first();
+  await storesResult('old');
+
+  network.isOnline = false;
+  const { db } = await load();
+  const request = sendOptimistically(db, room, 'new');
+  await until('an attempt', () => network.failures > 0);
+  const { reaches, states } = record(t, db.live(Posts, { room }));
+  await reaches(state => state.stale);
+  network.isOnline = true;
+  await request;
+  await reaches(state => !state.stale);
+  assert.deepEqual(new Set(states.filter(state => !state.loading).map(shown)), new Set(['old,new']));
+});
+
+test('a request in flight does not show twice on a result that was stored meanwhile', async t => {
+  const { network, open, storesResult } = start(t);
+  const room = 'meanwhile';
+  const other = await open({ fetch });
+  const { db } = await open();
+  const release = network.hold();
+  const request = sendOptimistically(db, room, 'once');
+  await until('the commit', () => network.answered > 0);
+  await other.db.live(Posts, { room }).first();
+  await storesResult('once');
+
+  const { reaches, states } = record(t, db.live(Posts, { room }));
+  await reaches(state => state.stale);
+  release();
+  await request;
+  await reaches(state => !state.stale);
+  assert.deepEqual(new Set(states.filter(state => !state.loading).map(shown)), new Set(['once']));
+});
+
 test('a committed write shows on a result that was stored before it', async t => {
   const { network, load, storesResult } = start(t);
   const room = 'before';
