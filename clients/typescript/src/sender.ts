@@ -175,8 +175,9 @@ export class Sender {
         const version = versionOf(response.headers.get('vivarium-version'));
         return { verdict, commit: { version, text, storedAtMs: Date.now() } };
       }
-      const isFinal = verdict === 'committed' || !isTransient(response.status, errors);
-      return { verdict, error: errorOf(response, text), isFinal };
+      const error = errorOf(response, text);
+      const isFinal = verdict === 'committed' || !(isTransient(response.status, errors) || meetsLaterWrites(error));
+      return { verdict, error, isFinal };
     } catch (error) {
       if (!(error instanceof OutcomeUnknownError)) return { verdict: 'refused', error: error as Error };
       const cause = error.cause as Error;
@@ -186,11 +187,15 @@ export class Sender {
 
   /** Whether to give up a write that keeps failing while the server answers, so that the later ones go on. */
   private strike({ key }: Row, error: Error): boolean {
-    // These would meet the later writes too.
-    if (error instanceof VivariumError && ['RATE_LIMITED', 'UNAVAILABLE'].includes(error.code)) return false;
+    if (meetsLaterWrites(error)) return false;
     this.strikes = { key, count: this.strikes.key === key ? this.strikes.count + 1 : 1 };
     return this.strikes.count >= STRIKES_MAX;
   }
+}
+
+/** The server's state is the cause, so giving up this write would only lose the next one too. */
+function meetsLaterWrites(error: Error): boolean {
+  return error instanceof VivariumError && ['DISK_FULL', 'RATE_LIMITED', 'UNAVAILABLE'].includes(error.code);
 }
 
 /** The server never runs such an action again. An unknown outcome that a retry can resolve comes without `data`. */

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
+import { statfsSync, writeFileSync } from 'node:fs';
 import { after, type TestContext, test } from 'node:test';
 import type { Client, Document, LiveState, Options, OutboxState } from '@vivarium-db/client';
 import { IDBObjectStore } from 'fake-indexeddb';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { Browser, IN_TAB } from './browser.js';
-import { startServer } from './notes.js';
+import { Create, count, direct, startServer } from './notes.js';
 import { NO_BACKOFF, patchedPackage } from './patched.js';
 import {
   dispatch,
@@ -301,6 +302,47 @@ test('a write waits for a server that is unavailable, however many attempts that
   const { send } = await start(t, { fetch: unavailable }).load();
   await (await send({ room: 'unavailable', text: 'a' })).result();
   assert.deepEqual(await chat.stored('unavailable'), ['a']);
+});
+
+test('writes wait in order for a full disk of the server, which still takes deletes', async t => {
+  const server = await startServer(t);
+  const { host } = new URL(server.origin);
+  const config = `${server.data}.toml`;
+  server.options.push('--config', config);
+  const restart = async (reserveBytes: number) => {
+    writeFileSync(config, `[storage]\nreserve_bytes = ${reserveBytes}`);
+    await server.stop();
+    await server.start(host);
+  };
+  const Delete: Document<unknown, { text: string }> =
+    'mutation ($text: String!) { deleteNotes(where: { text: { eq: $text } }) { affectedCount } }';
+  for (const text of ['first', 'unordered']) await direct(server).request(Create, { text });
+  const { bavail, bsize } = statfsSync(server.data);
+  await restart(2 * bavail * bsize);
+  const isRefused = () =>
+    direct(server)
+      .request(Create, { text: 'probe' })
+      .then(
+        () => false,
+        error => error.code === 'DISK_FULL',
+      );
+  await until('the alarm', isRefused);
+
+  let refusals = 0;
+  const { db } = await start(t, { url: server.origin, onRetry: () => refusals++ }).load();
+  const [create, remove] = [db.write('create', Create), db.write('delete', Delete)];
+  await (await remove({ text: 'first' })).result();
+  await create({ text: 'kept' });
+  await create({ text: 'deleted' });
+  const last = await remove({ text: 'deleted' });
+  await reaches(db, state => refusals > 30 || state.failed.length > 0);
+  assert.deepEqual([db.outbox.get().waiting.length, db.outbox.get().failed.length], [3, 0]);
+  await db.request(Delete, { text: 'unordered' }, { ordered: false });
+
+  await restart(0);
+  await last.result();
+  const counts = ['first', 'unordered', 'kept', 'deleted'].map(text => count(server, text));
+  assert.deepEqual(await Promise.all(counts), [0, 0, 1, 0]);
 });
 
 test('a write is repeated while the server does not know whether it has committed', async t => {
