@@ -4,11 +4,15 @@
 import { StorageError } from './errors.js';
 
 const NAME = 'vivarium';
-const TABLES = ['writes', 'results', 'sizes'];
+const TABLES = ['writes', 'contents', 'responses', 'results', 'sizes'];
 
 export interface Tables {
-  /** The rows of writes, by position. The index `owner` has those of one user. */
-  rows: IDBObjectStore;
+  /** The states of writes, by position. The index `owner` has those of one user. */
+  states: IDBObjectStore;
+  /** The operation and the files of each write, under the same position. */
+  contents: IDBObjectStore;
+  /** The response of each committed write, under the same position. */
+  responses: IDBObjectStore;
   /** The results of live queries, by owner and key. */
   values: IDBObjectStore;
   /** The size and the age of each result, under the same key. They are read without the results. */
@@ -55,7 +59,9 @@ export class IndexedDb {
     const timer = setTimeout(abort, this.timeoutMs);
     const worked = async () => {
       const result = await work({
-        rows: transaction.objectStore('writes'),
+        states: transaction.objectStore('writes'),
+        contents: transaction.objectStore('contents'),
+        responses: transaction.objectStore('responses'),
         values: transaction.objectStore('results'),
         sizes: transaction.objectStore('sizes'),
       });
@@ -84,8 +90,7 @@ export class IndexedDb {
         database
           .createObjectStore('writes', { keyPath: 'position', autoIncrement: true })
           .createIndex('owner', 'owner');
-        database.createObjectStore('results');
-        database.createObjectStore('sizes');
+        for (const name of TABLES) if (name !== 'writes') database.createObjectStore(name);
       };
       settled(opening)
         .then(database => {

@@ -215,7 +215,7 @@ export class Outbox implements Queue {
     entry.row = row;
     this.entries.set(row.key, entry);
 
-    if (row.commit) entry.settle(row.commit.text);
+    if (row.response) entry.settle(row.response);
     else if (row.failure && !('error' in entry.write)) {
       const error = errorOfFailure(row.key, row.failure);
       entry.write = { ...entry.write, error };

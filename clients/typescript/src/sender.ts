@@ -25,7 +25,7 @@ import { stopwatch } from './platform.js';
 import { type Session, versionOf } from './session.js';
 import type { Tabs } from './tabs.js';
 import type { UserStore } from './user-store.js';
-import { bytesOf, type Commit, failureOf, isWaiting, type Moment, operationOf, type Row } from './write-row.js';
+import { failureOf, isWaiting, type Moment, operationOf, type Row, type State } from './write-row.js';
 
 /** What a sender needs of its outbox. */
 export interface Queue {
@@ -41,7 +41,7 @@ export interface Queue {
 /** The end of one attempt. It has a commit or an error. */
 interface Ending {
   verdict: Verdict;
-  commit?: Commit;
+  commit?: { version: bigint; text: string };
   error?: Error;
   /** Whether a further attempt would fail too. */
   isFinal?: boolean;
@@ -148,13 +148,17 @@ export class Sender {
 
     // The user may have changed meanwhile, or the computer may have slept.
     const maySend = this.queue.head()?.key === row.key && answer.ageMs() < ANSWER_MS_MAX;
-    const { verdict, commit, error, isFinal }: Ending = maySend ? await this.send(row) : { verdict: 'refused' };
+    const { verdict, commit, error, isFinal }: Ending = maySend ? await this.send(head) : { verdict: 'refused' };
+    if (commit) {
+      await store.markCommitted(row, commit.version, commit.text);
+      return undefined;
+    }
+
     const mayHaveCommitted = verdict === 'unknown' || (verdict === 'refused' && wasInDoubt);
     // A session that has ended is no fault of the write, which waits for its user's next sign-in.
     const hasFailed = error && this.queue.head() && (isFinal || this.strike(row, error));
 
     await store.change(row, current => {
-      if (commit) return { ...current, commit, failure: undefined, bytes: row.bytes + bytesOf(commit.text) };
       // Another tab has taken the lock from this one, and its attempt counts.
       if (current.attempts !== row.attempts || !isWaiting(current)) return undefined;
       if (hasFailed) return { ...current, failure: failureOf(error, { mayHaveCommitted }) };
@@ -173,7 +177,7 @@ export class Sender {
       const verdict = judge({ path: '/graphql', key: row.key }, { response, text, errors });
       if (verdict === 'committed' && !errors) {
         const version = versionOf(response.headers.get('vivarium-version'));
-        return { verdict, commit: { version, text, storedAtMs: Date.now() } };
+        return { verdict, commit: { version, text } };
       }
       const error = errorOf(response, text);
       const isFinal = verdict === 'committed' || !(isTransient(response.status, errors) || meetsLaterWrites(error));
@@ -186,7 +190,7 @@ export class Sender {
   }
 
   /** Whether to give up a write that keeps failing while the server answers, so that the later ones go on. */
-  private strike({ key }: Row, error: Error): boolean {
+  private strike({ key }: State, error: Error): boolean {
     if (meetsLaterWrites(error)) return false;
     this.strikes = { key, count: this.strikes.key === key ? this.strikes.count + 1 : 1 };
     return this.strikes.count >= STRIKES_MAX;

@@ -5,7 +5,7 @@ import { StorageError } from './errors.js';
 import { type IndexedDb, settled, type Tables } from './indexed-db.js';
 import { COMMITTED_MAX, RESULTS_MAX, WAITING_MAX } from './limits.js';
 import type { Tabs } from './tabs.js';
-import { bytesOf, type NewRow, type Row } from './write-row.js';
+import { bytesOf, type NewRow, type Parts, type Row, type State } from './write-row.js';
 
 export interface StoredResult {
   /** The value as JSON, which keeps the digits of long numbers. */
@@ -29,14 +29,17 @@ interface Copy {
 
 /** Those who have a result or a committed write on this device, in any database. */
 export function ownersOfCopies(database: IndexedDb): Promise<Set<string>> {
-  return database.transact('read', async ({ rows, sizes }) => {
+  return database.transact('read', async ({ states, sizes }) => {
     const keys = (await settled(sizes.getAllKeys())) as [owner: string, key: string][];
-    const all: Row[] = await settled(rows.getAll());
+    const all: State[] = await settled(states.getAll());
     return new Set([...keys.map(([owner]) => owner), ...all.filter(row => row.commit).map(row => row.owner)]);
   });
 }
 
 export class UserStore {
+  /** Those of the last reading, by key. They do not change, so a tab reads them once. */
+  private parts = new Map<string, Parts>();
+
   constructor(
     private readonly database: IndexedDb,
     readonly owner: string,
@@ -45,43 +48,67 @@ export class UserStore {
 
   /** In the order of their positions. */
   rows(): Promise<Row[]> {
-    return this.database.transact('read', tables => this.rowsIn(tables));
+    return this.database.transact('read', async tables => {
+      const current = new Map<string, Parts>();
+      const complete = async (state: State): Promise<Row> => {
+        const parts: Parts = this.parts.get(state.key) ?? (await settled(tables.contents.get(state.position)));
+        if (state.commit) parts.response ??= await settled(tables.responses.get(state.position));
+        current.set(state.key, parts);
+        return { ...state, ...parts };
+      };
+      const rows = await Promise.all((await this.statesIn(tables)).map(complete));
+      this.parts = current;
+      return rows;
+    });
   }
 
   /**
    * It tells the other tabs before the commit, after which this tab may be closed. Their readings wait for the
    * transaction.
    */
-  add(row: NewRow, tabs: Tabs): Promise<number> {
+  add({ operation, files, ...state }: NewRow, tabs: Tabs): Promise<number> {
     return this.durably(async tables => {
-      const rows = await this.rowsIn(tables);
+      const rows = await this.statesIn(tables);
       if (rows.filter(({ commit }) => !commit).length >= WAITING_MAX) {
         throw new StorageError(`${WAITING_MAX} stored writes are waiting or have failed.`);
       }
-      if (!(await this.makeRoom(tables, rows, row.bytes))) {
+      if (!(await this.makeRoom(tables, rows, state.bytes))) {
         throw new StorageError(`The stored writes would take more than the ${this.bytesMax} bytes of the store.`);
       }
       tabs.notify();
-      return (await settled(tables.rows.add(row))) as number;
+      const position = (await settled(tables.states.add(state))) as number;
+      tables.contents.add({ operation, files }, position);
+      return position;
     });
   }
 
-  /** Replaces a row by what `change` returns, and returns that. It does nothing without a row or a replacement. */
-  change({ position, key }: Row, change: (row: Row) => Row | undefined): Promise<Row | undefined> {
-    return this.durably(async ({ rows }) => {
-      const row: Row | undefined = await settled(rows.get(position));
+  /** Replaces a state by what `change` returns, and returns that. It does nothing without a row or a replacement. */
+  change(
+    { position, key }: State,
+    change: (state: State) => State | undefined,
+    response?: string,
+  ): Promise<State | undefined> {
+    return this.durably(async ({ states, responses }) => {
+      const state: State | undefined = await settled(states.get(position));
       // Positions begin anew after the user has cleared the site's data.
-      const changed = row?.key === key ? change(row) : undefined;
-      if (changed) rows.put(changed);
+      const changed = state?.key === key ? change(state) : undefined;
+      if (changed) states.put(changed);
+      if (changed && response) responses.put(response, position);
       return changed;
     });
   }
 
+  async markCommitted(row: State, version: bigint, response: string): Promise<void> {
+    const commit = { version, storedAtMs: Date.now() };
+    const bytes = row.bytes + bytesOf(response);
+    await this.change(row, state => ({ ...state, commit, failure: undefined, bytes }), response);
+  }
+
   /** It tells the other tabs as `add` does. */
   removeFailed({ position, key }: Row, tabs: Tabs): Promise<void> {
-    return this.durably(async ({ rows }) => {
-      const row: Row | undefined = await settled(rows.get(position));
-      if (row?.key === key && row.failure) rows.delete(position);
+    return this.durably(async tables => {
+      const state: State | undefined = await settled(tables.states.get(position));
+      if (state?.key === key && state.failure) this.removeRow(tables, position);
       tabs.notify();
     });
   }
@@ -95,7 +122,7 @@ export class UserStore {
     const size: Size = { key, bytes: bytesOf(key + result.text), storedAtMs: Date.now() };
     const saving = this.database.transact('write', async tables => {
       this.removeResults(tables, [this.owner, key]);
-      if (!(await this.makeRoom(tables, await this.rowsIn(tables), size.bytes))) return false;
+      if (!(await this.makeRoom(tables, await this.statesIn(tables), size.bytes))) return false;
       tables.values.put(result, [this.owner, key]);
       tables.sizes.put(size, [this.owner, key]);
       return true;
@@ -115,7 +142,7 @@ export class UserStore {
   /** Leaves only the writes that wait or have failed. */
   removeCopies(): Promise<void> {
     return this.database.transact('durable', async tables => {
-      for (const row of await this.rowsIn(tables)) if (row.commit) tables.rows.delete(row.position);
+      for (const row of await this.statesIn(tables)) if (row.commit) this.removeRow(tables, row.position);
       this.removeResults(tables, this.range());
     });
   }
@@ -123,10 +150,10 @@ export class UserStore {
   /** Deletes everything, and returns 0. Without `discard`, it returns the number of unsent writes if there are any. */
   clear({ discard }: { discard: boolean }): Promise<number> {
     return this.database.transact('durable', async tables => {
-      const rows = await this.rowsIn(tables);
+      const rows = await this.statesIn(tables);
       const unsent = rows.filter(({ commit }) => !commit).length;
       if (unsent > 0 && !discard) return unsent;
-      for (const { position } of rows) tables.rows.delete(position);
+      for (const { position } of rows) this.removeRow(tables, position);
       this.removeResults(tables, this.range());
       return 0;
     });
@@ -144,11 +171,12 @@ export class UserStore {
   }
 
   /** Deletes the oldest copies until `bytes` fit. If that cannot be enough, it deletes none and returns false. */
-  private async makeRoom(tables: Tables, rows: Row[], bytes: number): Promise<boolean> {
+  private async makeRoom(tables: Tables, rows: State[], bytes: number): Promise<boolean> {
     let free = this.bytesMax - bytes;
     const committed: Copy[] = [];
     for (const { commit, position, bytes } of rows) {
-      if (commit) committed.push({ bytes, storedAtMs: commit.storedAtMs, remove: () => tables.rows.delete(position) });
+      if (commit)
+        committed.push({ bytes, storedAtMs: commit.storedAtMs, remove: () => this.removeRow(tables, position) });
       else free -= bytes;
     }
     if (free < 0) return false;
@@ -168,8 +196,12 @@ export class UserStore {
     return true;
   }
 
-  private rowsIn({ rows }: Tables): Promise<Row[]> {
-    return settled(rows.index('owner').getAll(this.owner));
+  private statesIn({ states }: Tables): Promise<State[]> {
+    return settled(states.index('owner').getAll(this.owner));
+  }
+
+  private removeRow({ states, contents, responses }: Tables, position: number): void {
+    for (const table of [states, contents, responses]) table.delete(position);
   }
 
   private removeResults({ values, sizes }: Tables, keys: IDBValidKey | IDBKeyRange): void {

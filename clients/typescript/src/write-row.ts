@@ -1,4 +1,4 @@
-// A stored write as IndexedDB holds it.
+// A stored write as IndexedDB holds it: a small state that changes, and large parts that are written once.
 // Invariant: a row has all that is needed to send it, so a page of a later deploy sends it as it was made.
 
 import { NetworkError, OutcomeUnknownError, type ResponseErrors, StorageError, VivariumError } from './errors.js';
@@ -12,8 +12,6 @@ export interface Moment {
 
 export interface Commit {
   version: bigint;
-  /** The response. */
-  text: string;
   storedAtMs: number;
 }
 
@@ -36,10 +34,16 @@ export interface Content {
   /** The document and the variables as JSON, with null for each file. */
   operation: string;
   files: StoredFile[];
-  bytes: number;
 }
 
-export interface NewRow extends Content {
+export interface Parts extends Content {
+  /** Of a committed write. */
+  response?: string | undefined;
+}
+
+export interface State {
+  /** Rises with each row, in all tabs. */
+  position: number;
   /** The server, the database and the user. */
   owner: string;
   /** The idempotency key. */
@@ -47,6 +51,8 @@ export interface NewRow extends Content {
   name: string;
   /** Whether its tab locks the key until earlier writes, which are not stored, have ended. */
   isHeld: boolean;
+  /** The size of the parts. */
+  bytes: number;
   attempts: number;
   /** When the first attempt began that may have committed. */
   doubtSince?: Moment | undefined;
@@ -54,17 +60,15 @@ export interface NewRow extends Content {
   failure?: Failure | undefined;
 }
 
-export interface Row extends NewRow {
-  /** Rises with each row, in all tabs. */
-  position: number;
-}
+export type Row = State & Parts;
+export type NewRow = Omit<Row, 'position'>;
 
-export const isWaiting = (row: Row): boolean => !row.commit && !row.failure;
-export const isInDoubt = (row: Row): boolean => isWaiting(row) && row.doubtSince !== undefined;
+export const isWaiting = (row: State): boolean => !row.commit && !row.failure;
+export const isInDoubt = (row: State): boolean => isWaiting(row) && row.doubtSince !== undefined;
 export const bytesOf = (text: string): number => new Blob([text]).size;
 
 /** Takes what `encodeBody` returns. Files are copied, because one on a disk may change before it is sent. */
-export async function contentOf(body: string | FormData, bytesMax: number): Promise<Content> {
+export async function contentOf(body: string | FormData, bytesMax: number): Promise<Content & { bytes: number }> {
   if (typeof body === 'string') return { operation: body, files: [], bytes: bytesOf(body) };
 
   const operation = body.get('operations') as string;

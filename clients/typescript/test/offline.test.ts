@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { statfsSync, writeFileSync } from 'node:fs';
 import { after, type TestContext, test } from 'node:test';
 import type { Client, Document, LiveState, Options, OutboxState } from '@vivarium-db/client';
-import { IDBObjectStore } from 'fake-indexeddb';
+import { IDBIndex, IDBObjectStore } from 'fake-indexeddb';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { Browser, IN_TAB } from './browser.js';
 import { Create, count, direct, startServer } from './notes.js';
@@ -438,11 +438,11 @@ test('a session that has vanished leaves only its waiting writes, and the user o
   adas.kill();
 
   await open();
-  const textOf = async (table: 'writes' | 'results') =>
+  const textOf = async (table: 'contents' | 'results') =>
     (await browser.table(table)).map(row => row.text ?? row.operation).join();
   await until('no result of Ada', async () => !(await textOf('results')).includes(ada.email));
   assert.ok((await textOf('results')).includes(bob.email));
-  assert.deepEqual((await textOf('writes')).match(/user\d+@example.com|waiting/g), [bob.email, 'waiting']);
+  assert.deepEqual((await textOf('contents')).match(/user\d+@example.com|waiting/g), [bob.email, 'waiting']);
 });
 
 test('a sign-out needs `discard` for the write of any tab, and then leaves nothing', async t => {
@@ -453,6 +453,7 @@ test('a sign-out needs `discard` for the write of any tab, and then leaves nothi
   const other = await open();
   record(t, other.db.live('subscription { me { email } }'));
   await storesResult(user.email);
+  await (await other.send({ room: 'out', text: 'committed' })).result();
   await assert.rejects((await other.send({ room: 'out', text: 'refused' })).result());
   await assert.rejects(db.auth.signOut(), { code: 'PRECONDITION_FAILED' });
   assert.ok(db.session.get().user);
@@ -460,7 +461,8 @@ test('a sign-out needs `discard` for the write of any tab, and then leaves nothi
   network.isOnline = false;
   await db.auth.signOut({ discard: true });
   assert.deepEqual([db.outbox.get().failed, db.session.get().user], [[], null]);
-  for (const name of ['writes', 'results', 'sizes'] as const) assert.deepEqual(await browser.table(name), []);
+  for (const name of ['writes', 'contents', 'responses', 'results', 'sizes'] as const)
+    assert.deepEqual(await browser.table(name), []);
   await until('the other tab', () => other.db.outbox.get().failed.length === 0);
 });
 
@@ -512,6 +514,36 @@ test('in a full store results give way, and then a write is refused and never se
   assert.equal((await chat.stored(room)).map(text => text[0]).join(), 'a,c');
 });
 
+/** About the space that a value takes in IndexedDB. */
+function sizeOf(value: unknown): number {
+  if (value instanceof Blob) return value.size;
+  if (value instanceof ArrayBuffer) return value.byteLength;
+  if (typeof value !== 'object' || !value) return String(value).length;
+  return Object.entries(value).reduce((sum, [name, member]) => sum + name.length + sizeOf(member), 0);
+}
+
+test('a live result reads neither the requests nor the responses of finished writes', async t => {
+  const { load, storesResult } = start(t);
+  const large = 'a'.repeat(100_000);
+  const { send } = await load();
+  await (await send({ room: 'finished', text: large })).result();
+  await assert.rejects((await send({ room: large, text: 'refused' })).result());
+  const { db } = await load();
+
+  const reads = [
+    t.mock.method(IDBObjectStore.prototype, 'get'),
+    t.mock.method(IDBObjectStore.prototype, 'getAll'),
+    t.mock.method(IDBIndex.prototype, 'getAll'),
+  ];
+  record(t, db.live(Posts, { room: 'cost' }));
+  await db.request(Send, { room: 'cost', text: 'small' });
+  await storesResult('small');
+  const requests = reads.flatMap(({ mock }) => mock.calls.map(call => call.result));
+  await until('the readings', () => requests.every(request => request?.readyState === 'done'));
+  const bytes = sizeOf(requests.map(request => request?.result));
+  assert.ok(bytes > 0 && bytes < large.length, `${bytes} bytes`);
+});
+
 test('a file is stored with its write, within the bound', async t => {
   const server = await startServer(t, 'test/files.graphql');
   const { network, load } = start(t, { url: server.origin, offline: { bytesMax: 10_000 } });
@@ -557,13 +589,13 @@ test('a row has the members that the pages of earlier deploys have written', asy
     owner: `${url} `,
     key: write.id,
     name: 'name',
-    operation: '{"query":"mutation { nothing }","variables":{}}',
-    files: [],
     bytes: 47,
     isHeld: false,
     attempts: 1,
     failure: { message: errors[0].message, errors, mayHaveCommitted: false },
   });
+  const operation = '{"query":"mutation { nothing }","variables":{}}';
+  assert.deepEqual(await browser.table('contents'), [{ operation, files: [] }]);
 });
 
 test('where nothing can be stored, a stored write is an error, and all else works', async t => {
