@@ -12,7 +12,12 @@ const INTERNAL = `
   isRepeatable isStored isTransient joinStored markStored leave limit listeners mayBeAwaited mayResume mayRetry onDelay onEnd onLeave onSend onStall onUserChange
   options owners path pause pending places receivers reconnected release reset response restart results save
   sendTo setStatus snapshot sockets socketsBlockedUntil source spare start state stateOf staysUntil stop
-  stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs writes`;
+  stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs writes
+  abandon announce awaitTurn barrier claims durably entryOf firstWaiting forgetOthers hasAskedToPersist held
+  inOrder isClaimed isClosed isCurrent isRunning isSaving lastCall lastEarlierPosition makeRoom markCommitted
+  mayBeShown nextReading noteAnswer noteResult onRead openOutbox questions readNow removeCopies removeFailed
+  removeResult removeResults removeRow saveAll saveHeld saveOne saveResult showDefined statesIn storedResults storeOf
+  strikes takeUp turns unclaimUser unsaved`;
 
 await build({
   entryPoints: ['dist/*.js'],

@@ -4,7 +4,7 @@
 import { StorageError } from './errors.js';
 
 const NAME = 'vivarium';
-const TABLES = ['writes', 'contents', 'responses', 'results', 'sizes'];
+const TABLES = ['writes', 'contents', 'responses', 'reserves', 'results', 'sizes'];
 
 export interface Tables {
   /** The states of writes, by position. The index `owner` has those of one user. */
@@ -13,6 +13,8 @@ export interface Tables {
   contents: IDBObjectStore;
   /** The response of each committed write, under the same position. */
   responses: IDBObjectStore;
+  /** Bytes that only take up space, by owner. */
+  reserves: IDBObjectStore;
   /** The results of live queries, by owner and key. */
   values: IDBObjectStore;
   /** The size and the age of each result, under the same key. They are read without the results. */
@@ -62,6 +64,7 @@ export class IndexedDb {
         states: transaction.objectStore('writes'),
         contents: transaction.objectStore('contents'),
         responses: transaction.objectStore('responses'),
+        reserves: transaction.objectStore('reserves'),
         values: transaction.objectStore('results'),
         sizes: transaction.objectStore('sizes'),
       });

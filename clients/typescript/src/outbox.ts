@@ -215,7 +215,7 @@ export class Outbox implements Queue {
     entry.row = row;
     this.entries.set(row.key, entry);
 
-    if (row.response) entry.settle(row.response);
+    if (row.commit) entry.settle(row.response ?? new OutcomeUnknownError(row.key, new Error('The store is full.')));
     else if (row.failure && !('error' in entry.write)) {
       const error = errorOfFailure(row.key, row.failure);
       entry.write = { ...entry.write, error };

@@ -1,9 +1,10 @@
 // What a device keeps for one user of one database: the rows of writes, and the results of live queries.
 // Invariant: only results and committed writes are deleted to make room, and a deleted row is never written again.
+// A write is stored only beside a reserve, which gives way to its changes of state. So a full store can still be sent.
 
 import { StorageError } from './errors.js';
 import { type IndexedDb, settled, type Tables } from './indexed-db.js';
-import { COMMITTED_MAX, RESULTS_MAX, WAITING_MAX } from './limits.js';
+import { COMMITTED_MAX, RESERVE_BYTES, RESULTS_MAX, WAITING_MAX } from './limits.js';
 import type { Tabs } from './tabs.js';
 import { bytesOf, type NewRow, type Parts, type Row, type State } from './write-row.js';
 
@@ -75,6 +76,7 @@ export class UserStore {
       if (!(await this.makeRoom(tables, rows, state.bytes))) {
         throw new StorageError(`The stored writes would take more than the ${this.bytesMax} bytes of the store.`);
       }
+      if (!(await settled(tables.reserves.count(this.owner)))) tables.reserves.add(newReserve(), this.owner);
       tabs.notify();
       const position = (await settled(tables.states.add(state))) as number;
       tables.contents.add({ operation, files }, position);
@@ -88,20 +90,31 @@ export class UserStore {
     change: (state: State) => State | undefined,
     response?: string,
   ): Promise<State | undefined> {
-    return this.durably(async ({ states, responses }) => {
+    const replace = async ({ states, responses }: Tables) => {
       const state: State | undefined = await settled(states.get(position));
       // Positions begin anew after the user has cleared the site's data.
       const changed = state?.key === key ? change(state) : undefined;
       if (changed) states.put(changed);
       if (changed && response) responses.put(response, position);
       return changed;
+    };
+    return this.durably(replace).catch(async error => {
+      if (!isOverQuota(error)) throw error;
+      await this.database.transact('durable', async ({ reserves }) => void reserves.delete(this.owner));
+      return this.durably(replace);
     });
   }
 
+  /** If the response does not fit, only this tab has it. */
   async markCommitted(row: State, version: bigint, response: string): Promise<void> {
     const commit = { version, storedAtMs: Date.now() };
-    const bytes = row.bytes + bytesOf(response);
-    await this.change(row, state => ({ ...state, commit, failure: undefined, bytes }), response);
+    const mark = (state: State) => ({ ...state, commit, failure: undefined, bytes: row.bytes + bytesOf(response) });
+    const parts = this.parts.get(row.key);
+    if (parts) parts.response = response;
+    await this.change(row, mark, response).catch(error => {
+      if (!isOverQuota(error)) throw error;
+      return this.change(row, mark);
+    });
   }
 
   /** It tells the other tabs as `add` does. */
@@ -155,6 +168,7 @@ export class UserStore {
       if (unsent > 0 && !discard) return unsent;
       for (const { position } of rows) this.removeRow(tables, position);
       this.removeResults(tables, this.range());
+      tables.reserves.delete(this.owner);
       return 0;
     });
   }
@@ -164,7 +178,7 @@ export class UserStore {
     try {
       return await this.database.transact('durable', work);
     } catch (error) {
-      if (((error as Error).cause as Error | undefined)?.name !== 'QuotaExceededError') throw error;
+      if (!isOverQuota(error)) throw error;
       await this.removeCopies();
       return this.database.transact('durable', work);
     }
@@ -213,4 +227,13 @@ export class UserStore {
   private range(): IDBKeyRange {
     return IDBKeyRange.bound([this.owner], [this.owner, []]);
   }
+}
+
+function isOverQuota(error: unknown): boolean {
+  return ((error as Error).cause as Error | undefined)?.name === 'QuotaExceededError';
+}
+
+/** Random, because browsers compress what they store. */
+function newReserve(): ArrayBuffer {
+  return new Uint8Array(RESERVE_BYTES).map(() => Math.random() * 256).buffer;
 }

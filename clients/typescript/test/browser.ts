@@ -78,7 +78,9 @@ export class Browser {
   }
 
   /** The rows of a table. */
-  async table(name: 'writes' | 'contents' | 'responses' | 'results' | 'sizes'): Promise<Record<string, unknown>[]> {
+  async table(
+    name: 'writes' | 'contents' | 'responses' | 'reserves' | 'results' | 'sizes',
+  ): Promise<Record<string, unknown>[]> {
     const settled = <T>(request: IDBRequest<T>) =>
       new Promise<T>(resolve => request.addEventListener('success', () => resolve(request.result)));
     const database = await settled(this.indexedDB.open('vivarium'));

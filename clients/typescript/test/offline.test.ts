@@ -461,7 +461,7 @@ test('a sign-out needs `discard` for the write of any tab, and then leaves nothi
   network.isOnline = false;
   await db.auth.signOut({ discard: true });
   assert.deepEqual([db.outbox.get().failed, db.session.get().user], [[], null]);
-  for (const name of ['writes', 'contents', 'responses', 'results', 'sizes'] as const)
+  for (const name of ['writes', 'contents', 'responses', 'reserves', 'results', 'sizes'] as const)
     assert.deepEqual(await browser.table(name), []);
   await until('the other tab', () => other.db.outbox.get().failed.length === 0);
 });
@@ -521,6 +521,65 @@ function sizeOf(value: unknown): number {
   if (typeof value !== 'object' || !value) return String(value).length;
   return Object.entries(value).reduce((sum, [name, member]) => sum + name.length + sizeOf(member), 0);
 }
+
+/** Returns a function that sets the quota. As in Chromium, a value must fit beside the one that it replaces. */
+function limitQuota(t: TestContext) {
+  const sizes = new Map<string, number>();
+  const used = () => [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+  let quota = Infinity;
+  for (const name of ['add', 'put', 'delete'] as const) {
+    const original = IDBObjectStore.prototype[name] as (...given: unknown[]) => IDBRequest;
+    t.mock.method(IDBObjectStore.prototype, name, function (this: IDBObjectStore, ...given: unknown[]) {
+      const bytes = name === 'delete' ? 0 : sizeOf(given[0]);
+      if (bytes > 0 && used() + bytes > quota) throw new DOMException('The quota is used up.', 'QuotaExceededError');
+      const request = original.apply(this, given);
+      this.transaction.addEventListener('complete', () =>
+        sizes.set(`${this.name} ${request.result ?? given[0]}`, bytes),
+      );
+      return request;
+    });
+  }
+  return (freeBytes: number) => {
+    quota = used() + freeBytes;
+  };
+}
+
+test("writes that have filled the browser's quota to the last byte are sent", async t => {
+  const leave = limitQuota(t);
+  const { network, load } = start(t);
+  const room = 'brim';
+  const { db, send } = await load();
+  network.isOnline = false;
+  for (const text of ['a', 'refused', 'b'.repeat(500_000), 'c']) await send({ room, text });
+  leave(0);
+  await assert.rejects(send({ room, text: 'd' }), client.StorageError);
+
+  network.isOnline = true;
+  await reaches(db, state => state.waiting.length === 0 || state.error);
+  assert.deepEqual([db.outbox.get().error, db.outbox.get().failed.length], [undefined, 1]);
+  assert.equal((await chat.stored(room)).map(text => text[0]).join(), 'a,b,c');
+});
+
+test("a response beyond the browser's quota ends its write, and only the sending tab has it", async t => {
+  const leave = limitQuota(t);
+  const { network, open } = start(t);
+  const text = 'a'.repeat(900_000);
+  const Twice: Document<{ createPost: { post: { again: string } } }, { text: string }> =
+    'mutation ($text: String!) { createPost(data: { room: "response", text: $text }) { post { text again: text } } }';
+  network.isOnline = false;
+  const { db } = await open();
+  const write = await db.write('twice', Twice)({ text });
+  const other = await open({ fetch: () => Promise.reject(new TypeError('Failed to fetch')) });
+  const [seen = assert.fail()] = other.db.outbox.get().waiting;
+  leave(1000);
+
+  network.isOnline = true;
+  await reaches(db, state => state.waiting.length === 0 || state.error);
+  assert.equal(db.outbox.get().error, undefined);
+  assert.equal((await write.result()).createPost.post.again, text);
+  await assert.rejects(seen.result(), client.OutcomeUnknownError);
+  assert.equal((await chat.stored('response')).length, 1);
+});
 
 test('a live result reads neither the requests nor the responses of finished writes', async t => {
   const { load, storesResult } = start(t);
