@@ -33,8 +33,8 @@ export const KEY_LIFE_MS = 23 * 3_600_000;
 
 // The option `offline`
 export const STORE_BYTES_MAX = 50_000_000;
-/** Kept free of the browser's quota: about a kB for the changes of state of each waiting write. */
-export const RESERVE_BYTES = 2 ** 20;
+/** Kept free of the browser's quota: about 500 bytes for the changes of state of each waiting write. */
+export const RESERVE_BYTES = 500_000;
 /** Each text that is typed into a search box leaves a result. */
 export const RESULTS_MAX = 1000;
 /** Committed writes are kept for the results that were stored before them, and for the other tabs. */
