@@ -92,10 +92,12 @@ fn can_test_all_rows(catalog: &Catalog, plan: &SelectPlan, filter: &Filter) -> b
     let alternatives = plan.alternatives.iter().map(|each| &each.path);
     let aggregates = plan.aggregates.iter().map(|each| &each.access_path);
     let mut paths = alternatives.chain(aggregates).chain([&plan.access_path]);
-    let spares_rows =
-        |path: &AccessPath| path.searches_values(catalog) || cost == RowCost::Analysis && path.stops_early();
+    if cost == RowCost::Pass {
+        return !paths.any(|path| path.searches_values(catalog));
+    }
+
     // Columns follow a relation only after the other conditions.
-    !filter.root.follows_relations() && !paths.any(spares_rows)
+    !filter.root.follows_relations() && !paths.any(|path| path.searches_values(catalog) || path.stops_early())
 }
 
 impl AccessPath {

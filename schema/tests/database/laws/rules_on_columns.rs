@@ -227,7 +227,8 @@ async fn a_member_gets_columns_in_a_large_store_unless_the_documents_are_long() 
 async fn a_costly_test_of_texts_stays_with_an_index_that_spares_it_rows() {
     let costly = r#"where: { text: { contains: "NONE" ignoreCase: true } at: { gte: 0 } }"#;
     let quick = r#"where: { text: { contains: "none" } at: { gte: 0 } }"#;
-    for (filter, has_columns) in [(costly, false), (quick, true)] {
+    let in_a_room = r#"where: { text: { contains: "none" } room: { n: { eq: 1 } } }"#;
+    for (filter, has_columns) in [(costly, false), (quick, true), (in_a_room, true)] {
         let world = World::new(CONDITIONS[8], CACHE_BYTES, &draw_data(&mut Rng::new(1))).await;
         let store = world.server.database.node().store().unwrap();
 
