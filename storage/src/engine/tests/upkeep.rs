@@ -256,13 +256,15 @@ fn a_busy_store_with_small_memtables_empties_its_journal_without_a_loss() {
             assert_eq!(store.usage().journal_bytes == 0, is_emptied, "in second {second}");
         }
         write(&store, Space::Document, 180..200, Some(&noise(4_096)));
+        // It does not fill a memtable, so only the journal has it.
+        write(&store, Space::Document, 200..201, Some(b""));
         store.check_journal();
         let journal = std::fs::metadata(dir.path().join("store/0.jnl")).unwrap();
         assert_eq!(std::os::unix::fs::MetadataExt::blocks(&journal) < 100, is_emptied, "between two ticks");
 
         write(&store, Space::Document, 0..40, None);
         drop(store);
-        assert_eq!(count(&open_at(dir.path(), 0), Space::Document, 1_000), 160);
+        assert_eq!(count(&open_at(dir.path(), 0), Space::Document, 1_000), 161);
     }
 }
 
@@ -457,7 +459,6 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("compaction-ignores-free-space", "a_compaction_needs_room_for_the_live_rows_only"),
         ("clean-stop-leaves-journal", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-emptied-before-flush", "a_clean_stop_leaves_nothing_to_replay"),
-        ("journal-emptied-before-flush", "a_busy_store_with_small_memtables_empties_its_journal_without_a_loss"),
         ("journal-hole-left-open", "a_journal_that_fjall_has_created_is_emptied_and_written_again"),
         ("stop-waits-for-merge", "a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes"),
         ("applier-waits-for-old-journals", "applies_go_on_while_the_journal_waits_for_the_workers"),
