@@ -111,7 +111,8 @@ impl Reader<'_> {
         let scan = self.view.column_scan(path.collection, path.residual.as_ref(), fields).await?;
         let Some(mut scan) = scan else { return Ok(Tried::GaveUp) };
 
-        let (mut batches, mut bytes) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut bytes = 0;
         while let Some(batch) = scan.next(&mut self.view).await? {
             bytes += batch.own_bytes();
             self.memory.check(bytes)?;
