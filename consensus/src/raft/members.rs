@@ -3,8 +3,8 @@
 use super::group::{EntryId, Group, GroupFailed};
 use super::role::Role;
 use protobuf::Message as _;
-use raft::StateRole;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2};
+use raft::{INVALID_ID, StateRole};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
@@ -115,6 +115,7 @@ impl Group {
                 state = Some(group.raw.apply_conf_change(&change).expect("a leader proposes only valid changes"));
             }
             group.trace_reconfigured(&before);
+            group.step_down_if_removed();
             let mut state = state.expect("a leader proposes one step at least");
             group.raw.mut_store().set_voters(state.clone());
             // raft-rs uses unordered sets, but all nodes must store the same bytes.
@@ -124,6 +125,16 @@ impl Group {
             state.learners_next.sort_unstable();
             state.write_to_bytes().expect("a configuration is encoded in memory")
         })
+    }
+
+    /// A voter can be elected before it has applied its own removal. raft-rs 0.7.0 lets it lead on, and panics when it
+    /// next commits. If the others have not heard of the commit, they learn of it from this node's answer to a vote.
+    fn step_down_if_removed(&mut self) {
+        let is_member = self.raw.raft.prs().get(self.node()).is_some();
+        if self.role() == Role::Leader && !is_member {
+            let term = self.term();
+            self.raw.raft.become_follower(term, INVALID_ID);
+        }
     }
 
     /// The configuration that applies while the store holds none.

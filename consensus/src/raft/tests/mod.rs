@@ -4,6 +4,7 @@ mod batches;
 mod disks;
 mod distance;
 mod feeds;
+mod removal;
 mod rounds;
 
 use super::snapshot::SnapshotMeta;
