@@ -113,14 +113,18 @@ fn is_deferred(source: &TableSource, table: &Table, name: &str, declared: Deferr
 impl<'a> Target<'a> {
     /// The placeholder for a key that no row has, if the foreign key is deferred.
     pub fn defer(&self, key: &ForeignKey, values: &[Value]) -> Result<Option<DocumentId>> {
-        let is_open = self.is_unchecked()?
-            || can_dangle(self.source, self.table, key)?
-                && is_deferred(self.source, self.table, &key.name, key.deferral)?;
-        if !is_open {
+        if !self.may_be_absent(key)? {
             return Ok(None);
         }
         self.source.context.note_miss();
         self.placeholder(key.target, absent_key(self.table, key, values)?, false).map(Some)
+    }
+
+    /// Whether a foreign key may have a key that no row has when the statement ends.
+    pub fn may_be_absent(&self, key: &ForeignKey) -> Result<bool> {
+        Ok(self.is_unchecked()?
+            || can_dangle(self.source, self.table, key)?
+                && is_deferred(self.source, self.table, &key.name, key.deferral)?)
     }
 
     /// Before rows are deleted, points their deferred references to placeholders.

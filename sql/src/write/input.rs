@@ -168,7 +168,8 @@ impl Target<'_> {
         (!texts.is_empty()).then(|| (MEMBER.to_owned(), Input::Object(texts)))
     }
 
-    fn look_up(&self, foreign_key: &ForeignKey, keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
+    /// The records that have these keys of a foreign key.
+    pub fn look_up(&self, foreign_key: &ForeignKey, keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
         if keys.is_empty() || self.table.columns[foreign_key.columns[0]].steps.is_empty() {
             // The key is the id. The writer finds out whether there is such a record.
             let with_id = |key: Row| Some((key.clone(), document_id(foreign_key.target, &key[0])?));

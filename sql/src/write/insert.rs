@@ -2,6 +2,7 @@
 
 use super::bind::is_always_generated;
 use super::input::key_of;
+use super::own_references::OwnReferences;
 use super::target::Target;
 use super::{Assignments, Cells, Memory};
 use crate::scan::{NumberLog, Place, TableSource};
@@ -211,6 +212,11 @@ impl OnConflict {
         let count = rows.len();
         let mut records = Vec::new();
         let mut written = BTreeSet::new();
+        let assigned = match self {
+            OnConflict::Update(_, upsert) => Vec::from_iter(upsert.assignments.columns()),
+            OnConflict::SkipAny | OnConflict::Skip(_) => Vec::new(),
+        };
+        let mut references = OwnReferences::new(target, &assigned);
         for (at, NewRow { cells, numbers }) in rows.into_iter().enumerate() {
             // A row that is skipped uses up its numbers too, although the writer may never see it.
             let numbers = numbers.map_or_else(|| target.draw_omitted(&cells), Ok)?;
@@ -218,7 +224,10 @@ impl OnConflict {
                 OnConflict::SkipAny => target.with_numbers(numbers, || target.create_if_unique(cells))?,
                 OnConflict::Skip(key) | OnConflict::Update(key, _) => {
                     match (target.with_numbers(numbers, || target.create_unless(&cells, *key))?, self) {
-                        (Inserted::New(id), _) => Some(id),
+                        (Inserted::New(id), _) => {
+                            references.note(&cells, None);
+                            Some(id)
+                        }
                         (Inserted::Existing(id), OnConflict::Update(..)) if written.contains(&id) => {
                             return Err(Error::new(
                                 SqlState::CARDINALITY_VIOLATION,
@@ -226,10 +235,9 @@ impl OnConflict {
                             ));
                         }
                         (Inserted::Existing(id), OnConflict::Update(_, upsert)) => {
-                            match log.for_row(at, || upsert.apply(target, execution, id, cells)) {
+                            match log.for_row(at, || upsert.apply(target, execution, id, cells, &mut references)) {
                                 Err(error) if at + 1 < count => {
-                                    let changed = Vec::from_iter(upsert.assignments.columns());
-                                    return Err(target.unless_key_is_taken_later(&changed, error));
+                                    return Err(target.unless_key_is_taken_later(&assigned, error));
                                 }
                                 applied => applied?,
                             }
@@ -241,6 +249,7 @@ impl OnConflict {
             records.extend(id.map(|id| (at, id)));
             written.extend(id);
         }
+        references.check(target)?;
         Ok(records)
     }
 }
@@ -256,6 +265,7 @@ impl Upsert {
         execution: &Execution,
         id: DocumentId,
         cells: Cells,
+        references: &mut OwnReferences<'_>,
     ) -> Result<Option<DocumentId>> {
         target.source.lock_for_write(target.table, AccessOperation::Update, vec![id])?;
         let mut row = target.read(&[id])?.concat();
@@ -277,6 +287,7 @@ impl Upsert {
             return Ok(None);
         }
         let change = self.assignments.evaluate(target.table, execution, &row)?;
+        references.note(&change, Some(&row));
         target.update(&[row], vec![change])?.pop().map(Some).ok_or_else(|| target.denied())
     }
 }

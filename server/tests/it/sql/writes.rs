@@ -217,6 +217,25 @@ fn on_conflict_skips_or_updates() {
 }
 
 #[test]
+fn a_key_that_a_row_of_an_upsert_refers_to_must_outlast_the_statement() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE staff (id int PRIMARY KEY, name text UNIQUE, boss int REFERENCES staff ON UPDATE CASCADE);
+         INSERT INTO staff VALUES (1, 'ann', NULL), (2, 'bo', 1), (3, 'cy', NULL)",
+    );
+    let upsert = |rows: &str| {
+        format!(
+            "INSERT INTO staff VALUES {rows} ON CONFLICT (name) DO UPDATE SET id = excluded.id, boss = excluded.boss"
+        )
+    };
+
+    session.fails(&upsert("(4, 'di', 1), (9, 'ann', NULL)"), "23503");
+    session.fails(&upsert("(3, 'cy', 1), (9, 'ann', NULL)"), "23503");
+    session.run(&upsert("(2, 'bo', 1), (4, 'di', 3), (9, 'ann', NULL)"));
+    assert_eq!(session.rows("SELECT id, boss FROM staff ORDER BY id"), "2|9 3|NULL 4|3 9|NULL");
+}
+
+#[test]
 fn copy_reads_and_writes_text_and_csv_and_is_all_or_nothing() {
     let server = SqlServer::start();
     let mut session = server.session(&format!("CREATE TABLE notes (n int PRIMARY KEY, body text); {ACCOUNTS}"));
