@@ -84,6 +84,11 @@ impl Expression {
         self.expr.slots().into_iter()
     }
 
+    /// Whether its value may derive from marked columns of tables, or from the `marked` positions of its row.
+    pub fn may_derive_from(&self, is_marked: &dyn Fn(&crate::Table, usize) -> bool, marked: &BTreeSet<usize>) -> bool {
+        !self.expr.is_unmarked(is_marked, &(&self.expr.slots() - marked))
+    }
+
     /// Whether it may read tables.
     pub fn has_subquery(&self) -> bool {
         self.expr.ops().any(|op| matches!(op, Op::Subquery(_)))

@@ -60,10 +60,13 @@ impl Assignments {
     }
 
     pub fn expressions(&self) -> impl Iterator<Item = &Expression> {
-        self.0.iter().filter_map(|each| match each {
-            Assignment::Column(_, value) => value.as_ref(),
-            Assignment::Row(_, record) => Some(record),
-        })
+        self.0.iter().filter_map(Assignment::expression)
+    }
+
+    /// The positions of the columns whose expressions pass a test.
+    pub fn columns_where(&self, test: impl Fn(&Expression) -> bool) -> impl Iterator<Item = usize> {
+        let passes = move |each: &&Assignment| each.expression().is_some_and(&test);
+        self.0.iter().filter(passes).flat_map(Assignment::columns).copied()
     }
 
     pub fn evaluate(&self, table: &Table, execution: &Execution, row: &[Value]) -> Result<Cells> {
@@ -90,6 +93,13 @@ impl Assignment {
         match self {
             Assignment::Column(at, _) => slice::from_ref(at),
             Assignment::Row(columns, _) => columns,
+        }
+    }
+
+    fn expression(&self) -> Option<&Expression> {
+        match self {
+            Assignment::Column(_, value) => value.as_ref(),
+            Assignment::Row(_, record) => Some(record),
         }
     }
 

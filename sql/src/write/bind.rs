@@ -60,10 +60,7 @@ impl Write {
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
         let uses_sequences = binder.volatile_functions().any(is_sequence_function);
-        let exposed = match &action {
-            Action::Insert(insert) => insert.exposed_columns(schema, table, binder),
-            Action::Update(..) | Action::Delete(_) => Vec::new(),
-        };
+        let exposed = action.exposed_columns(schema, table, binder);
         Ok(Write { table: table.path(), action, returning, uses_sequences, has_volatile_condition, exposed })
     }
 }
@@ -84,13 +81,6 @@ impl Insert {
             conflict: None,
             may_meet: false,
         })
-    }
-
-    /// See [`Write::exposed`].
-    fn exposed_columns(&self, schema: &Schema, table: &Table, binder: &Binder<'_>) -> Vec<String> {
-        let Some(query) = self.query() else { return Vec::new() };
-        let filled = schema.encrypted_outputs(query, binder).into_iter().map(|at| &table.columns[self.columns[at]]);
-        filled.filter(|column| !schema.is_encrypted(table, column)).map(|column| column.sql.name.clone()).collect()
     }
 }
 

@@ -70,3 +70,25 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
     assert_eq!(answer.report(b'N', b'M'), "column \"ssn\" of relation \"plain\" may store encrypted values in clear");
     assert!(has_secret(&server.dir.path("data")));
 }
+
+#[test]
+fn every_write_warns_of_the_plain_columns_that_it_fills_from_encrypted_ones() {
+    let server = start();
+    let mut session =
+        server.session("CREATE TABLE plain (ward int PRIMARY KEY, ssn text); INSERT INTO plain VALUES (1)");
+    for (statement, exposed) in [
+        ("UPDATE plain SET ssn = p.ssn, ward = p.ward FROM patients p", "ssn"),
+        ("UPDATE plain SET ssn = (SELECT p.ssn FROM patients p WHERE p.ward = plain.ward)", "ssn"),
+        ("UPDATE plain SET ward = p.ward FROM patients p WHERE p.ssn = plain.ssn", ""),
+        ("UPDATE patients SET address_city = address_street, ward = ward + 1, ssn = ssn || 'x'", "address_city"),
+        ("INSERT INTO plain VALUES (2, (SELECT ssn FROM patients))", "ssn"),
+        ("INSERT INTO plain VALUES (1) ON CONFLICT (ward) DO UPDATE SET ssn = (SELECT ssn FROM patients)", "ssn"),
+        ("INSERT INTO plain VALUES (1, 'x') ON CONFLICT (ward) DO UPDATE SET ssn = excluded.ssn", ""),
+    ] {
+        let answer = session.query(statement);
+        let notices = answer.texts(b'N');
+        let named = notices.iter().filter(|it| it.contains("in clear")).filter_map(|it| it.split('"').nth(1));
+        assert!(!answer.kinds().contains('E'), "{statement}");
+        assert_eq!(Vec::from_iter(named).join(" "), exposed, "{statement}");
+    }
+}

@@ -24,6 +24,13 @@ impl Plan {
     }
 }
 
+impl Expr {
+    /// Whether its value cannot derive from marked columns, if that is so for these slots of its row.
+    pub fn is_unmarked(&self, is_marked: IsMarked<'_>, unmarked: &Slots) -> bool {
+        Lineage { is_marked, commons: BTreeMap::new() }.is_unmarked(self, unmarked)
+    }
+}
+
 impl Lineage<'_> {
     /// It visits a subquery only if all that it captures is unmarked.
     fn of_plan(&mut self, plan: &Plan) -> Slots {

@@ -1,0 +1,58 @@
+//! Finds the plain columns that a write fills with values which may derive from encrypted ones.
+
+use super::Action;
+use super::insert::{Insert, OnConflict, Rows};
+use crate::scan::Schema;
+use crate::tables::Table;
+use std::collections::BTreeSet;
+use vivarium_sql_engine::Binder;
+
+impl Action {
+    /// The names of those columns. `binder` has bound the statement.
+    pub(super) fn exposed_columns(&self, schema: &Schema, table: &Table, binder: &Binder<'_>) -> Vec<String> {
+        let has_encrypted = schema.catalog.is_sealed() && encrypted_columns(schema, table).next().is_some();
+        if !has_encrypted && !schema.reads_encrypted(binder) {
+            return Vec::new();
+        }
+
+        let filled = match self {
+            Action::Insert(insert) => filled_by_insert(insert, schema, table, binder),
+            Action::Update(query, assignments) => {
+                let read = schema.encrypted_outputs(query, binder);
+                assignments.columns_where(|value| schema.may_be_encrypted(value, &read)).collect()
+            }
+            Action::Delete(_) => BTreeSet::new(),
+        };
+        let columns = filled.into_iter().map(|at| &table.columns[at]);
+        columns.filter(|column| !schema.is_encrypted(table, column)).map(|column| column.sql.name.clone()).collect()
+    }
+}
+
+fn filled_by_insert(insert: &Insert, schema: &Schema, table: &Table, binder: &Binder<'_>) -> BTreeSet<usize> {
+    let places = match &insert.rows {
+        Rows::Query(query) => schema.encrypted_outputs(query, binder),
+        Rows::Values(rows) => {
+            let values = rows.iter().flat_map(|row| row.iter().enumerate());
+            let subqueries =
+                values.filter_map(|(place, value)| Some((place, value.as_ref().filter(|it| it.has_subquery())?)));
+            subqueries
+                .filter(|(_, value)| schema.may_be_encrypted(value, &BTreeSet::new()))
+                .map(|(place, _)| place)
+                .collect()
+        }
+    };
+    let mut filled = BTreeSet::from_iter(places.into_iter().map(|place| insert.columns[place]));
+
+    // The expressions of `DO UPDATE` see the existing row, and then `excluded`.
+    if let Some(OnConflict::Update(_, upsert)) = &insert.conflict {
+        let excluded =
+            encrypted_columns(schema, table).chain(filled.iter().copied()).map(|at| table.columns.len() + at);
+        let read = BTreeSet::from_iter(encrypted_columns(schema, table).chain(excluded));
+        filled.extend(upsert.assignments.columns_where(|value| schema.may_be_encrypted(value, &read)));
+    }
+    filled
+}
+
+fn encrypted_columns(schema: &Schema, table: &Table) -> impl Iterator<Item = usize> {
+    (0..table.columns.len()).filter(move |at| schema.is_encrypted(table, &table.columns[*at]))
+}
