@@ -325,8 +325,11 @@ pub(crate) fn table_of_query(
     let definition = |(at, column): (usize, &engine::Column)| {
         let name = create.columns.get(at).map_or_else(|| column.name.clone(), |given| identifier(&given.name));
         // `character` would stand for `character(1)`.
-        let has_no_length = column.ty == Type::Bpchar && column.modifier == engine::NO_MODIFIER;
-        let type_name = if has_no_length { "text".to_owned() } else { tables.type_name(column) };
+        let type_name = match (column.ty, column.modifier) {
+            (Type::Bpchar, engine::NO_MODIFIER) => "text".to_owned(),
+            (Type::Array(Type::Bpchar), engine::NO_MODIFIER) => "text[]".to_owned(),
+            _ => tables.type_name(column),
+        };
         format!("\"{}\" {type_name}", name.replace('"', "\"\""))
     };
     let definitions = Vec::from_iter(columns.iter().enumerate().map(definition));

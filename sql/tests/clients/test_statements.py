@@ -96,3 +96,5 @@ def test_fetch_without_from_and_a_copy_of_padded_texts(server: Server) -> None:
         connection.execute("CREATE TABLE codes (code char(2)); INSERT INTO codes VALUES ('ab')")
         connection.execute("CREATE TABLE last_code AS SELECT max(code) FROM codes")
         assert connection.execute("SELECT * FROM last_code").fetchall() == [("ab",)]
+        connection.execute("CREATE TABLE all_codes AS SELECT array_agg(code) FROM codes")
+        assert connection.execute("SELECT * FROM all_codes").fetchall() == [(["ab"],)]
