@@ -52,7 +52,7 @@ impl<'f> Accounts<'f> {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address;
-    /// `BAD_USER_INPUT` in any other schema; as [`Accounts::request_mail`].
+    /// `BAD_USER_INPUT` in any other schema, or for the user of an issuer; as [`Accounts::request_mail`].
     pub fn verify_login(self, token: Token) -> BoxFuture<'f, Result<GlobalId, TransactionError>> {
         Box::pin(self.verify(token, Companion::Nothing))
     }
@@ -192,7 +192,15 @@ impl Attempt<'_> {
                 }
                 (account, if is_token_enough { Proof::Token } else { Proof::TokenAndJwt })
             }
-            Companion::Nothing if is_token_enough => (self.redeem(token, MailKind::Verify).await?, Proof::Token),
+            Companion::Nothing if is_token_enough => {
+                let account = self.redeem(token, MailKind::Verify).await?;
+                // Any subject of the issuer may have typed this address.
+                if account.state.password.is_none() && account.user.subject(&self.catalog).is_some() {
+                    let message = "The token alone does not say whose account this is: send the user's JWT with it.";
+                    return Err(ApiError::new(Code::BadUserInput, message).into());
+                }
+                (account, Proof::Token)
+            }
             // One click would confirm a stranger's password, and the owner would later join that account.
             Companion::Nothing => {
                 let message = "The token alone does not say whose sign-up this is: send \"password\" with it.";

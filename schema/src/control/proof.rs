@@ -22,7 +22,7 @@ use vivarium_storage::{Document, FieldId};
 /// How the caller has shown that an address is theirs.
 #[derive(Clone, Copy)]
 pub(super) enum Proof<'a> {
-    /// With the token of a `VERIFY` mail alone, which confirms the account's password or JWT subject.
+    /// With the token of a `VERIFY` mail alone, which confirms the account's password and JWT subject.
     Token,
     /// With that token and the account's password.
     TokenAndPassword,
