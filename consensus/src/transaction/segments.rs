@@ -84,15 +84,14 @@ impl Transaction {
 
     /// Whether so many of a collection's `records` are cheaper to look up in all its segments than to fetch.
     pub fn prefers_segments_for(&self, lookups: usize, records: u64) -> bool {
-        let cache = self.snapshot.segments();
-        lookups >= cache.segment_rows() / LOOKUPS_SHARE
-            && records <= (lookups as u64 * ROWS_FOR_EACH_LOOKUP).min(cache.bytes_max() as u64 / ROW_BYTES)
+        let records_max = self.snapshot.segments().bytes_max() as u64 / ROW_BYTES;
+        lookups as u64 >= self.lookups_like_segments(records) && records <= records_max
     }
 
     /// How many lookups among so many records are worth as much as all their segments.
     pub fn lookups_like_segments(&self, records: u64) -> u64 {
         let lookups_min = self.snapshot.segments().segment_rows() / LOOKUPS_SHARE;
-        (records / ROWS_FOR_EACH_LOOKUP).max(lookups_min as u64)
+        records.div_ceil(ROWS_FOR_EACH_LOOKUP).max(lookups_min as u64)
     }
 
     /// As [`Transaction::segment`], for a caller that uses only the rows of some ascending ids, none of which is before

@@ -164,24 +164,23 @@ impl<'a> View<'a> {
         is_useful.then(|| self.transaction.lookups_like_segments(records))
     }
 
-    /// Whether a collection's columns are quickly built, and stay cached. In a large store, its count and a sample of its
-    /// documents decide that.
-    pub(crate) fn builds_columns_quickly(&self, collection: CollectionId) -> bool {
-        if self.prefers_columns(collection) {
+    /// Whether a collection's columns are quickly built, and stay cached. Long values may be much of its documents.
+    pub(crate) fn has_cheap_columns(&self, collection: CollectionId, has_long_values: bool) -> bool {
+        let is_store_small = self.prefers_columns(collection);
+        if is_store_small && !has_long_values {
             return true;
         }
 
-        let counted = self.counted_records(collection);
-        let Some(records) = counted.filter(|records| self.transaction.keeps_segments(*records)) else { return false };
-        let document_bytes = Statistics::of(self.node).document_bytes(self.database, collection);
-        document_bytes.is_some_and(|bytes| self.transaction.builds_segments_quickly(bytes * records))
-    }
-
-    /// Whether the columns of a collection stay in memory even if they hold much of its documents.
-    pub(crate) fn keeps_long_columns(&self, collection: CollectionId) -> bool {
-        let document_bytes = Statistics::of(self.node).document_bytes(self.database, collection);
-        let records = self.estimated_count(collection);
-        document_bytes.is_some_and(|bytes| self.transaction.keeps_wide_segments(bytes * records))
+        // Otherwise its count and a sample of its documents decide.
+        let records =
+            if is_store_small { Some(self.estimated_count(collection)) } else { self.counted_records(collection) };
+        let Some(records) = records.filter(|records| self.transaction.keeps_segments(*records)) else { return false };
+        let Some(document_bytes) = Statistics::of(self.node).document_bytes(self.database, collection) else {
+            return false;
+        };
+        let bytes = document_bytes * records;
+        (is_store_small || self.transaction.builds_segments_quickly(bytes))
+            && (!has_long_values || self.transaction.keeps_wide_segments(bytes))
     }
 
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.

@@ -60,3 +60,24 @@ impl Test {
         self.operators.iter().map(cost_of).max().unwrap_or(RowCost::Comparison)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::ListTest;
+    use super::{Predicate, RowCost};
+    use vivarium_storage::FieldId;
+
+    #[test]
+    fn comparisons_come_first_in_every_conjunction() {
+        let list = Predicate::List { field: FieldId(1), test: ListTest::HasAny(Vec::new()) };
+        let costly_first = Predicate::All(vec![list, Predicate::Absent(true)]);
+        let mut filter = Predicate::Any(vec![Predicate::Not(Box::new(costly_first))]);
+
+        filter.sort_by_row_cost();
+
+        let Predicate::Any(parts) = &filter else { panic!("{filter:?}") };
+        let Predicate::Not(negated) = &parts[0] else { panic!("{filter:?}") };
+        let Predicate::All(parts) = &**negated else { panic!("{filter:?}") };
+        assert_eq!(Vec::from_iter(parts.iter().map(Predicate::row_cost)), [RowCost::Comparison, RowCost::Pass]);
+    }
+}

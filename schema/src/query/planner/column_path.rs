@@ -76,8 +76,7 @@ impl ColumnPath {
     /// Whether its documents are short and its references have few targets. It counts those, so that later plans know.
     pub(crate) fn is_cheap(&self, view: &View<'_>) -> bool {
         let is_few = |targets: u64| targets as f64 * HOLDERS_MIN <= self.scan.rows;
-        view.builds_columns_quickly(self.scan.collection)
-            && (!self.has_long_values || view.keeps_long_columns(self.scan.collection))
+        view.has_cheap_columns(self.scan.collection, self.has_long_values)
             && self.uncounted.iter().all(|target| view.counted_records(*target).is_some_and(is_few))
     }
 }
