@@ -228,6 +228,9 @@ impl CellType {
             (_, Value::String(text)) if self.is_read_from_string() && !text.is_empty() => {
                 self.read(&text, options, notation)?
             }
+            (CellType::Decimal, Value::Number(number)) => {
+                Value::Number(without_excess_zeros(number.to_string()).parse().unwrap_or(number))
+            }
             (_, value) => tagged::plain(value),
         })
     }
@@ -394,6 +397,13 @@ mod tests {
             Ok(value) => value.to_string(),
             Err(input_error) => input_error.option.unwrap_or("wrong").to_owned(),
         }
+    }
+
+    #[test]
+    fn a_padded_decimal_is_read_also_as_a_number_of_json() {
+        let padded = serde_json::from_str(&format!("1.5{}", "0".repeat(29))).unwrap();
+        let read = CellType::Decimal.read_json(padded, &ReadOptions::default(), &Notation::of(&ReadOptions::default()));
+        assert_eq!(read.ok().map(|value| value.to_string()).as_deref(), Some("1.5"));
     }
 
     #[test]
