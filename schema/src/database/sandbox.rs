@@ -10,10 +10,11 @@ use super::request::execution::Execution;
 use super::request::prepared_operation::PreparedOperation;
 use super::schema_change::written_records;
 use super::{Database, Request};
-use crate::access::Principal;
+use crate::access::{Principal, substitute};
 use crate::commit::OpenTransaction;
+use crate::filter::Filter;
 use crate::view::{BoundCondition, Record, View};
-use crate::{ApiError, Catalog, GlobalId, TransactionError};
+use crate::{ApiError, Catalog, GlobalId, Input, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_consensus::Consistency;
@@ -165,6 +166,34 @@ impl Sandbox {
                 found.extend(records.iter().map(|record| GlobalId { collection, document: record.id }).zip(matches));
             }
             Ok(found)
+        })
+    }
+
+    /// Whether a part of one of the caller's rules holds for any of these records. One that does not compile holds for none.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn holds_for_any<'f>(
+        &'f mut self,
+        condition: &'f Input,
+        collection: CollectionId,
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<bool, TransactionError>> {
+        Box::pin(async move {
+            let Sandbox { database, transaction, caller } = self;
+            let policy = caller.policy().expect("the caller of a sandbox is no admin");
+            let catalog = &caller.schema.catalog;
+            let declared = catalog.collection(collection).expect("the collection is of this catalog");
+            let source = substitute(condition, &mut |parameter| policy.arguments().get(parameter).cloned().ok_or(()));
+            let Some(filter) = source.ok().and_then(|source| Filter::of_rule(catalog, declared, &source).ok()) else {
+                return Ok(false);
+            };
+
+            transaction.forget_memo();
+            transaction.limit_reads(database.limits().read_limit(database.default_deadline()));
+            let mut view = caller.view(database, transaction);
+            let records = view.without_rules().visible(collection, ids).await?;
+            Ok(view.evaluate(&filter, &records).await?.contains(&true))
         })
     }
 }

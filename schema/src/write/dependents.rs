@@ -19,7 +19,7 @@ const DETACHED_BYTES_WANTED: usize = 4 << 20;
 /// The documents that it reads at once.
 const LOADED_MAX: usize = 100;
 
-type RecordId = (CollectionId, DocumentId);
+pub(crate) type RecordId = (CollectionId, DocumentId);
 
 /// What a step has found. A later step may start at one of the `entries`.
 pub(crate) enum Dependents {
@@ -34,6 +34,8 @@ pub(crate) enum Dependents {
         ids: Vec<DocumentId>,
         entries: Vec<Key>,
     },
+    /// Only records that were to be left out refer to it.
+    LeftOut,
     None,
 }
 
@@ -58,19 +60,21 @@ pub(super) struct Holders<'r> {
 }
 
 impl Writer<'_> {
-    /// Processes the next records that refer to one that is due, from the index entry `start` on.
+    /// Processes the next records that refer to one that is due, from the index entry `start` on, except those that
+    /// are `left_out`.
     pub(crate) async fn next_dependents(
         &mut self,
         record: RecordId,
         start: Option<&Key>,
+        left_out: &[RecordId],
     ) -> Result<Dependents, TransactionError> {
         let mut working_set = self.working_set();
         let all = foreign_keys(working_set.catalog);
         let references = Vec::from_iter(all.iter().filter(|key| key.on_delete != OnDelete::Restrict));
-        let Some(found) =
-            find(&mut working_set.view, &references, record, Portion::First { start, limit: DEPENDENTS_MAX }).await?
-        else {
-            return Ok(Dependents::None);
+        let portion = Portion::First { start, limit: DEPENDENTS_MAX };
+        let Some(found) = find(&mut working_set.view, &references, record, portion, left_out).await? else {
+            let any = holders(&mut working_set.view, &references, record, portion, &[]).await?;
+            return Ok(if any.is_some() { Dependents::LeftOut } else { Dependents::None });
         };
 
         if found.reference.on_delete == OnDelete::Cascade {
@@ -87,7 +91,8 @@ impl Writer<'_> {
         let all = foreign_keys(working_set.catalog);
         let references = Vec::from_iter(all.iter().filter(|key| key.on_delete == OnDelete::SetNull));
         let Some(found) =
-            find(&mut working_set.view, &references, (collection, id), Portion::Last { limit: DEPENDENTS_MAX }).await?
+            find(&mut working_set.view, &references, (collection, id), Portion::Last { limit: DEPENDENTS_MAX }, &[])
+                .await?
         else {
             return Ok(0);
         };
@@ -103,9 +108,10 @@ pub(super) async fn find<'r>(
     references: &[&'r ForeignKey<'r>],
     record: RecordId,
     portion: Portion<'_>,
+    left_out: &[RecordId],
 ) -> Result<Option<Holders<'r>>, TransactionError> {
     let is_link = |found: &Holders<'_>| found.reference.on_delete == OnDelete::Cascade && found.ids.len() == 1;
-    let Some(mut found) = holders(view, references, record, portion).await? else { return Ok(None) };
+    let Some(mut found) = holders(view, references, record, portion, left_out).await? else { return Ok(None) };
     if !is_link(&found) {
         return Ok(Some(found));
     }
@@ -113,7 +119,8 @@ pub(super) async fn find<'r>(
     let cascades = Vec::from_iter(references.iter().copied().filter(|key| key.on_delete == OnDelete::Cascade));
     for _ in 0..DEPENDENTS_MAX {
         let link = (found.reference.collection.id, found.ids[0]);
-        let Some(next) = holders(view, &cascades, link, Portion::Last { limit: 2 }).await?.filter(is_link) else {
+        let Some(next) = holders(view, &cascades, link, Portion::Last { limit: 2 }, left_out).await?.filter(is_link)
+        else {
             break;
         };
         found = Holders { entries: Vec::new(), ..next };
@@ -126,6 +133,7 @@ async fn holders<'r>(
     references: &[&'r ForeignKey<'r>],
     (collection, id): RecordId,
     portion: Portion<'_>,
+    left_out: &[RecordId],
 ) -> Result<Option<Holders<'r>>, TransactionError> {
     let database = view.database();
     let (mut start, limit) = match portion {
@@ -143,12 +151,14 @@ async fn holders<'r>(
         }
         start = None;
 
-        // The record may refer to itself.
-        let scan = Scan { range, reverse: matches!(portion, Portion::Last { .. }), limit: limit + 1 };
+        // The record may refer to itself. A reference that is cleared leads to no cycle.
+        let left_out = if reference.on_delete == OnDelete::Cascade { left_out } else { &[] };
+        let scan = Scan { range, reverse: matches!(portion, Portion::Last { .. }), limit: limit + 1 + left_out.len() };
         let mut found = Holders { reference, ids: Vec::new(), entries: Vec::new() };
         for entry in view.including_hidden().entries(index_ref(reference), &[scan]).await?.iter().flatten() {
             let holder = entry.id()?;
-            if (reference.collection.id, holder) != (collection, id) && found.ids.len() < limit {
+            let record = (reference.collection.id, holder);
+            if record != (collection, id) && !left_out.contains(&record) && found.ids.len() < limit {
                 found.ids.push(holder);
                 found.entries.push(entry.key().into());
             }

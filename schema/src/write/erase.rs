@@ -163,8 +163,13 @@ async fn first_step(
 
     let too_large = || ApiError::new(Code::QueryTooComplex, "The erasure writes more than fits into a commit.");
     let id = *ids.first().ok_or_else(too_large)?;
-    let found =
-        dependents::find(&mut working_set.view, &references, (collection.id, id), Portion::Last { limit: LISTED_MAX });
+    let found = dependents::find(
+        &mut working_set.view,
+        &references,
+        (collection.id, id),
+        Portion::Last { limit: LISTED_MAX },
+        &[],
+    );
     let found = found.await?.ok_or_else(too_large)?;
     if found.reference.on_delete == OnDelete::Cascade {
         return Ok(erase_first(excess, found.reference.collection, &found.ids));

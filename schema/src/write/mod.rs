@@ -83,7 +83,7 @@ pub use create::Created;
 pub use deferred::Deferred;
 pub(crate) use deferred::Displacement;
 pub use delete::CASCADE_MAX;
-pub(crate) use dependents::{DEPENDENTS_MAX, Dependents};
+pub(crate) use dependents::{DEPENDENTS_MAX, Dependents, RecordId};
 pub use edit::Edit;
 pub use entries::of_document;
 pub(crate) use input_errors::InputErrors;

@@ -7,7 +7,7 @@ use crate::database::Database;
 use crate::horizon::{Expiring, Horizons};
 use crate::kv::layout;
 use crate::view::View;
-use crate::write::{Deferred, Dependents, Origin, Writer};
+use crate::write::{Deferred, Dependents, Origin, RecordId, Writer};
 use crate::{Catalog, TransactionError};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -33,8 +33,12 @@ pub(super) enum Action<'a> {
     DeleteEntries(&'a [Item]),
     DeleteRecords(Candidates<'a>),
     /// Clears some references to the one candidate, or else finds records that must be deleted before it. It skips the
-    /// references before an index entry.
-    Detach(Candidates<'a>, Option<&'a Key>),
+    /// references before the index entry `start`.
+    Detach {
+        record: Candidates<'a>,
+        start: Option<&'a Key>,
+        left_out: &'a [RecordId],
+    },
 }
 
 /// Records that seem to be due, by themselves or by a cascade.
@@ -113,7 +117,7 @@ impl Committer<'_> {
                 self.set_horizon(catalog, transaction, horizons, (data, new)).await?;
             }
             Action::DeleteEntries(items) => effect.deleted = delete_entries(transaction, items).await?,
-            Action::DeleteRecords(candidates) | Action::Detach(candidates, _) => {
+            Action::DeleteRecords(candidates) | Action::Detach { record: candidates, .. } => {
                 let mut view = self.view(catalog, transaction);
                 let (ids, collection) = (candidates.expired(&mut view).await?, view.collection(candidates.collection));
                 let mut writer = Writer {
@@ -124,8 +128,8 @@ impl Committer<'_> {
                     deferred: &mut Deferred::default(),
                     origin: Origin::Application,
                 };
-                if let (Action::Detach(_, start), [id]) = (action, &ids[..]) {
-                    effect.dependents = Some(writer.next_dependents((collection.id, *id), start).await?);
+                if let (Action::Detach { start, left_out, .. }, [id]) = (action, &ids[..]) {
+                    effect.dependents = Some(writer.next_dependents((collection.id, *id), start, left_out).await?);
                 } else {
                     writer.delete(collection, &ids, &[]).await?;
                     effect.deleted = ids.len();

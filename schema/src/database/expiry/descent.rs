@@ -3,23 +3,27 @@
 //! 1. A step lists some dependents of the last record of a path, and deletes as many of them as fit.
 //! 2. If not even the first one fits, it joins the path.
 //! 3. A record leaves the path when one of its references has no more holders. Its parent then tries it again.
-//! 4. If a record has no dependents and still cannot be deleted, the descent is blocked, and ends.
+//! 4. If a record's only dependents are on the path, it is part of a cycle. It is passed over, and goes with the cycle.
+//! 5. If a record has no dependents and still cannot be deleted, the descent is blocked, and ends.
 //!
 //! The path only saves reads. Every commit checks that its records are still due.
 
 use super::commit::{Action, Candidates, Cause, Committer};
 use crate::TransactionError;
-use crate::write::{DEPENDENTS_MAX, Dependents};
+use crate::write::{DEPENDENTS_MAX, Dependents, RecordId};
 use vivarium_consensus::Error;
 use vivarium_storage::{CollectionId, DocumentId, Key, Version};
 
-/// The longest path. Only a cycle, or a chain of so many times [`DEPENDENTS_MAX`] records, needs more.
+/// The most records on the path and passed over. Only a long cycle, or a chain of so many times [`DEPENDENTS_MAX`]
+/// records, needs more.
 const PATH_MAX: usize = 64;
 
 /// The position in one cascade.
 #[derive(Default)]
 pub(super) struct Descent {
     path: Vec<Level>,
+    /// Records whose deletion would take along one of the path.
+    passed_over: Vec<RecordId>,
     /// The catalog that the path belongs to.
     catalog_version: Option<Version>,
     /// Why the last deletion was refused.
@@ -54,7 +58,7 @@ impl Descent {
         roots: Candidates<'_>,
         obstacle: String,
     ) -> Result<Option<Blocked>, TransactionError> {
-        *self = Descent { path: Vec::new(), catalog_version: Some(committer.catalog_version), obstacle };
+        *self = Descent { catalog_version: Some(committer.catalog_version), obstacle, ..Descent::default() };
         let half = Candidates { ids: &roots.ids[..roots.ids.len() / 2], ..roots };
         if self.delete_first(committer, half).await? > 0 {
             return Ok(None);
@@ -70,10 +74,13 @@ impl Descent {
         committer: &Committer<'_>,
         cause: Cause,
     ) -> Result<Option<Blocked>, TransactionError> {
-        while self.path.len() <= PATH_MAX {
+        while self.path.len() + self.passed_over.len() <= PATH_MAX {
             let level = self.path.last().expect("a descent that is under way has a path").clone();
             let record = Candidates { collection: level.collection, ids: &[level.id], cause };
-            let dependents = match committer.commit(Action::Detach(record, level.start.as_ref())).await {
+            let on_path = self.path.iter().map(|level| (level.collection, level.id));
+            let left_out = Vec::from_iter(on_path.chain(self.passed_over.iter().copied()));
+            let action = Action::Detach { record, start: level.start.as_ref(), left_out: &left_out };
+            let dependents = match committer.commit(action).await {
                 Ok(effect) => effect.dependents,
                 Err(error) => {
                     self.obstacle = as_obstacle(error)?;
@@ -83,9 +90,14 @@ impl Descent {
 
             let (entries, done) = match dependents {
                 None => (Vec::new(), 0),
-                Some(Dependents::None) => {
+                Some(last @ (Dependents::None | Dependents::LeftOut)) => {
                     if self.delete_first(committer, record).await? == 0 && level.start.is_none() {
-                        break;
+                        if matches!(last, Dependents::None) || self.path.len() == 1 {
+                            break;
+                        }
+                        self.path.pop();
+                        self.passed_over.push((level.collection, level.id));
+                        continue;
                     }
                     (Vec::new(), 0)
                 }

@@ -1,8 +1,11 @@
-//! Refuses a schema change that would interrupt a large cascade: its hidden records would come back, or others would go.
+//! Refuses a schema change that would interrupt a large cascade: its hidden records would come back, or be counted
+//! in values that stay, or others would go.
 
 use super::Error;
+use super::kept_values::KeptField;
 use crate::catalog::{Catalog, ForeignKey, foreign_keys};
 use crate::horizon::Horizons;
+use crate::migrate::Migration;
 use std::collections::BTreeMap;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::mutant;
@@ -16,7 +19,8 @@ pub(super) async fn check(
     later: &[&Catalog],
 ) -> Result<(), Error> {
     let mut interrupted = Vec::from_iter(previous.collections.iter().filter(|each| each.has_large_cascade));
-    interrupted.retain(|collection| later.iter().any(|next| !keeps_cascade(previous, next, collection.id)));
+    let stores_computed = later.iter().any(|target| stores_computed_values(previous, target));
+    interrupted.retain(|each| stores_computed || later.iter().any(|next| !keeps_cascade(previous, next, each.id)));
     if interrupted.is_empty() || mutant("schema-change-interrupts-large-cascade") {
         return Ok(());
     }
@@ -41,4 +45,9 @@ fn keeps_cascade(previous: &Catalog, next: &Catalog, source: CollectionId) -> bo
         BTreeMap::from_iter(keys.into_iter().map(essence))
     };
     next.collection(source).is_some_and(|each| each.has_large_cascade) && followed(previous) == followed(next)
+}
+
+/// Whether a field that is computed from relations becomes a plain one. Its values would include the hidden records.
+fn stores_computed_values(previous: &Catalog, target: &Catalog) -> bool {
+    KeptField::all(Migration { previous, target, lossy: false }).next().is_some()
 }

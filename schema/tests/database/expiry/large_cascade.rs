@@ -170,14 +170,38 @@ async fn an_unfinished_delete_is_absent_for_writes_and_accounts() {
 }
 
 #[tokio::test]
+async fn a_cycle_of_cascades_goes_after_its_other_dependents() {
+    let schema = CHAT.replace(
+        "type Room @collection @largeCascade {",
+        "type Room @collection @largeCascade { main: Topic @relation(onDelete: CASCADE)",
+    );
+    let Host { main: db, .. } = &Host::open(&schema).await;
+    fill(db, CASCADE_MAX + 1).await;
+    for topic in ["main", "other"] {
+        create(db, "Topic", topic, &connect("room", "gone")).await;
+    }
+    write(db, &format!(r#"updateRoom(by: {{ name: "gone" }}, data: {{ {} }})"#, connect("main", "main"))).await;
+
+    delete(db, "Room", "gone").await;
+
+    assert_eq!(finish(db).await, 2);
+}
+
+#[tokio::test]
 async fn no_schema_change_interrupts_an_unfinished_delete() {
     let host = &Host::without_tasks().await;
     let db = &host.main;
     let schema = unfinished_delete(host).await;
+    let counted = r#"notes: [Note!]! @relation(inverse: "owner") total: Int @computed(expr: "count(notes)")"#;
+    let schema = schema
+        .replace("email: Email! @unique", &format!("email: Email! @unique {counted}"))
+        .replace("User! @relation(", r#"User! @relation(inverse: "notes", "#);
+    apply(db, &schema).await;
 
+    let stored_count = schema.replace(r#"@computed(expr: "count(notes)")"#, "");
     let without = schema.replace("@largeCascade", "");
     let wider = schema.replace("link: Link", "link: Link user: User @relation(onDelete: CASCADE)");
-    for next in [&without, &wider] {
+    for next in [&without, &wider, &stored_count] {
         let refusal = db.apply_schema(next, ApplyOptions { force: true, ..ApplyOptions::default() }).await;
         assert!(matches!(&refusal, Err(Error::Refused(reason)) if reason.contains("deleted User")), "{refusal:?}");
     }
