@@ -20,4 +20,4 @@ tools=$PWD
 for scripts in cli/launcher app/deploy; do
     (cd "../../template/$scripts" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
 done
-node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js app.test.js offline.test.js
+node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js offline.test.js

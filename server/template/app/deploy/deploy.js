@@ -3,7 +3,7 @@
 // 1. Inspect the host, build the pages, and show the plan of the schema. Up to here nothing on the host changes.
 // 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
 // 3. Start what has changed. A restore first replaces the data.
-// 4. Apply the schema and the functions, and then switch the pages in one rename.
+// 4. Apply the schema and the functions, resume what a restore has paused, and switch the pages in one rename.
 // 5. Request the app from this machine.
 //
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
@@ -69,7 +69,8 @@ class Deployment {
     } catch (error) {
       if (!(error instanceof Failure && this.#hasRestored)) throw error;
       const advice = 'But the data is restored, so run `npm run deploy`: another restore would undo new writes.';
-      throw new Failure(`${error.message}\n${advice}`);
+      const pause = 'Jobs and the mails for signing in stay paused until the schema and the functions are applied.';
+      throw new Failure(`${error.message}\n${advice}\n${pause}`);
     }
   }
 
@@ -117,9 +118,14 @@ class Deployment {
       console.warn(`Warning: There is no package ${path}, so the host keeps Vivarium ${installed}.`);
     }
     const clockDifferenceMs = Math.abs(Number(this.#facts.get('time')) * 1000 - Date.now());
-    if (this.#options.backup !== undefined && clockDifferenceMs > CLOCK_DIFFERENCE_MS_MAX) {
+    if (this.#completesRestore() && clockDifferenceMs > CLOCK_DIFFERENCE_MS_MAX) {
       throw new Failure('The clocks of the host and of this machine differ. Correct them. Nothing was changed.');
     }
+  }
+
+  /** Whether this run is a restore, or follows one that ended before it had resumed the jobs. */
+  #completesRestore() {
+    return this.#options.backup !== undefined || this.#facts.has('paused');
   }
 
   #neededSecrets() {
@@ -208,6 +214,11 @@ class Deployment {
     steps.push(
       { title: 'Start Vivarium and Caddy, unless they run with these settings', run: () => host.step('start') },
       { title: 'Apply the schema and the functions', run: () => this.#applySchema() },
+    );
+    if (this.#completesRestore()) {
+      steps.push({ title: 'Resume the jobs and expiry', run: () => host.step('resume_after_restore') });
+    }
+    steps.push(
       { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id) }) },
       { title: 'Check the nightly backup and the jobs', run: () => host.step('check_background_work') },
     );

@@ -90,6 +90,7 @@ inspect() {
     echo "time $(date +%s)"
     echo "addresses $(hostname -I)"
     if [ -e $STATE/app ]; then echo reserved; fi
+    if [ -e $STATE/paused ]; then echo paused; fi
     for path in "$SECRETS"/*; do
         name=${path##*/}
         echo "secret:$name $(cat "$SECRETS/.$name.recipient" 2> /dev/null)"
@@ -324,7 +325,7 @@ print_backup() { # print_backup DOMAIN
 list_backups() { printf '%s\n' /var/lib/vivarium-backups/*.backup "$STATE"/before-upgrade/*.backup; }
 verify_backup() { vivarium backup verify --quiet "$1"; }
 
-# Until the restore has ended, a deploy could serve an empty or a paused database, and is refused.
+# Until the restore has ended, a deploy could serve an empty database, and is refused.
 begin_restore() { : | save 644 $STATE/restoring; }
 
 unpack() { # unpack FILE [OPTION...]
@@ -348,6 +349,8 @@ restore() { # restore PATH: a dash stands for standard input
         echo "Warning: The erasures of the replaced data could not be repeated. Records that were erased since the backup are back." >&2
     fi
 
+    # The backup's functions may be what destroyed the data. Its jobs stay paused until a run has applied the app's.
+    : | save 644 $STATE/paused
     systemctl stop vivarium
     if [ -e $DATA ]; then
         echo "The replaced data stays in $kept until you delete it." >&2
@@ -357,7 +360,10 @@ restore() { # restore PATH: a dash stands for standard input
     # The backup may lack these keys, or know them as revoked. New ones replace them.
     rm -f $ADMIN_KEY $BACKUP_KEY
     start_vivarium
+    rm $STATE/restoring
+}
 
+resume_after_restore() {
     # To the database, a backup that is older than a day looks like a jump of the clock, which also pauses the jobs.
     quietly admin jobs resume
     for _ in {1..60}; do
@@ -365,5 +371,5 @@ restore() { # restore PATH: a dash stands for standard input
         admin expiry confirm-clock
         sleep 1
     done
-    rm $STATE/restoring
+    rm $STATE/paused
 }

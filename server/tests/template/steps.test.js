@@ -1,0 +1,46 @@
+// Restores and backups of `npm run deploy`, on a host that is a temporary folder.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { until } from '../../../tools/harness/process.mjs';
+import { MockHost } from './mock-host.js';
+
+const USERS = 'type User @collection { id: ID! name: String! }';
+
+/** @type {(host: MockHost, name: string) => Promise<string>} */
+const addUser = async (host, name) =>
+  (await host.query(`mutation { createUser(data: { name: "${name}" }) { user { id } } }`)).createUser.user.id;
+
+/** @type {(host: MockHost) => Promise<string[]>} */
+async function names(host) {
+  const { users } = await host.query('{ users { nodes { name } } }');
+  return users.nodes.map((/** @type {{ name: string }} */ user) => user.name).sort();
+}
+
+const pauseOf = async (/** @type {MockHost} */ host) => JSON.parse(await host.admin('jobs', '--json')).paused;
+
+test("a restore never runs the backup's functions, and the next deploy completes one that stopped", async t => {
+  const host = await MockHost.start(t);
+  const schema = `${USERS} extend schema @schedule(run: "tidy", every: "PT1S")`;
+  const tidy = (/** @type {string} */ name) => `export const tidy = async (_, tx) => {
+    await tx.admin('mutation { deleteUsers(where: { name: { eq: "${name}" } }) { affectedCount } }');
+  };`;
+  await host.apply(schema, tidy('ada'));
+  await host.admin('jobs', 'pause');
+  await addUser(host, 'ada');
+  await addUser(host, 'spam');
+  await host.backUp();
+
+  host.writeApp('type {', tidy('spam'));
+  assert.match(await host.npmRun('restore', 'backup').ends(1), /the data is restored.*stay paused/s);
+  assert.equal(await pauseOf(host), 'RESTORED');
+
+  host.writeApp(schema);
+  assert.match(await host.npmRun('deploy').ends(), /==> Apply the schema.*==> Resume the jobs/s);
+  await until('a run of the schedule', async () => !(await names(host)).includes('spam'));
+  assert.deepEqual(await names(host), ['ada']);
+
+  await host.admin('jobs', 'pause');
+  await host.npmRun('deploy').ends();
+  assert.equal(await pauseOf(host), 'BY_ADMIN');
+});
