@@ -44,3 +44,24 @@ test("a restore never runs the backup's functions, and the next deploy completes
   await host.npmRun('deploy').ends();
   assert.equal(await pauseOf(host), 'BY_ADMIN');
 });
+
+test("expiry resumes after the restore of an old backup, with the app's @ttl, and a deploy warns of its pause", async t => {
+  const host = await MockHost.start(t, { isThreeDaysAgo: true });
+  const schema = (/** @type {string} */ after) =>
+    `type User @collection @ttl(field: "at", after: "${after}") { id: ID! name: String! at: DateTime! @default(now: true) }`;
+  const clockJump = async () => JSON.parse(await host.admin('expiry', 'status', '--json')).clockJump;
+  await host.apply(schema('P1D'));
+  await addUser(host, 'ada');
+  // The first round of expiry after a start records the time.
+  await host.step('LD_PRELOAD=$ROOT/clock.so systemctl restart vivarium').ends();
+  await host.backUp();
+
+  await host.step('systemctl restart vivarium').ends();
+  await until('the jump of the clock', clockJump);
+  assert.match(await host.npmRun('deploy').ends(), /Warning: Deletion is paused/);
+
+  host.writeApp(schema('P30D'));
+  assert.doesNotMatch(await host.npmRun('restore', 'backup', '--accept', 'User').ends(), /is paused/);
+  assert.equal(await clockJump(), null);
+  await until('the record that the old @ttl hid', async () => (await names(host)).includes('ada'));
+});

@@ -220,7 +220,7 @@ class Deployment {
     }
     steps.push(
       { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id) }) },
-      { title: 'Check the nightly backup and the jobs', run: () => host.step('check_background_work') },
+      { title: 'Check the nightly backup, the jobs and expiry', run: () => host.step('check_background_work') },
     );
     return steps;
   }

@@ -305,6 +305,7 @@ check_background_work() {
     systemctl enable --quiet --now vivarium-backup.timer
     warn_of_failed_backup
     [[ $(admin jobs --json) == *'"paused":null'* ]] || echo "Warning: $(admin jobs)" >&2
+    [[ $(admin expiry status --json) == *'"clockJump":null'* ]] || echo "Warning: $(admin expiry status)" >&2
 }
 
 # Backups
@@ -364,10 +365,13 @@ restore() { # restore PATH: a dash stands for standard input
 }
 
 resume_after_restore() {
-    # To the database, a backup that is older than a day looks like a jump of the clock, which also pauses the jobs.
+    local status
     quietly admin jobs resume
+    # To the database, a backup that is older than a day looks like a jump of the clock. `jobs` reports that only if
+    # a job waits, and `expiry` only once the database has recorded it.
     for _ in {1..60}; do
-        [[ $(admin jobs --json) == *CLOCK_JUMP* ]] || break
+        status=$(admin jobs --json && admin expiry status --json)
+        [[ $status == *CLOCK_JUMP* || $status != *'"clockJump":null'* ]] || break
         admin expiry confirm-clock
         sleep 1
     done
