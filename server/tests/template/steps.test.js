@@ -1,6 +1,8 @@
 // Restores and backups of `npm run deploy`, on a host that is a temporary folder.
 
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { until } from '../../../tools/harness/process.mjs';
 import { MockHost } from './mock-host.js';
@@ -64,4 +66,29 @@ test("expiry resumes after the restore of an old backup, with the app's @ttl, an
   assert.doesNotMatch(await host.npmRun('restore', 'backup', '--accept', 'User').ends(), /is paused/);
   assert.equal(await clockJump(), null);
   await until('the record that the old @ttl hid', async () => (await names(host)).includes('ada'));
+});
+
+test('a restore goes on after the loss of its connection', async t => {
+  const host = await MockHost.start(t);
+  await host.apply(USERS);
+  await addUser(host, 'ada');
+  await host.backUp();
+  await addUser(host, 'bob');
+
+  // Without a terminal, sshd closes the pipes. With one, the step also gets SIGHUP.
+  const script = 'export AFTER_STOP="kill -HUP $$"; . "$ROOT/server.sh"; begin_restore; restore "$ROOT/backup"';
+  const step = spawn('bash', ['--norc', '-c', script], { env: host.env });
+  for (const stream of [step.stdin, step.stdout, step.stderr]) stream.destroy();
+  assert.deepEqual(await once(step, 'exit'), [0, null]);
+  assert.deepEqual(await names(host), ['ada']);
+});
+
+test('a step that fails after it has stopped the database starts it again', async t => {
+  const host = await MockHost.start(t);
+  await host.apply(USERS);
+  await host.backUp();
+  await addUser(host, 'ada');
+  host.stub('mv', '[[ $* != *-replaced-* ]] && PATH=$(getconf PATH) mv "$@"');
+  await host.npmRun('restore', 'backup').ends(1);
+  assert.deepEqual(await names(host), ['ada']);
 });

@@ -22,18 +22,29 @@ SITES=/etc/caddy/vivarium.caddy
 # A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
 EARLIER_ASSETS_DAYS=30
 
+# A lost connection must not stop a step halfway. This `tee` goes on reading the messages when nobody receives them.
+trap '' HUP
+exec 2> >(tee -p /dev/null >&2)
+
 # A step of an interrupted run may still be at work.
 exec 9> /run/vivarium-deploy.lock
 flock --nonblock 9 || { echo "Waiting for a step of another run to end..." >&2 && flock 9; }
 work=$(mktemp -d /var/tmp/vivarium-deploy.XXXXXX)
-trap 'rm -rf "$work"' EXIT
+must_start=
+trap clean_up EXIT
+
+clean_up() {
+    rm -rf "$work"
+    # Without its folder, the service would begin an empty database.
+    if [ -n "$must_start" ] && [ -e $DATA/FORMAT ]; then systemctl start --no-block vivarium; fi
+}
 
 fail() {
     printf '%s\n' "$1" >&2
     exit 1
 }
 
-quietly() { # quietly COMMAND...: shows its output only if it fails. So a lost connection cannot stop it halfway.
+quietly() { # quietly COMMAND...: shows its output only if it fails
     "$@" < /dev/null > "$work/log" 2>&1 || fail "$(cat "$work/log")"
 }
 
@@ -48,6 +59,11 @@ save() { # save MODE PATH: stores standard input
 admin() { VIVARIUM_KEY_FILE=$ADMIN_KEY vivarium "$@"; }
 is_active() { systemctl is-active --quiet "$1"; }
 is_installed() { [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$1" 2> /dev/null)" = installed ]; }
+
+stop_vivarium() { # If it ran or was starting, it starts again when the step ends, also after a failure.
+    if [[ $(systemctl show --value --property ActiveState vivarium) == activ* ]]; then must_start=yes; fi
+    systemctl stop vivarium
+}
 
 # Inspecting
 
@@ -154,7 +170,7 @@ back_up() { # back_up OPTION...
     if is_active vivarium; then
         admin backup "$@"
     else
-        systemctl stop vivarium
+        stop_vivarium
         vivarium backup --data $DATA "$@"
     fi
 }
@@ -352,7 +368,7 @@ restore() { # restore PATH: a dash stands for standard input
 
     # The backup's functions may be what destroyed the data. Its jobs stay paused until a run has applied the app's.
     : | save 644 $STATE/paused
-    systemctl stop vivarium
+    stop_vivarium
     if [ -e $DATA ]; then
         echo "The replaced data stays in $kept until you delete it." >&2
         mv -T $DATA "$kept"
