@@ -13,8 +13,12 @@ const SCRIPTS = new URL('../../template/app/deploy/', import.meta.url);
 const STUBS = {
   systemctl: `
     runs() { [ -e "$ROOT/pid" ] && grep -qs '^State:.[RSD]' "/proc/$(cat "$ROOT/pid")/status"; }
-    stop() { if runs; then kill "$(cat "$ROOT/pid")"; while runs; do sleep 0.02; done; fi; }
+    stop() {
+      if runs; then kill "$(cat "$ROOT/pid")"; while runs; do sleep 0.02; done; fi
+      rm -f "$ROOT/run/credentials/vivarium.service"
+    }
     start() {
+      ln -sfT "$ROOT/etc/vivarium/secrets" "$ROOT/run/credentials/vivarium.service"
       : > "$ROOT/log"
       setsid vivarium serve --data "$ROOT/var/lib/private/vivarium" --listen "$ADDRESS" \\
         --config "$ROOT/etc/vivarium/config.toml" < /dev/null &>> "$ROOT/log" 9>&- &
@@ -68,7 +72,6 @@ export class MockHost {
     host.write('var/lib/dpkg/info/vivarium.md5sums', '');
     host.write('etc/systemd/system/vivarium.service.d/deploy.conf', '');
     host.write('etc/vivarium/secrets/master', '5a'.repeat(32));
-    symlinkSync(host.path('etc/vivarium/secrets'), host.path('run/credentials/vivarium.service'));
     const adminKey = 'auth.admin_key_file = "/var/lib/vivarium-keys/admin-key"';
     host.write('etc/vivarium/config.toml', host.#moved(`${adminKey}\n${config}\n`));
     host.write('server.sh', host.#moved(readFileSync(new URL('server.sh', SCRIPTS), 'utf8')));

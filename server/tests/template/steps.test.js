@@ -92,3 +92,22 @@ test('a step that fails after it has stopped the database starts it again', asyn
   await host.npmRun('restore', 'backup').ends(1);
   assert.deepEqual(await names(host), ['ada']);
 });
+
+for (const [name, value] of Object.entries({
+  key_file: '/run/credentials/vivarium.service/master',
+  key_command: `printf '%s\\n' "$(cat /run/credentials/vivarium.service/master)"`,
+})) {
+  test(`a restore repeats the erasure of an encrypted record, with encryption.${name}`, async t => {
+    const host = await MockHost.start(t, { config: `encryption.${name} = ${JSON.stringify(value)}` });
+    await host.apply(USERS.replace('String!', 'String! @encrypted'));
+    await addUser(host, 'ada');
+    const erased = await addUser(host, 'bob');
+    await host.backUp();
+    await host.admin('erase', 'User', erased);
+
+    // systemd removes the credentials of a stopped service.
+    await host.step('systemctl stop vivarium').ends();
+    await host.npmRun('restore', 'backup').ends();
+    assert.deepEqual(await names(host), ['ada']);
+  });
+}

@@ -15,9 +15,12 @@ STATE=/var/lib/vivarium-deploy
 DATA=/var/lib/private/vivarium
 PAGES=/srv/vivarium-pages
 SECRETS=/etc/vivarium/secrets
+# The service finds its secrets here, but only while it runs.
+CREDENTIALS=/run/credentials/vivarium.service
 ADMIN_KEY=/var/lib/vivarium-keys/admin-key
 BACKUP_KEY=/etc/vivarium/backup-key
-SETTINGS=(/etc/vivarium/config.toml /etc/systemd/system/vivarium.service.d/deploy.conf)
+CONFIG=/etc/vivarium/config.toml
+SETTINGS=("$CONFIG" /etc/systemd/system/vivarium.service.d/deploy.conf)
 SITES=/etc/caddy/vivarium.caddy
 # A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
 EARLIER_ASSETS_DAYS=30
@@ -59,6 +62,15 @@ save() { # save MODE PATH: stores standard input
 admin() { VIVARIUM_KEY_FILE=$ADMIN_KEY vivarium "$@"; }
 is_active() { systemctl is-active --quiet "$1"; }
 is_installed() { [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$1" 2> /dev/null)" = installed ]; }
+
+setting() { # setting NAME: prints its value, or nothing. files.js writes each setting on one line.
+    local value
+    value=$(sed -n "s/^$1 = //p" $CONFIG)
+    value=${value#\"}
+    value=${value%\"}
+    # shellcheck disable=SC2059 # A format has the escapes of TOML.
+    printf -- "${value//%/%%}"
+}
 
 stop_vivarium() { # If it ran or was starting, it starts again when the step ends, also after a failure.
     if [[ $(systemctl show --value --property ActiveState vivarium) == activ* ]]; then must_start=yes; fi
@@ -346,8 +358,14 @@ verify_backup() { vivarium backup verify --quiet "$1"; }
 begin_restore() { : | save 644 $STATE/restoring; }
 
 unpack() { # unpack FILE [OPTION...]
+    local source value keys=()
+    # Erasing an encrypted record needs the master key.
+    for source in file command; do
+        value=$(setting encryption.key_$source)
+        if [ -n "$value" ]; then keys+=("--encryption-key-$source=${value//$CREDENTIALS/$SECRETS}"); fi
+    done
     rm -rf $DATA-restoring
-    vivarium restore "$@" --data $DATA-restoring --quiet
+    CREDENTIALS_DIRECTORY=$SECRETS vivarium restore "$@" "${keys[@]}" --data $DATA-restoring --quiet
 }
 
 restore() { # restore PATH: a dash stands for standard input
