@@ -111,3 +111,38 @@ for (const [name, value] of Object.entries({
     assert.deepEqual(await names(host), ['ada']);
   });
 }
+
+test('an erasure that cannot be repeated stops a restore, unless the author waives the erasures', async t => {
+  const host = await MockHost.start(t);
+  await host.apply(`${USERS} type Order @collection { id: ID! user: User! }`);
+  const ids = [await addUser(host, 'ada'), await addUser(host, 'bob')];
+  await host.query(`mutation { createOrder(data: { user: { connect: { id: "${ids[0]}" } } }) { order { id } } }`);
+  await host.backUp();
+  await host.query('mutation { deleteOrders(where: { id: { isNull: false } }) { affectedCount } }');
+  for (const id of ids) await host.admin('erase', 'User', id);
+  await addUser(host, 'cy');
+
+  assert.match(await host.npmRun('restore', 'backup').ends(1), /The data was not replaced.*--without-erasures/s);
+  assert.deepEqual(await names(host), ['cy']);
+  // A server that refuses the key is no reason to skip the erasures.
+  assert.match(await host.step('ADMIN_KEY=/dev/null; restore "$ROOT/backup"').ends(1), /cannot be repeated\. /);
+  assert.deepEqual(await names(host), ['cy']);
+
+  await host.npmRun('restore', 'backup', '--without-erasures').ends();
+  assert.deepEqual(await names(host), ['ada', 'bob']);
+});
+
+for (const [state, change] of Object.entries({
+  'is unreadable': 'echo damage > $DATA/identity',
+  'does not continue the backup': 'rm -r $DATA $ADMIN_KEY; start_vivarium',
+})) {
+  test(`a restore replaces data that ${state}, with a warning`, async t => {
+    const host = await MockHost.start(t);
+    await host.apply(USERS);
+    await addUser(host, 'ada');
+    await host.backUp();
+    await host.step(`systemctl stop vivarium; ${change}`).ends();
+    assert.match(await host.npmRun('restore', 'backup').ends(), new RegExp(`Warning: The replaced data ${state}`));
+    assert.deepEqual(await names(host), ['ada']);
+  });
+}

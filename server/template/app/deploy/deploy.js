@@ -19,7 +19,7 @@ import { Failure, requireVivarium, run } from './programs.js';
 import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.js';
 
 /** @typedef {import('./settings.js').Settings} Settings */
-/** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string }} Options */
+/** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
 /** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
 
@@ -227,8 +227,9 @@ class Deployment {
 
   /** @param {string} backup */
   async #restore(backup) {
-    if (backup.startsWith(ON_HOST)) await this.#host.step('restore', [backup.slice(ON_HOST.length)]);
-    else await this.#host.step('restore', ['-'], { input: createReadStream(backup) });
+    const mode = this.#options.skipsErasures ? ['without-erasures'] : [];
+    if (backup.startsWith(ON_HOST)) await this.#host.step('restore', [backup.slice(ON_HOST.length), ...mode]);
+    else await this.#host.step('restore', ['-', ...mode], { input: createReadStream(backup) });
     this.#hasRestored = true;
   }
 

@@ -13,7 +13,8 @@ const USAGE = `Usage:
 Options:
   --dry-run            Print what would be done, and change nothing on the host.
   --accept COORDINATE  Allow a breaking change of this type or field, such as Task.done. May be repeated.
-  --secret NAME        Ask again for a secret that the host has, such as mail. May be repeated.`;
+  --secret NAME        Ask again for a secret that the host has, such as mail. May be repeated.
+  --without-erasures   With restore: also bring back the records that were erased since the backup.`;
 
 /** Unlike npm, pnpm passes the `--` on. */
 const WORDS = process.argv.slice(2).filter(word => word !== '--');
@@ -24,6 +25,7 @@ function readCommandLine() {
     'dry-run': { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
     secret: { type: 'string', multiple: true },
+    'without-erasures': { type: 'boolean' },
   });
   try {
     return parseArgs({ args: WORDS, options, allowPositionals: true });
@@ -40,10 +42,11 @@ async function main() {
     renewedSecrets: values.secret ?? [],
     // Without the `--`, npm takes this option for its own, and runs the script all the same.
     isDryRun: values['dry-run'] || process.env.npm_config_dry_run === 'true',
+    skipsErasures: values['without-erasures'],
   };
 
   if (values.help) return console.log(USAGE);
-  if (command === 'deploy' && rest.length === 0) return deploy(options);
+  if (command === 'deploy' && rest.length === 0 && !options.skipsErasures) return deploy(options);
   if (command === 'restore' && rest.length <= 1) return deploy({ ...options, backup: rest[0] ?? '' });
   if (command === 'backup' && WORDS.length === 1 && !options.isDryRun) return fetchBackup();
   throw new Failure(`The command does not take these arguments.\n\n${USAGE}`);

@@ -368,7 +368,38 @@ unpack() { # unpack FILE [OPTION...]
     CREDENTIALS_DIRECTORY=$SECRETS vivarium restore "$@" "${keys[@]}" --data $DATA-restoring --quiet
 }
 
-restore() { # restore PATH: a dash stands for standard input
+refuse_restore() {
+    fail "$(cat "$work/log")
+
+The data was not replaced. If an erasure cannot be repeated, mend the cause or choose a newer backup. Or bring all erased
+records back, and erase them again: note their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`.
+To give the restore up, delete $STATE/restoring on the host."
+}
+
+unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the present data has erased
+    if ! { is_active vivarium && admin backup --out - > "$work/replaced" 2> "$work/log"; }; then
+        stop_vivarium
+        if ! vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log"; then
+            # The exit code does not tell a damaged folder from a full disk.
+            grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" || refuse_restore
+            unpack "$1"
+            echo "Warning: The replaced data is unreadable. Records that were erased since the backup are back." >&2
+            return
+        fi
+    fi
+
+    # The default folder may be in memory.
+    if TMPDIR=$work unpack "$1" --erasures-from "$work/replaced" 2> "$work/log"; then
+        cat "$work/log" >&2
+        return
+    fi
+    # Such data has no erasures for this backup. An example is the empty database of a new host.
+    grep -qE 'is a backup of other databases|has none of the databases|is older than' "$work/log" || refuse_restore
+    unpack "$1"
+    echo "Warning: The replaced data does not continue the backup. Records that were erased since the backup are back." >&2
+}
+
+restore() { # restore PATH [without-erasures]: a dash stands for standard input
     local backup=$1 kept
     kept=$DATA-replaced-$(date -u +%Y%m%dT%H%M%SZ)
     install -d -m 700 /var/lib/private
@@ -377,11 +408,13 @@ restore() { # restore PATH: a dash stands for standard input
         cat > "$backup"
     fi
 
-    if [ ! -e $DATA/FORMAT ]; then
+    if [ "${2:-}" = without-erasures ]; then
         unpack "$backup"
-    elif ! { back_up --out - > "$work/replaced" && unpack "$backup" --erasures-from "$work/replaced"; }; then
+        echo "Warning: Records that were erased since the backup are back." >&2
+    elif [ -e $DATA/FORMAT ]; then
+        unpack_with_erasures "$backup"
+    else
         unpack "$backup"
-        echo "Warning: The erasures of the replaced data could not be repeated. Records that were erased since the backup are back." >&2
     fi
 
     # The backup's functions may be what destroyed the data. Its jobs stay paused until a run has applied the app's.
