@@ -2,9 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
 import { test } from 'node:test';
-import { until } from '../../../tools/harness/process.mjs';
+import { Command, until } from '../../../tools/harness/process.mjs';
 import { MockHost } from './mock-host.js';
 
 const USERS = 'type User @collection { id: ID! name: String! }';
@@ -146,3 +148,53 @@ for (const [state, change] of Object.entries({
     assert.deepEqual(await names(host), ['ada']);
   });
 }
+
+test("backups stay out of the database's reserve, keep the newest intact one, and warn at the next deploy", async t => {
+  const host = await MockHost.start(t, { config: 'storage.reserve_bytes = 1000000' });
+  const folder = host.path('var/lib/vivarium-backups');
+  const backups = () =>
+    readdirSync(folder)
+      .filter(name => name.startsWith('vivarium-'))
+      .sort();
+  const grow = () => addUser(host, randomBytes(60_000).toString('hex'));
+  /** A disk of 10 MB, of which the reserve and the tenth take 2 MB. */
+  const leaveRoom = (/** @type {number} */ bytes) =>
+    host.stub(
+      'df',
+      `used=$(find "$ROOT/var/lib" -name '*.backup' -exec cat {} + | wc -c)
+      echo 10000000 $((2000000 + ${Math.round(bytes)} - used))`,
+    );
+  await host.apply(USERS);
+  await grow();
+  await host.npmRun('deploy').ends();
+
+  const unit = readFileSync(host.path('etc/systemd/system/vivarium-backup.service.d/deploy.conf'), 'utf8');
+  const command = /^ExecStart=(.+)$/m.exec(unit)?.[1] ?? assert.fail(unit);
+  const settings = { VIVARIUM_BACKUP_DIR: folder, VIVARIUM_BACKUP_KEEP: '14' };
+  const env = { ...host.env, ...settings, VIVARIUM_KEY_FILE: host.path('etc/vivarium/backup-key') };
+  const night = () => new Command('sh', ['-c', command], { env });
+
+  leaveRoom(1_000_000);
+  for (let count = 0; count < 3; count++) await night().ends();
+  const first = backups();
+  const { size } = statSync(`${folder}/${first[0]}`);
+  leaveRoom(3.5 * size);
+  await night().ends();
+  assert.deepEqual(backups().slice(0, -1), first.slice(1));
+  assert.match(await host.npmRun('deploy').ends(), /Warning: The host's disk is short of room/);
+
+  // The data has outgrown the room, and the newest backup is damaged.
+  await grow();
+  await grow();
+  const [, intact, damaged] = backups();
+  truncateSync(`${folder}/${damaged}`, size - 100);
+  assert.match(await night().ends(1), /no room for a backup/);
+  assert.deepEqual(backups(), [intact, damaged]);
+  assert.match(await host.step('back_up_before_upgrade').ends(1), /no room for a backup/);
+
+  leaveRoom(1_000_000);
+  await night().ends();
+  assert.ok(!existsSync(`${folder}/short-of-room`));
+  leaveRoom(7 * size);
+  assert.match(await host.step('back_up_before_upgrade').ends(), /was deleted early/);
+});

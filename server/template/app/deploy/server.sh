@@ -22,6 +22,8 @@ BACKUP_KEY=/etc/vivarium/backup-key
 CONFIG=/etc/vivarium/config.toml
 SETTINGS=("$CONFIG" /etc/systemd/system/vivarium.service.d/deploy.conf)
 SITES=/etc/caddy/vivarium.caddy
+NIGHTLY=/var/lib/vivarium-backups
+NIGHTLY_SCRIPT=/etc/vivarium/nightly-backup.sh
 # A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
 EARLIER_ASSETS_DAYS=30
 
@@ -178,16 +180,14 @@ install_caddy() {
     is_installed ca-certificates || install_packages ca-certificates
 }
 
-back_up() { # back_up OPTION...
+back_up_before_upgrade() {
     if is_active vivarium; then
-        admin backup "$@"
+        VIVARIUM_KEY_FILE=$ADMIN_KEY back_up_into $STATE/before-upgrade --keep 3
     else
         stop_vivarium
-        vivarium backup --data $DATA "$@"
+        back_up_into $STATE/before-upgrade --keep 3 --data $DATA
     fi
 }
-
-back_up_before_upgrade() { back_up --out $STATE/before-upgrade --keep 3; }
 
 install_vivarium() { # Standard input has the package.
     cat > "$work/vivarium.deb"
@@ -327,18 +327,103 @@ check_background_work() {
         key=$(admin key create nightly --role @backup --expires never 2> "$work/log") || fail "$(cat "$work/log")"
         echo "$key" | save 600 $BACKUP_KEY
     fi
+    install_nightly_backup
     if ! systemctl is-enabled --quiet vivarium-backup.timer; then
         control start vivarium-backup || fail "The first backup failed."
     fi
     systemctl enable --quiet --now vivarium-backup.timer
-    warn_of_failed_backup
+    warn_of_backups
     [[ $(admin jobs --json) == *'"paused":null'* ]] || echo "Warning: $(admin jobs)" >&2
     [[ $(admin expiry status --json) == *'"clockJump":null'* ]] || echo "Warning: $(admin expiry status)" >&2
 }
 
 # Backups
 
-warn_of_failed_backup() {
+room_for_backups() { # room_for_backups FOLDER: in bytes
+    local disk size free reserve growth gib=$((1 << 30))
+    disk=$(df --block-size 1 --output=size,avail "$1" | tail -n 1)
+    read -r size free <<< "$disk"
+    # Below its reserve, the database refuses writes. It must also be able to grow until the next backup.
+    reserve=$(setting storage.reserve_bytes)
+    reserve=${reserve:-$((size / 2 < gib ? size / 2 : gib))}
+    growth=$((size / 10 < 10 * gib ? size / 10 : 10 * gib))
+    echo $((free > reserve + growth ? free - reserve - growth : 0))
+}
+
+backups_in() { # backups_in FOLDER: the newest first
+    [ -d "$1" ] || return 0
+    find "$1/" -maxdepth 1 -regextype posix-extended -regex '.*/vivarium-[0-9]{8}T[0-9]{6}Z\.backup(\.age)?' | sort -r
+}
+
+spare_backups_in() { # spare_backups_in FOLDER: those before the newest intact one, the oldest first
+    local path
+    backups_in "$1" | {
+        while read -r path; do
+            # The host has no key to read an encrypted one.
+            if [[ $path == *.age ]] || vivarium backup verify --quiet "$path" &> /dev/null; then break; fi
+        done
+        tac
+    }
+}
+
+delete_spare_backup() { # delete_spare_backup FOLDER: one of that folder, or else a nightly one. Fails if there is none.
+    local spare
+    spare=$(spare_backups_in "$1")
+    spare=${spare:-$(spare_backups_in "$NIGHTLY")}
+    spare=${spare%%$'\n'*}
+    [ -n "$spare" ] && rm "$spare" || return 1
+    echo "Warning: The disk is short of room, so $spare was deleted early." >&2
+    touch "$1/short-of-room"
+}
+
+back_up_into() { # back_up_into FOLDER OPTION...: takes no room that the database needs
+    local folder=$1 newest expected=0 room printed
+    shift
+    # An object store takes no room here.
+    if [[ $folder != /* ]]; then
+        vivarium backup --out "$folder" "$@"
+        return
+    fi
+    (umask 077 && mkdir -p "$folder")
+    rm -f "$folder/short-of-room"
+    newest=$(backups_in "$folder" | sed -n 1p)
+    if [ -n "$newest" ]; then expected=$(stat --format %s "$newest"); fi
+
+    while true; do
+        room=$(room_for_backups "$folder")
+        if [ "$room" -lt "$expected" ] && delete_spare_backup "$folder"; then continue; fi
+        # The size of a backup is known only at its end. At this limit the command fails, and deletes its file.
+        if printed=$(trap '' XFSZ && ulimit -f $((room / 1024)) && vivarium backup --out "$folder" "$@" 2>&1); then break; fi
+        [[ $printed == *'File too large'* ]] || fail "$printed"
+        expected=$((room + room / 4 + 1))
+        delete_spare_backup "$folder" && continue
+        touch "$folder/short-of-room"
+        fail "The disk has no room for a backup beside the database's reserve. Enlarge it, or delete files on it."
+    done
+    echo "$printed" >&2
+}
+
+install_nightly_backup() { # Makes the package's unit call `back_up_into`.
+    {
+        echo "# Written by \`npm run deploy\`. Do not edit."
+        echo 'set -euo pipefail; shopt -s inherit_errexit; export LC_ALL=C.UTF-8'
+        declare -p CONFIG NIGHTLY
+        declare -f fail setting room_for_backups backups_in spare_backups_in delete_spare_backup back_up_into
+        echo 'back_up_into "$@"'
+    } | save 644 $NIGHTLY_SCRIPT
+    save 644 /etc/systemd/system/vivarium-backup.service.d/deploy.conf << END
+# Written by \`npm run deploy\`. Do not edit.
+[Service]
+ExecStart=
+ExecStart=/bin/bash $NIGHTLY_SCRIPT \${VIVARIUM_BACKUP_DIR} --keep \${VIVARIUM_BACKUP_KEEP} \$VIVARIUM_BACKUP_OPTIONS
+END
+    systemctl daemon-reload
+}
+
+warn_of_backups() {
+    if [ -e $NIGHTLY/short-of-room ]; then
+        echo "Warning: The host's disk is short of room, so it keeps fewer nightly backups, or takes none. Enlarge it." >&2
+    fi
     if systemctl is-failed --quiet vivarium-backup; then
         echo "Warning: The last nightly backup failed. On the host, see: journalctl -u vivarium-backup" >&2
     fi
@@ -347,11 +432,11 @@ warn_of_failed_backup() {
 print_backup() { # print_backup DOMAIN
     check_app "$1"
     is_active vivarium || fail "Vivarium does not run on the host, so it cannot take a backup."
-    warn_of_failed_backup
+    warn_of_backups
     admin backup --out -
 }
 
-list_backups() { printf '%s\n' /var/lib/vivarium-backups/*.backup "$STATE"/before-upgrade/*.backup; }
+list_backups() { printf '%s\n' "$NIGHTLY"/*.backup "$STATE"/before-upgrade/*.backup; }
 verify_backup() { vivarium backup verify --quiet "$1"; }
 
 # Until the restore has ended, a deploy could serve an empty database, and is refused.
