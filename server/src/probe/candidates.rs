@@ -4,15 +4,18 @@
 use super::findings::Findings;
 use super::model::{Choice, Model, referred};
 use super::rights::Rights;
-use super::scene::Scene;
+use super::scene::{Scene, is_refusal};
 use super::write::{Data, Given, Record, Standing, Verb, Write};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::AccessOperation::{Delete, Read, Update};
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
+use vivarium_schema::database::Writer;
 use vivarium_storage::CollectionId;
 
 /// The most combinations of values for a create of one collection.
 const CREATES_MAX: usize = 512;
+/// The most combinations of values that are tried against the checks of one record's updates.
+const TRANSITIONS_MAX: usize = 128;
 /// The number of the value that an update writes in place of one that a rule names. No world has it.
 const OTHER_NUMBER: u64 = 77;
 
@@ -36,7 +39,7 @@ impl<'c> Candidates<'_, 'c> {
             for record in self.scene.records.iter().copied().filter(|record| record.id.collection == collection.id) {
                 if offered.operations.update && self.rights.admits(model, record, Update) {
                     writes.extend(self.updates(record, offered));
-                    writes.extend(self.takeovers(record, offered));
+                    writes.extend(self.joint_updates(record, offered, findings));
                 }
                 if offered.operations.delete && self.rights.admits(model, record, Delete) {
                     writes.push(Write::delete(model, record));
@@ -44,6 +47,23 @@ impl<'c> Candidates<'_, 'c> {
             }
         }
         writes
+    }
+
+    /// The values that an update can give a field, also one that no rule reads.
+    pub fn changes(&self, record: Record, field: &'c Field) -> Vec<Given<'c>> {
+        let collection = self.model().collection(record.id.collection);
+        let mut values = self.values(collection, field);
+        if values.is_empty() && field.relation().is_none() {
+            let known = Vec::from_iter(self.scene.records.iter().map(|record| record.id));
+            values.extend(self.model().sample(collection, field, OTHER_NUMBER, &known).map(Given::Value));
+            return values;
+        }
+
+        values.retain(|given| !self.scene.has(record, field, given));
+        if values.is_empty() && field.relation().is_some() && is_removable(field) {
+            values.push(Given::Value(Json::Null));
+        }
+        values
     }
 
     fn model(&self) -> &'c Model<'c> {
@@ -79,10 +99,7 @@ impl<'c> Candidates<'_, 'c> {
             }
             if extended.len() > CREATES_MAX {
                 extended.truncate(CREATES_MAX);
-                findings.untried(
-                    format!("{} has too many combinations of values to try all.", collection.create_field()),
-                    None,
-                );
+                findings.too_many_combinations(&collection.create_field());
             }
             combinations = extended;
         }
@@ -122,12 +139,71 @@ impl<'c> Candidates<'_, 'c> {
         writes
     }
 
+    /// Each changes several fields. Those with fewer fields come first.
+    fn joint_updates(&self, record: Record, offered: &Collection, findings: &mut Findings<'_>) -> Vec<Write<'c>> {
+        let collection = self.model().collection(record.id.collection);
+        let is_updated = |field: &&Field| offered.field(field.id).is_some_and(Field::is_updated);
+        let fields = Vec::from_iter(collection.fields.iter().filter(is_updated));
+
+        let mut all = self.takeovers(record, offered);
+        for transition in self.transitions(record, &fields, findings) {
+            for field in fields.iter().copied().filter(|field| transition.iter().all(|(it, _)| it.id != field.id)) {
+                let changes = self.changes(record, field).into_iter();
+                all.extend(changes.map(|given| [transition.as_slice(), &[(field, given)]].concat()));
+            }
+            all.push(transition);
+        }
+
+        all.retain(|data| data.len() > 1);
+        all.sort_by_key(Vec::len);
+        let mut writes: Vec<Write<'c>> = Vec::new();
+        for mut data in all {
+            data.sort_by_key(|(field, _)| field.name.clone());
+            if writes.iter().all(|write| write.data != data) {
+                writes.push(Write::update(self.model(), record, data));
+            }
+        }
+        writes
+    }
+
+    /// If a rule's `where` holds for a record and its `check` does not, an update must change what the rule reads, such as
+    /// a status. Returns those changes that the rules do not refuse.
+    fn transitions(&self, record: Record, fields: &[&'c Field], findings: &mut Findings<'_>) -> Vec<Data<'c>> {
+        let model = self.model();
+        let collection = model.collection(record.id.collection);
+        let matches = self.rights.0.get(&record.id).into_iter().flatten().filter(|each| each.filter && !each.check);
+        let rules = matches.map(|each| model.rule(collection.id, each.field, each.index));
+        let rules = Vec::from_iter(rules.filter(|known| known.rule.operations.contains(&Update)));
+        let is_read = |field: &&Field| rules.iter().any(|known| known.reads.tests(collection, field).is_some());
+
+        let mut combinations = vec![Data::new()];
+        for field in fields.iter().copied().filter(is_read) {
+            let changes = self.changes(record, field);
+            for data in combinations.clone() {
+                combinations.extend(changes.iter().map(|given| [data.as_slice(), &[(field, given.clone())]].concat()));
+            }
+            if combinations.len() > TRANSITIONS_MAX {
+                combinations.sort_by_key(Vec::len);
+                combinations.truncate(TRANSITIONS_MAX);
+                findings.too_many_combinations(&collection.update_field());
+            }
+        }
+
+        combinations.retain(|data| !data.is_empty());
+        findings.writes_tried += combinations.len();
+        combinations.retain(|data| {
+            let outcome = self.scene.after(Writer::Caller, &Write::update(model, record, data.clone()));
+            !outcome.is_err_and(|error| is_refusal(&error))
+        });
+        combinations
+    }
+
     /// For a `check` that reads several references of Ann's record: the update that turns them all to Bob's world.
-    fn takeovers(&self, record: Record, offered: &Collection) -> Vec<Write<'c>> {
+    fn takeovers(&self, record: Record, offered: &Collection) -> Vec<Data<'c>> {
         let model = self.model();
         let collection = model.collection(record.id.collection);
         let is_bobs = |given: &Given<'_>| matches!(given, Given::Connect(it) | Given::OfUser(it, _) if it.standing == Standing::Bobs);
-        let mut writes = Vec::new();
+        let mut takeovers = Vec::new();
         for (index, rule) in collection.rules.iter().enumerate() {
             if record.standing != Standing::Anns || rule.check.is_none() || !rule.operations.contains(&Update) {
                 continue;
@@ -140,12 +216,9 @@ impl<'c> Candidates<'_, 'c> {
                 }
             }
             data.retain(|(field, given)| !self.scene.has(record, field, given));
-            data.sort_by_key(|(field, _)| field.name.clone());
-            if data.len() > 1 {
-                writes.push(Write::update(model, record, data));
-            }
+            takeovers.push(data);
         }
-        writes
+        takeovers
     }
 
     /// The records that a field can refer to, the values of both users, and those that rules tell apart.
@@ -155,9 +228,7 @@ impl<'c> Candidates<'_, 'c> {
             let records = self.scene.records.iter().filter(|record| record.id.collection == target);
             let readable = records.filter(|record| self.rights.admits(model, **record, Read));
             let mut values = Vec::from_iter(readable.map(|record| Given::Connect(*record)));
-            let is_removable =
-                matches!(field.kind, FieldKind::ManyToMany { .. }) || (field.is_stored() && !field.required);
-            if is_removable && model.reads.has_negation && model.is_read(collection, field) {
+            if is_removable(field) && model.reads.has_negation && model.is_read(collection, field) {
                 values.push(Given::Value(Json::Null));
             }
             return values;
@@ -179,4 +250,8 @@ impl<'c> Candidates<'_, 'c> {
         }
         values
     }
+}
+
+fn is_removable(relation: &Field) -> bool {
+    matches!(relation.kind, FieldKind::ManyToMany { .. }) || (relation.is_stored() && !relation.required)
 }

@@ -67,6 +67,10 @@ impl<'c> Findings<'c> {
         self.untried.entry(text).or_insert(cause);
     }
 
+    pub fn too_many_combinations(&mut self, mutation: &str) {
+        self.untried(format!("{mutation} has too many combinations of values to try all."), None);
+    }
+
     pub fn note_scene(&mut self, place: usize, variation: &Variation) {
         self.scenes.entry(place).or_default().insert(variation.clone());
     }

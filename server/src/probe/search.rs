@@ -99,6 +99,7 @@ impl<'s, 'c> Search<'s, 'c> {
         let model = path.scene.model;
         let unmet = path.rights.unmet(&path.scene);
         let mut reached = Vec::new();
+        let mut succeeded: Vec<(Write<'c>, BTreeSet<Right<'c>>)> = Vec::new();
         let last = path.scopes.last();
         let is_wanted = |collection| last.is_none_or(|last| last.may_gain || last.collection == collection);
         for write in (Candidates { scene: &path.scene, rights: &path.rights }).all(is_wanted, self.findings) {
@@ -106,12 +107,18 @@ impl<'s, 'c> Search<'s, 'c> {
             if !self.is_worthwhile(path, &write, scope) {
                 continue;
             }
-            if self.findings.writes_tried == WRITES_MAX {
+            if self.findings.writes_tried >= WRITES_MAX {
                 self.findings.untried(format!("The search ended after {WRITES_MAX} writes."), None);
                 return Ok(());
             }
             self.findings.writes_tried += 1;
-            let Some(next) = self.step(path, &write, scope)? else { continue };
+
+            // An update of several fields is a line only for what it gains beyond its parts.
+            let parts = Vec::from_iter(succeeded.iter().filter(|(part, _)| write.includes(part)));
+            let told = BTreeSet::from_iter(parts.iter().flat_map(|(_, had)| had).copied());
+            let is_repetition =
+                !parts.is_empty() && write.data.iter().any(|(field, _)| !model.is_read(write.collection, field));
+            let Some(next) = self.step(path, &write, scope, &told)? else { continue };
             if path.labels.is_empty() {
                 self.allowed.insert(write.text(model));
             }
@@ -120,7 +127,11 @@ impl<'s, 'c> Search<'s, 'c> {
                 2 => next.gained_at == 2,
                 _ => false,
             };
-            if is_short && (scope.may_gain || (write.target().is_none() && !scope.concerns_ann)) {
+            let leads_on = scope.may_gain || (write.target().is_none() && !scope.concerns_ann);
+            if matches!(write.verb, Verb::Update(_)) {
+                succeeded.push((write, next.had.clone()));
+            }
+            if is_short && leads_on && !is_repetition {
                 reached.push(next);
             }
         }
@@ -145,8 +156,14 @@ impl<'s, 'c> Search<'s, 'c> {
             && !self.allowed.contains(&write.text(path.scene.model))
     }
 
-    /// Tries a write, and notes what it does. `None` if it fails.
-    fn step(&mut self, path: &Path<'c>, write: &Write<'c>, scope: Scope) -> Result<Option<Path<'c>>, ApiError> {
+    /// Tries a write, and notes what it does, except that it gains the `told` rights. `None` if it fails.
+    fn step(
+        &mut self,
+        path: &Path<'c>,
+        write: &Write<'c>,
+        scope: Scope,
+        told: &BTreeSet<Right<'c>>,
+    ) -> Result<Option<Path<'c>>, ApiError> {
         let model = path.scene.model;
         let mut had = path.had.clone();
         let mut outcome = path.scene.after(Writer::Caller, write);
@@ -191,8 +208,10 @@ impl<'s, 'c> Search<'s, 'c> {
         let scopes = [path.scopes.as_slice(), &[scope]].concat();
         let gained_at = if gained.is_empty() { path.gained_at } else { labels.len() };
         let next = Path { scene, rights, labels, scopes, gained_at, had };
+
+        gained.retain(|right, _| !told.contains(right));
         if path.gained_at == 0 {
-            self.note_write(path, &next, write);
+            self.note_write(path, &next, write, &gained);
         }
         self.note_gains(&next, gained);
         Ok(Some(next))
@@ -234,13 +253,16 @@ impl<'s, 'c> Search<'s, 'c> {
         }
     }
 
-    fn note_write(&mut self, before: &Path<'c>, after: &Path<'c>, write: &Write<'c>) {
-        let has_update = before.had.iter().any(|right| {
-            right.operation == AccessOperation::Update && right.collection == write.collection.name && !right.is_his
-        });
-        let effects = wording::effects(&before.scene, write, has_update);
+    fn note_write(
+        &mut self,
+        before: &Path<'c>,
+        after: &Path<'c>,
+        write: &Write<'c>,
+        gained: &BTreeMap<Right<'c>, Grant>,
+    ) {
+        let effects = wording::effects(&before.scene, write, &before.had);
         // The line of the gain tells it.
-        let is_told = after.gained_at != 0 && effects.len() == 1;
+        let is_told = !gained.is_empty() && effects.len() == 1;
         let mut observation = self.observation(after, usize::from(!is_told));
         // Where nothing is left to gain, the write is tried in fewer variations.
         observation.scopes.iter_mut().for_each(|scope| scope.may_gain = false);

@@ -5,7 +5,7 @@ use super::scene::Scene;
 use super::write::{Given, Record, Standing, Verb, Write};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{AccessOperation, Field, FieldKind};
+use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind};
 
 /// What a write does to another user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,8 +28,8 @@ pub fn creates_freely(scene: &Scene<'_>, write: &Write<'_>) -> bool {
     write.target().is_none() && (scene.caller.is_none() || !scene.model.is_owned(write.collection.id))
 }
 
-/// The effects of a write that has succeeded. `has_update` says that a line shows his `UPDATE` of Ann's record.
-pub fn effects(scene: &Scene<'_>, write: &Write<'_>, has_update: bool) -> Vec<Effect> {
+/// The effects of a write that has succeeded. Other lines show the rights that he `had` before it.
+pub fn effects(scene: &Scene<'_>, write: &Write<'_>, had: &BTreeSet<Right<'_>>) -> Vec<Effect> {
     let mut effects = Vec::new();
     if creates_freely(scene, write) {
         effects.push(Effect { action: format!("create a record of {}", write.collection.name), holder: None });
@@ -40,14 +40,14 @@ pub fn effects(scene: &Scene<'_>, write: &Write<'_>, has_update: bool) -> Vec<Ef
     };
     for (field, given) in &write.data {
         let name = format!("{}.{}", write.collection.name, field.name);
+        let is_unshown = holder == Holder::Anns && !shows_update(had, write.collection, field);
+        let change = is_unshown.then(|| Effect { action: format!("change {name}"), holder: Some(holder) });
         effects.extend(match given {
-            Given::Connect(other) => link(scene, write, holder, field, *other),
+            Given::Connect(other) => link(scene, write, holder, field, *other).or(change),
             Given::OfUser(user, _) if user.standing == Standing::Anns => {
                 Some(Effect { action: format!("set {name} to that of Ann"), holder: Some(holder) })
             }
-            _ if holder == Holder::Anns && !has_update => {
-                Some(Effect { action: format!("change {name}"), holder: Some(holder) })
-            }
+            _ if is_unshown => change,
             Given::OfUser(..) if holder == Holder::Anns => {
                 Some(Effect { action: format!("set {name} to his own"), holder: Some(holder) })
             }
@@ -125,6 +125,14 @@ fn hidden_members(catalog: &Catalog, fields: &[Field], outer: &[&Field]) -> Vec<
         }
     }
     paths
+}
+
+/// Whether these rights include the `UPDATE` of a field of Ann's record.
+fn shows_update(rights: &BTreeSet<Right<'_>>, collection: &Collection, field: &Field) -> bool {
+    let operation = AccessOperation::Update;
+    let is_guarded = guarded(collection, operation).any(|each| each.id == field.id);
+    let field = is_guarded.then_some(field.name.as_str());
+    rights.iter().any(|right| *right == Right { is_his: false, collection: &collection.name, field, operation })
 }
 
 fn holder_of(record: Record) -> Holder {

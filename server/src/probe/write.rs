@@ -102,6 +102,13 @@ impl<'c> Write<'c> {
         self.target().is_some_and(|record| matches!(record.standing, Standing::Created(_)))
     }
 
+    /// Whether both update one record, and this one gives all that the other gives.
+    pub fn includes(&self, other: &Write<'c>) -> bool {
+        matches!(self.verb, Verb::Update(_))
+            && self.verb == other.verb
+            && other.data.iter().all(|given| self.data.contains(given))
+    }
+
     /// The records that its values are or name.
     pub fn named(&self) -> impl Iterator<Item = Record> {
         self.data.iter().filter_map(|(_, given)| match given {

@@ -86,3 +86,78 @@ fn an_author_approves_his_own_article_or_any_user_writes_one() {
     let for_admins = types.replace(r#"role: "user""#, r#"role: "admin""#);
     assert_eq!(new_lines(&for_admins, "admin", "user"), [format!("{line} (except isApproved).")]);
 }
+
+#[test]
+fn an_invited_member_changes_another_field_as_he_accepts() {
+    let types = r#"
+        enum Status { INVITED ACTIVE }
+        type Team @collection @access(to: [READ], role: "user") {
+          id: ID!
+          owner: User!
+          members: [Member!]! @relation(inverse: "team")
+        }
+        type Member @collection
+          @condition(name: "active", where: { user: { _is: "me" }, status: { eq: ACTIVE } })
+          @access(to: [CREATE], where: { team: { owner: { _is: "me" } } })
+          @access(to: [READ], where: { user: { _is: "me" } })
+          @access(to: [UPDATE], where: { user: { _is: "me" }, status: { eq: INVITED } }, check: { _is: "active" }) {
+          id: ID!
+          status: Status!
+          user: User! @access(to: [CREATE, READ])
+          team: Team! @access(to: [CREATE, READ]) @relation(inverse: "members")
+          isBoss: Boolean! @access(to: [CREATE, READ])
+          note: String @access(to: [CREATE, READ])
+        }
+        type Secret @collection
+          @access(to: [READ], where: { team: { members: { some: { _is: "active" } } } })
+          @access(to: [DELETE], where: { team: { members: { some: { _is: "active", isBoss: { eq: true } } } } }) {
+          id: ID!
+          team: Team!
+        }"#;
+    let opened = |field: &str| new_lines(types, &format!("{field} @access(to: [CREATE, READ])"), field);
+    for (field, start) in [
+        ("Team!", "gains A stranger can use createMember and then updateMember(status, team) to gain"),
+        ("Boolean!", "gains A user in Member.user can use updateMember(isBoss, status) to gain DELETE of Secret"),
+    ] {
+        let lines = opened(field);
+        assert!(lines.iter().any(|line| line.starts_with(start)), "{lines:?}");
+    }
+    assert_eq!(opened("String"), [""; 0]);
+}
+
+#[test]
+fn a_buyer_changes_a_field_that_no_rule_reads_as_he_pays() {
+    let types = r#"
+        type Currency @collection @access(to: [READ], role: "user") { id: ID! }
+        type Invoice @collection
+          @access(to: [READ], where: { buyer: { _is: "me" } })
+          @access(to: [UPDATE], where: { buyer: { _is: "me" }, isPaid: { eq: false }, paidAt: { isNull: true } },
+            check: { isPaid: { eq: true }, paidAt: { isNull: false } }) {
+          id: ID!
+          isPaid: Boolean!
+          paidAt: DateTime
+          amount: Int! @access(to: [READ])
+          currency: Currency! @access(to: [READ])
+          seller: User! @readOnly @default(value: "$user.id")
+          buyer: User! @access(to: [READ])
+        }"#;
+    for (of, field) in [("Int!", "amount"), ("Currency!", "currency")] {
+        let lines = new_lines(types, &format!("{of} @access(to: [READ])"), of);
+        let start = format!("writes A user in Invoice.buyer can change Invoice.{field} in Ann's record");
+        assert!(lines.iter().any(|line| line.starts_with(&start)), "{lines:?}");
+    }
+}
+
+#[test]
+fn the_rule_of_a_field_opens_it_together_with_a_status() {
+    let types = r#"
+        type Order @collection @access(to: [READ, UPDATE], role: "user") {
+          id: ID!
+          isPaid: Boolean!
+          amount: Int! @access(to: [READ]) # rule
+          seller: User! @readOnly @default(value: "$user.id")
+        }"#;
+    let rule = "@access(to: [UPDATE], where: { isPaid: { eq: false } }, check: { isPaid: { eq: true } })";
+    let lines = new_lines(types, "# rule", rule);
+    assert!(lines.iter().any(|line| line.starts_with("writes A stranger can change Order.amount")), "{lines:?}");
+}
