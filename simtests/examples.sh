@@ -354,6 +354,11 @@ says 'warning: Steal tests only that the API refuses this: .*cents'
 wallet '' 'pin: Int @access(to: [UPDATE])' > pin.graphql && sed -i 's/commit { version }/wallet { pin }/' steal.graphql
 exits 2 run pin.graphql steal.graphql
 says '^steal.graphql:1:.*pin'
+echo 'type Tip @collection @access(to: [CREATE], role: "thief") @access(to: [READ], role: "thief", where: { cents: { gt: 0 } })
+  { id: ID! cents: Int! }
+mutation Forge @step(as: "thief", refused: true) { createTip(data: { cents: 0 }) { tip { id } } }' > forge.graphql
+exits 1 run forge.graphql "${rules[@]}"
+says '^FAIL expect:Forge .*must be refused, but only its selection was'
 steal 'refused: true, if: "false"' cents > steal.graphql
 exits 1 run open.graphql steal.graphql "${rules[@]}"
 says '^FAIL coverage: Steal .* was never refused'

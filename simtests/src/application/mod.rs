@@ -14,6 +14,7 @@ mod planner;
 pub mod record;
 #[cfg(madsim)]
 mod run;
+pub mod selection;
 mod timing_faults;
 pub mod values;
 mod waits;

@@ -1,5 +1,5 @@
 //! The part of the checker `expect` that finds refusals which a step's `refusals` do not list, and successes of a step
-//! that must be refused.
+//! that must be refused. The refusal of its selection does not count for such a step.
 
 use super::migration::INVALID;
 use crate::application::record::{ALWAYS_ALLOWED, Finding, Outcome};
@@ -14,6 +14,11 @@ pub(super) fn check(log: &Log) -> Vec<Finding> {
         }
 
         let Outcome::Refused { code, message } = &step.record.outcome else { continue };
+        if log.declared(index).must_be_refused && step.is_selection_refused {
+            let message = format!("it must be refused, but only its selection was: {message}");
+            findings.push(log.finding("expect", index, message));
+        }
+
         let Some(listed) = &log.declared(index).refusals else { continue };
         let is_migrated = log.migration.as_ref().is_some_and(|it| it.begun_micros <= step.record.ended_micros);
         let name = step.reason.as_ref().unwrap_or(code);

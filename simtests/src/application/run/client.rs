@@ -205,6 +205,7 @@ impl Flow<'_> {
             session: self.sender.session.clone(),
             calls: Vec::new(),
             reason: None,
+            is_selection_refused: false,
         });
         log.steps.len() - 1
     }

@@ -7,8 +7,9 @@ use crate::application::module::Module;
 use crate::application::plan::ApplicationPlan;
 use crate::application::record::{
     APPLICATION_CHECKERS, Blame, Finding, InvariantRecord, MigrationRecord, OperationCounts, Outcome, Record,
-    RouteRecord, StepRecord,
+    RouteRecord, StepKind, StepRecord,
 };
+use crate::application::selection;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -61,6 +62,8 @@ pub struct LoggedStep {
     pub calls: Vec<Call>,
     /// The reason that `tx.fail` has given for its refusal.
     pub reason: Option<String>,
+    /// It is a mutation, and was refused for what it selects.
+    pub is_selection_refused: bool,
 }
 
 /// What the record leaves out of an attempt.
@@ -221,6 +224,7 @@ impl LoggedStep {
     /// Keeps the reason in the body of its last answer.
     pub fn note_reason(&mut self, body: &Value) {
         self.reason = body["errors"][0]["extensions"]["reason"].as_str().map(str::to_owned);
+        self.is_selection_refused = self.record.kind == StepKind::Mutation && selection::is_refused(body);
     }
 
     /// The attempts that were answered without an error, each with its version.
