@@ -2,17 +2,19 @@
 //!
 //! A line omits what a visitor's or a stranger's line says already. It names the values that its finding depends on.
 
+use super::branches::{Branches, RuleId};
 use super::condition;
+use super::model::Model;
 use super::place::Place;
 use super::report::{Line, ShownRight, Step, Story};
 use super::rights::{Grant, Right, Rights};
+use super::scene::Scene;
 use super::search::Scope;
 use super::variation::{Variation, Variations};
 use super::wording::{self, Effect};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use vivarium_schema::Catalog;
-use vivarium_storage::{CollectionId, FieldId};
+use vivarium_schema::{ApiError, Catalog};
 
 #[derive(Default)]
 pub struct Findings<'c> {
@@ -21,8 +23,9 @@ pub struct Findings<'c> {
     scenes: BTreeMap<usize, BTreeSet<Variation>>,
     /// Each text with its first cause.
     untried: BTreeMap<String, Option<String>>,
-    /// The rules that have held for Ann or Bob in some scene, by their owner and index.
-    pub held_rules: BTreeSet<(CollectionId, Option<FieldId>, usize)>,
+    /// The rules that have held for Ann or Bob in some scene.
+    pub held_rules: BTreeSet<RuleId>,
+    pub unheld_branches: Branches,
     /// The lines of the rules that have allowed a create.
     pub allowing_lines: BTreeSet<usize>,
     pub writes_tried: usize,
@@ -63,6 +66,10 @@ struct Reported<'f, 'c> {
 }
 
 impl<'c> Findings<'c> {
+    pub fn new(model: &Model<'_>) -> Findings<'c> {
+        Findings { unheld_branches: Branches::all(model), ..Findings::default() }
+    }
+
     pub fn untried(&mut self, text: String, cause: Option<String>) {
         self.untried.entry(text).or_insert(cause);
     }
@@ -75,9 +82,9 @@ impl<'c> Findings<'c> {
         self.scenes.entry(place).or_default().insert(variation.clone());
     }
 
-    pub fn note_held_rules(&mut self, rights: &Rights, catalog: &Catalog) {
+    pub fn note_held_rules(&mut self, scene: &mut Scene<'_>, rights: &Rights) -> Result<(), ApiError> {
         for (id, matches) in &rights.0 {
-            let collection = catalog.collection(id.collection).expect("the record is of this catalog");
+            let collection = scene.model.collection(id.collection);
             for each in matches {
                 let rules =
                     each.field.and_then(|field| collection.any_field(field)).map_or(&collection.rules, |it| &it.rules);
@@ -87,6 +94,8 @@ impl<'c> Findings<'c> {
                 }
             }
         }
+
+        self.unheld_branches.note_scene(scene, rights)
     }
 
     pub fn note(&mut self, subject: Subject<'c>, grant: Option<Grant>, observation: &Rc<Observation>) {

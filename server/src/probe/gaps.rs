@@ -66,7 +66,7 @@ fn plain_roles(model: &Model<'_>) -> Roles {
     Roles::new(model.catalog, BTreeSet::from([PUBLIC.to_owned(), USER.to_owned()]))
 }
 
-/// A rule that has held in no scene may hold in one that the probe cannot build.
+/// A rule or a branch that has held in no scene may hold in one that the probe cannot build.
 fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>, findings: &mut Findings<'_>) {
     let owner = field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name));
     let id = field.map(|field| field.id);
@@ -76,19 +76,25 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
             findings.held_rules.contains(&(collection.id, id, index)) || findings.allowing_lines.contains(line);
         let is_of_keys = |role: &String| model.roles().contains(role) && model.role_value(role).is_none();
         let is_for_users = rule.roles.is_empty() || rule.roles.iter().any(|role| role != ADMIN && role != MONITOR);
-        let gap = if reads_claim(rule) {
-            "that reads a JWT"
+        let text = |gap: &str, rule: &Rule| format!("{owner} has a rule {gap}: ({}).", arguments(rule));
+        let texts = if reads_claim(rule) {
+            vec![text("that reads a JWT", rule)]
         } else if rule.roles.iter().any(is_of_keys) {
-            "for a role that no user's record can have"
-        } else if is_for_users && !has_held {
-            "that never held"
-        } else if is_for_users && rule.operations.contains(&AccessOperation::History) {
-            "for old versions"
-        } else {
+            vec![text("for a role that no user's record can have", rule)]
+        } else if !is_for_users {
             continue;
+        } else if !has_held {
+            vec![text("that never held", rule)]
+        } else {
+            let branches = findings.unheld_branches.of((collection.id, id, index));
+            let of_history =
+                rule.operations.contains(&AccessOperation::History).then(|| text("for old versions", rule));
+            branches.map(|branch| text("with a branch that never held", branch)).chain(of_history).collect()
         };
-        let text = format!("{owner} has a rule {gap}: ({}).", arguments(rule));
-        findings.untried(text, Some(format!("It is in line {line}.")));
+
+        for text in texts {
+            findings.untried(text, Some(format!("It is in line {line}.")));
+        }
     }
 }
 

@@ -11,6 +11,7 @@
 //! Invariant: a step that fails for another reason than a rule, and whatever no step can reach (`gaps.rs`), becomes a line
 //! of the kind `untried`. Nothing is committed, and the same schema gives the same report.
 
+mod branches;
 mod candidates;
 mod condition;
 mod findings;
@@ -47,7 +48,7 @@ use write::Standing;
 /// Those of the node.
 pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<Report, ApiError> {
     let model = Model::new(catalog, runtime);
-    let mut findings = Findings::default();
+    let mut findings = Findings::new(&model);
     let sandbox = runtime.block_on(Sandbox::begin(database)).map_err(TransactionError::into_failure)?;
     let mut worlds = Scene::new(&model, sandbox);
     world::build(&mut worlds, &mut findings);
@@ -62,7 +63,8 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
             let Some(mut scene) = variations.apply(&placed, &variation, &mut findings) else { continue };
             if place.is_stranger() {
                 scene.sign_in(scene.user(Standing::Anns))?;
-                findings.note_held_rules(&Rights::measure(&mut scene)?, catalog);
+                let rights = Rights::measure(&mut scene)?;
+                findings.note_held_rules(&mut scene, &rights)?;
             }
             place.sign_in(&mut scene)?;
             Search::new(index, &variation, &variations, &mut findings).run(scene)?;

@@ -1,5 +1,6 @@
 //! What the probe derives from a catalog: who owns what, and which values a field takes.
 
+use super::branches::RuleId;
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::runtime::Handle;
@@ -81,6 +82,13 @@ impl<'c> Model<'c> {
     /// A rule of a type or of one of its fields.
     pub fn rule(&self, collection: CollectionId, field: Option<FieldId>, index: usize) -> &KnownRule<'c> {
         &self.rules[&(collection, field)][index]
+    }
+
+    /// The rules of all types and fields.
+    pub fn rules(&self) -> impl Iterator<Item = (RuleId, &Rule)> {
+        self.rules.iter().flat_map(|(&(collection, field), rules)| {
+            rules.iter().enumerate().map(move |(index, known)| ((collection, field, index), known.rule))
+        })
     }
 
     /// The roles that rules name, as the role of a rule or as a value of the role field.

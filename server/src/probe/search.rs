@@ -87,7 +87,7 @@ impl<'s, 'c> Search<'s, 'c> {
     pub fn run(mut self, mut scene: Scene<'c>) -> Result<(), ApiError> {
         let rights = Rights::measure(&mut scene)?;
         self.findings.note_scene(self.place, self.variation);
-        self.findings.note_held_rules(&rights, scene.model.catalog);
+        self.findings.note_held_rules(&mut scene, &rights)?;
         let listed = rights.listed(&scene);
         let had = listed.keys().copied().collect();
         let start = Path { scene, rights, labels: Vec::new(), scopes: Vec::new(), gained_at: 0, had };
@@ -197,6 +197,9 @@ impl<'s, 'c> Search<'s, 'c> {
             rights = Rights::measure(&mut scene)?;
         } else {
             rights.0.extend(Rights::of(&mut scene, created.as_slice())?.0);
+        }
+        if let Some(record) = created.or(write.target()) {
+            self.findings.unheld_branches.note_write(&mut scene, &rights, record)?;
         }
         let lines = self.allowing_lines(model, write, &path.rights, created.map(|record| (record, &rights)));
         Rc::get_mut(scene.steps.last_mut().expect("it has the write")).expect("the step is new").rule_lines = lines;

@@ -70,3 +70,31 @@ fn claims_roles_of_keys_buckets_and_rules_that_never_hold_are_untried() {
     ];
     assert_eq!(untried(types), expected);
 }
+
+#[test]
+fn a_branch_that_never_holds_is_untried() {
+    let branches = |rule: &str| {
+        let types = format!(
+            r#"type Doc @collection @access(to: [READ], where: {{ owner: {{ _is: "me" }} }}) @access({rule}) {{
+              id: ID! owner: User! isOpen: Boolean! tags: [String!]!
+            }}"#
+        );
+        Vec::from_iter(untried(&types).into_iter().filter(|line| line.contains("never held")))
+    };
+    let (mine, tagged) = (r#"{ owner: { _is: "me" } }"#, r#"{ tags: { hasAll: ["a", "b"] } }"#);
+
+    let line =
+        r#"Doc has a rule with a branch that never held: (to: [READ], role: ["user"], where: { or: [TAGGED] })."#;
+    assert_eq!(branches(&format!("to: [READ], where: {{ or: [{mine}, {tagged}] }}")), [line.replace("TAGGED", tagged)]);
+    for rule in [
+        format!("to: [READ], where: {{ or: [{mine}, {{ or: [{{ isOpen: {{ eq: true }} }}, {tagged}] }}] }}"),
+        format!("to: [READ], where: {{ not: {{ and: [{{ not: {mine} }}, {{ not: {tagged} }}] }} }}"),
+        format!("to: [READ], where: {{ not: {{ owner: {{ not: {{ _is: \"me\" }} }}, not: {tagged} }} }}"),
+        format!("to: [UPDATE], where: {mine}, check: {{ or: [{mine}, {tagged}] }}"),
+        r#"to: [READ], where: { owner: { or: [{ _is: "me" }, { email: { endsWith: "@corp.com" } }] } }"#.to_owned(),
+    ] {
+        let lines = branches(&rule);
+        assert!(matches!(&lines[..], [only] if only.contains("hasAll") || only.contains("endsWith")), "{lines:?}");
+    }
+    assert_eq!(branches(&format!("to: [READ], where: {{ or: [{mine}, {{ isOpen: {{ eq: true }} }}] }}")), [""; 0]);
+}
