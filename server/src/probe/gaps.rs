@@ -1,20 +1,23 @@
 //! The parts of a schema that the search cannot reach, as `untried` lines.
 
+use super::candidates::Candidates;
 use super::findings::Findings;
 use super::model::{KnownRule, Model, referred};
+use super::rights::Rights;
 use super::scene::Scene;
 use super::wording::list;
-use super::write::Standing;
+use super::write::{Standing, Write};
 use std::collections::BTreeSet;
-use vivarium_schema::Catalog;
 use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, Roles, USER, parameters};
 use vivarium_schema::api::literal;
 use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind, Rule};
+use vivarium_schema::database::Writer;
+use vivarium_schema::{ApiError, Catalog};
 
 /// Embedded values that are nested deeper contain their own type.
 const DEPTH_MAX: usize = 16;
 
-pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) {
+pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), ApiError> {
     let model = worlds.model;
     for bucket in &model.catalog.buckets {
         let owner = bucket.owner.as_ref().map(|owner| format!(", owner: {owner:?}")).unwrap_or_default();
@@ -30,6 +33,44 @@ pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) {
         }
     }
     note_published(model, findings);
+    note_sign_up(worlds, findings)
+}
+
+/// The search makes no sign-up. Bob's updates of his own record stand for one, as far as the rules allow them.
+fn note_sign_up(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), ApiError> {
+    let model = worlds.model;
+    let Some(bob) = worlds.user(Standing::Bobs) else { return Ok(()) };
+    let users = model.collection(bob.id.collection);
+    let roles = plain_roles(model);
+    let is_for_sign_up = |rule: &&Rule| roles.applies(rule) && rule.operations.contains(&AccessOperation::Create);
+    if !users.rules.iter().any(|rule| is_for_sign_up(&rule)) {
+        return Ok(());
+    }
+
+    let mut scene = worlds.fork();
+    scene.sign_in(Some(bob))?;
+    let rights = Rights::measure(&mut scene)?;
+    let candidates = Candidates { scene: &scene, rights: &rights };
+
+    for field in users.fields.iter().filter(|field| roles.writes(model.catalog, field, AccessOperation::Create)) {
+        let is_login = model.catalog.login_of(users.id) == Some(field.id);
+        let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
+        let matters = model.is_read(users, field) || model.is_role(users, field) || referred(field).is_some();
+        if is_login || !is_own || !matters {
+            continue;
+        }
+
+        let is_allowed = |given| scene.after(Writer::Caller, &Write::update(model, bob, vec![(field, given)])).is_ok();
+        let changes = candidates.changes(bob, field);
+        if changes.is_empty() || !changes.into_iter().all(is_allowed) {
+            // With its rules, so that a change of them gives a new line.
+            let rules = users.rules.iter().chain(&field.rules).filter(is_for_sign_up);
+            let rules = Vec::from_iter(BTreeSet::from_iter(rules.map(|rule| format!("({})", arguments(rule)))));
+            let text = format!("A sign-up that sets {}.{} was not tried: {}.", users.name, field.name, list(&rules));
+            findings.untried(text, None);
+        }
+    }
+    Ok(())
 }
 
 /// What a user writes to his own record gains him nothing of Ann's, but it can publish or approve that record.
@@ -117,19 +158,6 @@ fn note_field(model: &Model<'_>, collection: &Collection, field: &Field, finding
     let is_written = |rule: &Rule| rule.operations.iter().any(|operation| operation.has_check());
     if field.relation().is_none() && collection.rules.iter().any(is_written) && has_reference(model.catalog, field, 0) {
         findings.untried(format!("The references inside of {name} were not written."), None);
-    }
-
-    // What a user can also update is tried as an update.
-    let roles = plain_roles(model);
-    let writes = |operation| {
-        let has_rule = collection.rules.iter().any(|rule| roles.applies(rule) && rule.operations.contains(&operation));
-        has_rule && roles.writes(model.catalog, field, operation)
-    };
-    let is_login = model.catalog.login_of(collection.id) == Some(field.id);
-    let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
-    let matters = (tests.is_some() || referred(field).is_some()) && is_own && !is_login;
-    if model.is_users(collection.id) && matters && writes(AccessOperation::Create) && !writes(AccessOperation::Update) {
-        findings.untried(format!("A sign-up can set {name}, which was not tried."), None);
     }
 }
 

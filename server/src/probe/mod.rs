@@ -71,7 +71,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
         }
     }
 
-    gaps::note(&worlds, &mut findings);
+    gaps::note(&worlds, &mut findings)?;
     Ok(Report {
         lines: findings.lines(catalog, &places, &variations),
         writes_tried: findings.writes_tried,

@@ -98,3 +98,32 @@ fn a_branch_that_never_holds_is_untried() {
     }
     assert_eq!(branches(&format!("to: [READ], where: {{ or: [{mine}, {{ isOpen: {{ eq: true }} }}] }}")), [""; 0]);
 }
+
+#[test]
+fn a_sign_up_is_untried_if_it_may_set_what_an_update_may_not() {
+    let sign_ups = |create: &str, update: &str| {
+        let sdl = format!(
+            r#"type User @collection @account(login: "email")
+              @condition(name: "me", where: {{ id: {{ eq: "$user.id" }} }})
+              @access(to: [READ], where: {{ _is: "me" }})
+              @access(to: [CREATE], role: "public" {create})
+              @access(to: [UPDATE], {update}) {{
+              id: ID!
+              email: Email! @unique
+              isStaff: Boolean! @default(value: false)
+            }}
+            type Secret @collection @access(to: [READ], where: {{ reader: {{ _is: "me", isStaff: {{ eq: true }} }} }}) {{
+              id: ID!
+              reader: User!
+            }}"#
+        );
+        Vec::from_iter(lines(&report(&sdl)).into_iter().filter(|line| line.contains("sign-up")))
+    };
+    let (own, plain) = (r#"where: { _is: "me" }"#, "check: { isStaff: { eq: false } }");
+    let line = r#"untried A sign-up that sets User.isStaff was not tried: (to: [CREATE], role: ["public"]"#;
+
+    assert_eq!(sign_ups("", own), [""; 0]);
+    assert_eq!(sign_ups("", r#"where: { _is: "me", isStaff: { eq: false } }"#), [format!("{line}).")]);
+    assert_eq!(sign_ups("", &format!("{own}, {plain}")), [format!("{line}).")]);
+    assert_eq!(sign_ups(plain, &format!("{own}, {plain}")), [format!("{line}, {plain}).")]);
+}
