@@ -61,6 +61,14 @@ impl View<'_> {
         })
     }
 
+    /// As [`View::hold_documents`], but returns false where that fails for the limit.
+    pub(crate) async fn hold_if_allowed(&mut self, bytes: usize) -> Result<bool, TransactionError> {
+        if self.transaction.claim().exceeds_limit(bytes) {
+            return Ok(false);
+        }
+        self.hold(Holding::Documents, bytes).await.map(|()| true)
+    }
+
     /// The cells of documents, in the order of their keys.
     pub(super) async fn documents(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>, TransactionError> {
         let mut cells = self.transaction.get_first(keys).await?;

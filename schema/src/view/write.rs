@@ -1,7 +1,7 @@
 //! The view's operations for the writer: stored documents, the entries that constraints depend on, and the writes.
 
-use super::View;
 use super::index::{IndexRef, entry_id, relation_prefix};
+use super::{View, document_keys};
 use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
 use vivarium_consensus::{Subtransaction, TombstoneId};
@@ -65,6 +65,15 @@ impl View<'_> {
         let keys: Vec<Key> =
             ids.iter().map(|(collection, id)| key::document(self.database, *collection, *id)).collect();
         self.documents(&keys).await
+    }
+
+    /// As [`View::stored_documents`], but long documents end the batch before `ids` end.
+    pub(crate) async fn first_stored_documents(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Option<Cell>>, TransactionError> {
+        Ok(self.transaction.get_first(&document_keys(self.database, collection, ids)).await?)
     }
 
     /// Each key with the record that its entry points to, if the entry exists.

@@ -11,13 +11,33 @@ use super::working_set::WorkingSet;
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, LinkIndexes, View};
-use crate::{Code, TransactionError};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
 
 /// Maximum records that one delete may change: they are all in memory, and in one log entry.
 pub const CASCADE_MAX: usize = 10_000;
+
+/// The documents that one step of a large deletion holds in memory.
+const STEP_BYTES_MAX: usize = 16 << 20;
+
+/// How much a delete may change.
+#[derive(Clone, Copy)]
+pub(super) struct Size {
+    /// The records besides the given ones.
+    pub records: usize,
+    /// Its documents, except that of a single given record. With `None`, too many of them are the request's error.
+    pub bytes: Option<usize>,
+}
+
+impl Size {
+    const PLAIN: Size = Size { records: CASCADE_MAX, bytes: None };
+    /// All that a commit and the memory of a request have room for.
+    pub const WHOLE: Size = Size { records: CASCADE_MAX, bytes: Some(usize::MAX) };
+    /// What may run in the background, beside other requests on a small node.
+    pub const STEP: Size = Size { records: CASCADE_MAX, bytes: Some(STEP_BYTES_MAX) };
+}
 
 /// Records by collection.
 pub(super) type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
@@ -43,7 +63,7 @@ pub(super) fn delete<'f>(
 ) -> BoxFuture<'f, Result<Records, TransactionError>> {
     Box::pin(async move {
         let first = deletable.ids().first().copied();
-        let deleted = delete_within(working_set, collection, deletable, CASCADE_MAX, path).await?;
+        let deleted = delete_within(working_set, collection, deletable, Size::PLAIN, path).await?;
         deleted.ok_or_else(|| {
             let first = first.expect("a cascade begins at a record");
             violation::too_many_affected(collection, first, CASCADE_MAX).into()
@@ -56,7 +76,7 @@ pub(super) async fn delete_if_it_fits(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
-    limit: usize,
+    limit: Size,
     path: &InputPath<'_>,
 ) -> Result<Option<Records>, TransactionError> {
     let deletable = working_set.permit_delete(collection.id, ids, path).await?;
@@ -65,23 +85,42 @@ pub(super) async fn delete_if_it_fits(
     if working_set.view.keep_if_they_fit(subtransaction) { deleted } else { Ok(None) }
 }
 
-/// As [`delete`]. `None`, with nothing written, if it would change more than `limit` other records.
+/// Deletes records if that is no more than [`Size::STEP`].
+pub(super) async fn delete_step(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+) -> Result<(), TransactionError> {
+    if delete_if_it_fits(working_set, collection, ids, Size::STEP, &InputPath::Root(&[])).await?.is_some() {
+        return Ok(());
+    }
+
+    let message = format!("Deleting this {} would change more than fits into a commit.", collection.name);
+    Err(ApiError::new(Code::AffectedLimitExceeded, message).into())
+}
+
+/// As [`delete`]. `None`, with nothing written, if it would exceed `limit`.
 fn delete_within<'f>(
     working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
     deletable: Deletable<'f>,
-    limit: usize,
+    limit: Size,
     path: &'f InputPath<'_>,
 ) -> BoxFuture<'f, Result<Option<Records>, TransactionError>> {
     Box::pin(async move {
         let ids = deletable.ids();
         let Some(first) = ids.first() else { return Ok(Some(Records::new())) };
-        working_set.load_documents(collection.id, ids.iter().copied()).await?;
+        let mut loader = Loader { bytes: 0, bytes_max: limit.bytes };
+        if ids.len() == 1 {
+            working_set.load_documents(collection.id, [*first]).await?;
+        } else if !loader.load(working_set, collection.id, ids.to_vec()).await? {
+            return Ok(None);
+        }
         if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
             let failure = violation::not_found(collection, violation::id_key(collection, *id));
             return Err(path.blame(failure).into());
         }
-        let mut budget = Budget { left: limit };
+        let mut budget = Budget { left: limit.records };
         let references = foreign_keys(working_set.catalog);
         let Some(to_delete) = cascade(working_set, &references, collection, ids, &mut budget).await? else {
             return Ok(None);
@@ -102,11 +141,14 @@ fn delete_within<'f>(
         restrict(working_set, &references, &to_delete, path).await.map_err(redact)?;
         let Some(set_null) = set_null(working_set, &to_delete, &mut budget).await? else { return Ok(None) };
         let (links, unlinked) = links(working_set, &to_delete, path).await.map_err(redact)?;
-        for (holder, ids) in &set_null {
-            working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
+        let cleared = set_null.iter().map(|(holder, ids)| (*holder, Vec::from_iter(ids.keys().copied())));
+        let deleted = to_delete.iter().map(|(holder, ids)| (*holder, Vec::from_iter(ids.iter().copied())));
+        for (holder, ids) in Vec::from_iter(cleared.chain(deleted)) {
+            if !loader.load(working_set, holder, ids).await? {
+                return Ok(None);
+            }
         }
         for (to_delete, ids) in &to_delete {
-            working_set.load_documents(*to_delete, ids.iter().copied().collect::<Vec<_>>()).await?;
             for id in ids {
                 working_set.remove(working_set.collection(*to_delete), *id).await?;
             }
@@ -189,6 +231,34 @@ impl Budget {
     /// The scan limit: one extra row shows that the budget is exceeded.
     fn rows(&self) -> usize {
         self.left + 1
+    }
+}
+
+/// Counts the documents that a delete loads.
+struct Loader {
+    bytes: usize,
+    bytes_max: Option<usize>,
+}
+
+impl Loader {
+    /// Returns false, and stops, once the documents exceed the limit.
+    async fn load(
+        &mut self,
+        working_set: &mut WorkingSet<'_>,
+        collection: CollectionId,
+        mut ids: Vec<DocumentId>,
+    ) -> Result<bool, TransactionError> {
+        let Some(bytes_max) = self.bytes_max else {
+            return working_set.load_documents(collection, ids).await.map(|()| true);
+        };
+
+        while !ids.is_empty() {
+            self.bytes += working_set.load_first(collection, &mut ids).await?;
+            if self.bytes > bytes_max || !working_set.view.hold_if_allowed(self.bytes).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
 

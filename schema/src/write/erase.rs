@@ -126,7 +126,8 @@ impl Writer<'_> {
         existing.retain(|id| working_set.exists(collection.id, *id));
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
-        let deleted = delete::delete_if_it_fits(&mut working_set, collection, &existing, CASCADE_MAX, &path).await;
+        let deleted =
+            delete::delete_if_it_fits(&mut working_set, collection, &existing, delete::Size::WHOLE, &path).await;
         if let Some(deleted) = deleted.map_err(with_advice)? {
             return Ok(deleted);
         }

@@ -50,11 +50,17 @@ impl WorkingSet<'_> {
         ids.retain(|id| self.exists(collection, *id));
         let (collection, mark) = (self.collection(collection), self.deferred.mark());
         let policy = self.view.replace_policy(None);
-        let deleted = delete::delete_checked(self, collection, &ids, &InputPath::Root(&[])).await;
+        let may_expire = self.catalog.cascades_from(collection.id, |each| each.ttl.is_some());
+        // Every retry would otherwise load as much of a large cascade as a request may.
+        let deleted = if may_expire {
+            delete::delete_checked(self, collection, &ids, &InputPath::Root(&[])).await
+        } else {
+            delete::delete_step(self, collection, &ids).await
+        };
         self.view.replace_policy(policy);
         // The real cause may quote hidden records. The sweeper logs it.
         let obstacle = || {
-            let message = if self.catalog.cascades_from(collection.id, |each| each.ttl.is_some()) {
+            let message = if may_expire {
                 format!("An expired {} has this key and is not deleted yet: try again later.", collection.name)
             } else {
                 format!("A deleted {} has this key until its cascade has ended: try again later.", collection.name)

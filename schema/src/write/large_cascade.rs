@@ -6,7 +6,7 @@
 //! 3. The sweeper deletes the cascade from its leaves, in many commits.
 //! 4. The commit that removes the record ends its horizon, so that a later record with the same id is visible.
 
-use super::delete::{self, Records};
+use super::delete::{self, Records, Size};
 use super::working_set::WorkingSet;
 use crate::TransactionError;
 use crate::catalog::Collection;
@@ -34,8 +34,8 @@ pub(super) async fn delete(
         return delete::delete_checked(working_set, collection, ids, path).await;
     }
 
-    let limit = if buggify_setting("buggify: every cascade is large") { 0 } else { SMALL_MAX };
-    if delete::delete_if_it_fits(working_set, collection, ids, limit, path).await?.is_some() {
+    let records = if buggify_setting("buggify: every cascade is large") { 0 } else { SMALL_MAX };
+    if delete::delete_if_it_fits(working_set, collection, ids, Size { records, ..Size::STEP }, path).await?.is_some() {
         return Ok(());
     }
 

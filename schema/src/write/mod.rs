@@ -222,6 +222,14 @@ impl Writer<'_> {
     ) -> Result<(), TransactionError> {
         delete::delete_checked(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
+    /// As [`Writer::delete`], for the sweeper: it fails early if the records are too large for one of its steps.
+    pub(crate) async fn delete_step(
+        &mut self,
+        collection: &Collection,
+        ids: &[DocumentId],
+    ) -> Result<(), TransactionError> {
+        delete::delete_step(&mut self.working_set(), collection, ids).await
+    }
     /// As [`Writer::delete`], for records that this transaction has read.
     pub(crate) async fn delete_read(
         &mut self,

@@ -201,6 +201,25 @@ impl<'a> WorkingSet<'a> {
         self.load(ids).await
     }
 
+    /// Loads as many of the documents as make a batch, and takes their ids out of `ids`. Returns their bytes.
+    pub(super) async fn load_first(
+        &mut self,
+        collection: CollectionId,
+        ids: &mut Vec<DocumentId>,
+    ) -> Result<usize, TransactionError> {
+        ids.retain(|id| !self.documents.contains_key(&(collection, *id)));
+        if ids.is_empty() {
+            return Ok(0);
+        }
+
+        let found = self.view.first_stored_documents(collection, ids).await?;
+        let bytes = found.iter().flatten().map(|cell| cell.value.len()).sum();
+        let loaded = ids.drain(..found.len()).map(|id| (collection, id));
+        let cached = found.into_iter().map(|cell| cell.map_or(CachedDocument::Absent, CachedDocument::Loaded));
+        self.documents.extend(loaded.zip(cached));
+        Ok(bytes)
+    }
+
     /// The visible record that a loaded target identifies.
     pub(super) fn find(&self, target: &Target) -> Option<DocumentId> {
         let is_exempt =

@@ -131,7 +131,7 @@ impl Committer<'_> {
                 if let (Action::Detach { start, left_out, .. }, [id]) = (action, &ids[..]) {
                     effect.dependents = Some(writer.next_dependents((collection.id, *id), start, left_out).await?);
                 } else {
-                    writer.delete(collection, &ids, &[]).await?;
+                    writer.delete_step(collection, &ids).await?;
                     effect.deleted = ids.len();
                 }
                 writer.check_deferred().await?;

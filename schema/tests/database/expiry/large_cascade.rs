@@ -227,6 +227,26 @@ async fn few_records_whose_entries_exceed_a_commit_are_a_large_cascade() {
 }
 
 #[tokio::test]
+async fn few_long_records_are_a_large_cascade_that_no_request_loads_whole() {
+    let schema = CHAT.replace("number: Int @unique", "number: Int @unique text: String");
+    let host = &Host::without_tasks().await;
+    let db = &host.main;
+    apply(db, &schema).await;
+    fill(db, 0).await;
+    let message = format!(r#"{{ text: "{}" {} }}"#, "x".repeat(100_000), connect("room", "gone"));
+    for _ in 0..40 {
+        create_many(db, "Messages", vec![message.clone(); 5]).await;
+    }
+
+    delete(db, "Room", "gone").await;
+    assert_eq!(stored(db).await, 203);
+    let again = ask(db, &Session::admin(), r#"mutation { createRoom(data: { name: "gone" }) { __typename } }"#).await;
+    assert_eq!(again["errors"][0]["extensions"]["code"], "UNIQUE_VIOLATION");
+
+    assert_eq!(finish(db).await, 2);
+}
+
+#[tokio::test]
 async fn a_rule_and_its_stream_lose_the_deleted_record_at_once() {
     let schema = r#"
         type Room @collection @largeCascade { id: ID! name: String! @unique team: String messages: [Message!]! @relation(inverse: "room", onDelete: CASCADE) }
