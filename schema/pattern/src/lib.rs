@@ -55,8 +55,10 @@ struct Shape {
 pub struct Options {
     /// Letters match in either case.
     pub ignore_case: bool,
-    /// The limit on the compiled pattern, and on the cache of a search.
+    /// The limit on the compiled pattern.
     pub bytes_max: usize,
+    /// The limit on the states that a search caches, in each direction.
+    pub cache_bytes_max: usize,
     /// The limit on the nesting of groups, classes and repetitions.
     pub depth_max: u32,
 }
@@ -92,7 +94,7 @@ impl Pattern {
     /// # Errors
     /// If it is invalid, or too large.
     pub fn new(pattern: &str, options: Options) -> Result<Pattern, Error> {
-        let Options { ignore_case, bytes_max, depth_max } = options;
+        let Options { ignore_case, bytes_max, cache_bytes_max, depth_max } = options;
         let parsed = ParserBuilder::new().case_insensitive(ignore_case).nest_limit(depth_max).build().parse(pattern);
         let parsed = parsed.map_err(|error| Error::Invalid(error.to_string()))?;
         let alphabet = (ranges(&parsed) > PLAIN_RANGES_MAX).then(|| Alphabet::of(&parsed)).flatten();
@@ -101,12 +103,12 @@ impl Pattern {
             Some(alphabet) => RegexBuilder::new(&alphabet.print(&parsed))
                 .nest_limit(3 * depth_max + 3)
                 .size_limit(bytes_max)
-                .dfa_size_limit(bytes_max)
+                .dfa_size_limit(cache_bytes_max)
                 .build(),
             None => RegexBuilder::new(pattern)
                 .case_insensitive(ignore_case)
                 .size_limit(bytes_max)
-                .dfa_size_limit(bytes_max)
+                .dfa_size_limit(cache_bytes_max)
                 .build(),
         };
         let positions = positions(&parsed).max(1);

@@ -4,7 +4,7 @@ use super::*;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-const OPTIONS: Options = Options { ignore_case: false, bytes_max: 1 << 20, depth_max: 50 };
+const OPTIONS: Options = Options { ignore_case: false, bytes_max: 1 << 20, cache_bytes_max: 1 << 20, depth_max: 50 };
 
 #[test]
 fn counted_unicode_classes_fit() {

@@ -1,4 +1,4 @@
-//! 100 sessions, each of which holds all that it can get, leave a node with 2 GiB serving. Linux only.
+//! Greedy sessions and statements leave a node serving. Linux only.
 
 use super::client::Client;
 use super::fixture::SqlServer;
@@ -78,4 +78,23 @@ fn long_a_hundred_sessions_at_their_limits_leave_a_node_with_2_gib_serving() {
     assert!(held > 600.0 && (held..2048.0).contains(&peak));
     assert_eq!(sessions[3].rows("INSERT INTO blobs VALUES ('x') RETURNING body"), "x");
     data(&server.post("/graphql", None, &query("mutation { createBlob(data: { body: \"x\" }) { __typename } }")));
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_searches_of_many_patterns_cache_little() {
+    let server = SqlServer::start();
+    // Each new window of 21 letters is a new state of the pattern's automaton.
+    let mut session = server.session(
+        "CREATE TABLE texts AS
+         SELECT translate(string_agg(md5(g::text), ''), '0123456789cdef', 'aaaaaaabbbbbbb') body FROM generate_series(1, 600) g",
+    );
+    let peak = || server.metric("vivarium_process_resident_memory_peak_bytes") / MIB;
+    let before = peak();
+
+    let search = "SELECT count(*) FROM texts, generate_series(1, 128) g WHERE body ~ ('a[ab]{20}[^ab]|[^ab]{3}' || g)";
+    session.run("SET statement_timeout = 0");
+    assert_eq!(session.rows(search), "0");
+
+    assert!(peak() - before < 120.0, "{before} MiB became {}", peak());
 }

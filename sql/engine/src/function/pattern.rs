@@ -22,8 +22,11 @@ use crate::{
 /// The memory of the compiled patterns that a statement keeps, and the size limit of each.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 const PATTERN_BYTES_MAX: usize = 2 << 20;
-/// A pattern counts as this much at least, because its searches add to its caches.
-const PATTERN_BYTES_MIN: usize = 128 << 10;
+/// The first patterns of a statement may cache as much as their own size limit. The others get a small cache.
+const FIRST_PATTERNS: usize = 16;
+const SMALL_CACHE_BYTES: usize = 64 << 10;
+/// What the searches of a pattern add to it: a small cache for each direction, and the table of the backtracker.
+const SEARCH_BYTES: usize = 2 * SMALL_CACHE_BYTES + (256 << 10);
 /// How deep a pattern may nest: 50 levels, and those that the translation of a class adds.
 const DEPTH_MAX: u32 = 58;
 
@@ -52,7 +55,7 @@ impl Patterns {
     }
 
     fn insert(&mut self, key: String, regex: Arc<Regex>) {
-        let bytes = PATTERN_BYTES_MIN.max(key.len() + regex.translated.len() + regex.pattern.bytes());
+        let bytes = SEARCH_BYTES + key.len() + regex.translated.len() + regex.pattern.bytes();
         if self.kept_bytes + bytes <= KEPT_BYTES_MAX {
             self.kept_bytes += bytes;
             self.kept.insert(key, regex);
@@ -121,7 +124,8 @@ fn compile(call: &Call, letters: &str) -> Result<Arc<Regex>> {
     }
     call.context.source.check()?;
     let translated = translate(written, flags)?;
-    let options = Options { ignore_case: false, bytes_max: PATTERN_BYTES_MAX, depth_max: DEPTH_MAX };
+    let cache_bytes_max = if patterns.kept.len() < FIRST_PATTERNS { PATTERN_BYTES_MAX } else { SMALL_CACHE_BYTES };
+    let options = Options { ignore_case: false, bytes_max: PATTERN_BYTES_MAX, cache_bytes_max, depth_max: DEPTH_MAX };
     let pattern = Pattern::new(&translated, options).map_err(|error| match error {
         pattern::Error::TooLarge => invalid("it is too large").with_hint(
             "A count such as {0,5000} repeats what precedes it. Write * or + in its place, and test length().",

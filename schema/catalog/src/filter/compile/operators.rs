@@ -278,7 +278,12 @@ impl Compiler<'_> {
                 if let Some(test) = length_test(text).filter(|_| !fold) {
                     return Ok(TextOperator::Length(test));
                 }
-                let options = Options { ignore_case: fold, bytes_max: REGEX_BYTES_MAX, depth_max: REGEX_DEPTH_MAX };
+                let options = Options {
+                    ignore_case: fold,
+                    bytes_max: REGEX_BYTES_MAX,
+                    cache_bytes_max: REGEX_BYTES_MAX,
+                    depth_max: REGEX_DEPTH_MAX,
+                };
                 let pattern = Pattern::new(text, options).map_err(|error| match error {
                     Error::Invalid(reason) => self.failure(format!("The regex cannot be compiled: {reason}")),
                     Error::TooLarge => self.failure(
