@@ -123,6 +123,8 @@ test('the build names the line of a wrong write, tsc that of a wrong function, a
   assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
   const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 1);
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
-  const ofRule = await refusal(SCHEMA, 'where: { owner: { _is: "me" } }', 'role: "user"', 'npm run check', 1);
-  assert.match(ofRule, /^NEW +sees +A stranger has .*DELETE of Task/m);
+  for (const command of ['npm run check', 'npm run build']) {
+    const ofRule = await refusal(SCHEMA, 'where: { owner: { _is: "me" } }', 'role: "user"', command, 1);
+    assert.match(ofRule, /^NEW +sees +A stranger has .*DELETE of Task/m);
+  }
 });

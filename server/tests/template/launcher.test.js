@@ -52,11 +52,14 @@ test('a clone runs the binary on the PATH, and never the launcher again', async 
 test('without a binary, only a build that has the types goes on', async t => {
   const app = newApp(t);
   rmSync(join(app, LINK));
-  const checkIn = (/** @type {string} */ script) =>
-    launch(LAUNCHER, ['schema', 'check'], app, { npm_lifecycle_event: script });
-  await checkIn('build').ends(127);
+  /** @type {(script: string, command: string) => Command} */
+  const runIn = (script, command) => launch(LAUNCHER, command.split(' '), app, { npm_lifecycle_event: script });
+  await runIn('build', 'schema check').ends(127);
 
   writeFileSync(join(app, 'vivarium/graphql.ts'), '');
-  assert.match(await checkIn('build').ends(), /Warning: .* skips `schema check`/);
-  await checkIn('check').ends(127);
+  for (const command of ['schema check', 'access probe']) {
+    assert.match(await runIn('build', command).ends(), new RegExp(`Warning: .* skips \`${command}\``));
+    await runIn('check', command).ends(127);
+  }
+  await runIn('deploy', '--version').ends(127);
 });

@@ -44,7 +44,7 @@ export async function run(program, words, { failure, env, input, output }) {
   return printed;
 }
 
-/** A clone lacks the binary, which git ignores. That must show before the host is changed. */
+/** A clone lacks the binary, which git ignores. The build would then skip its checks, so the deploy must stop. */
 export async function requireVivarium() {
   await run('vivarium', ['--version'], { failure: 'This machine needs the vivarium command. Nothing was changed.' });
 }

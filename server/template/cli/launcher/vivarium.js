@@ -9,6 +9,7 @@ import { run } from './run.js';
 
 /** The folders in which package managers put this launcher on the PATH. Yarn makes a temporary one for each script. */
 const LAUNCHER_FOLDER = /(node_modules\/\.bin|\/xfs-[0-9a-f]+)\/?$/;
+const CHECKS_OF_BUILD = ['schema check', 'access probe'];
 
 /** @type {(message: string) => never} */
 function fail(message) {
@@ -39,12 +40,13 @@ function findBinary() {
 
 const words = process.argv.slice(2);
 const binary = findBinary();
-const isCheckOfBuild = process.env.npm_lifecycle_event === 'build' && words.join(' ') === 'schema check';
+const command = words.join(' ');
+const isCheckOfBuild = process.env.npm_lifecycle_event === 'build' && CHECKS_OF_BUILD.includes(command);
 if (binary) {
   run(binary, words, error => fail(`Cannot run ${binary}: ${error.message}.`));
 } else if (isCheckOfBuild && existsSync('vivarium/graphql.ts')) {
   // A host for pages has no binary, and needs only the pages.
-  console.error("Warning: Vivarium's binary is missing. The build skips `schema check`, and uses the committed types.");
+  console.error(`Warning: Vivarium's binary is missing. The build skips \`${command}\`, and uses the committed files.`);
 } else {
   fail("Vivarium's binary is missing. Put it on the PATH, or run `/path/to/vivarium init .` in the app's root.");
 }
