@@ -20,8 +20,24 @@ const serviceWorker: Plugin = {
   },
 };
 
+/** It only warns, because a build also serves as a check, before the app has a server. */
+const urlWarning: Plugin = {
+  name: 'url-warning',
+  apply: 'build',
+  writeBundle() {
+    const { env, logger } = this.environment.config;
+    if (env.VITE_VIVARIUM_URL) return;
+    logger.warn(`
+WARNING: VITE_VIVARIUM_URL is not set, so these pages show only an error. Do not publish them.
+Run \`npm run deploy\`, which sets it, or build with the URL of your database:
+
+    VITE_VIVARIUM_URL=https://db.app.example.com npm run build
+`);
+  },
+};
+
 export default defineConfig({
-  plugins: [react(), serviceWorker],
+  plugins: [react(), serviceWorker, urlWarning],
   // Keeps vivarium/.dev, with the data and the admin key, from being served. What the app imports is always allowed.
   server: { fs: { allow: ['index.html', 'src', 'node_modules'] }, watch: { ignored: ['**/.dev/**'] } },
 });

@@ -128,3 +128,15 @@ test('the build names the line of a wrong write, tsc that of a wrong function, a
     assert.match(ofRule, /^NEW +sees +A stranger has .*DELETE of Task/m);
   }
 });
+
+test('a build without the URL of the database names the variable, and so does its page', async () => {
+  assert.match(await inApp('npx vite build').ends(), /WARNING: VITE_VIVARIUM_URL is not set/);
+  const preview = inApp('npx vite preview --host 127.0.0.1 --port 0');
+  // `visit` would count the page's exception as a failure.
+  const page = await browser.newPage();
+  await page.goto(await preview.prints(/Local: +(http:\S+)\n/));
+  await page.getByText('VITE_VIVARIUM_URL is not set').waitFor({ timeout: HANG_MS });
+
+  writeFileSync(join(app, '.env.production'), 'VITE_VIVARIUM_URL=https://db.app.example.com\n');
+  assert.doesNotMatch(await inApp('npx vite build').ends(), /VITE_VIVARIUM_URL/);
+});

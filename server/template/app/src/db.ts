@@ -1,4 +1,10 @@
 import { connect } from '@vivarium-db/client';
 
+if (!import.meta.env.VITE_VIVARIUM_URL) {
+  const message = "VITE_VIVARIUM_URL is not set. Build the app with the database's URL in it, or run `npm run dev`.";
+  document.body.textContent = message;
+  throw new Error(message);
+}
+
 /** With `offline`, the last results and the writes of `db.write` outlast a reload. */
 export const db = connect({ url: import.meta.env.VITE_VIVARIUM_URL, session: localStorage, offline: true });
