@@ -20,13 +20,19 @@ const serviceWorker: Plugin = {
   },
 };
 
+let hasWrittenPages = false;
+
 /** It only warns, because a build also serves as a check, before the app has a server. */
 const urlWarning: Plugin = {
   name: 'url-warning',
   apply: 'build',
   writeBundle() {
+    hasWrittenPages = true;
+  },
+  // This hook comes after the list of files, but also after a failure.
+  closeBundle() {
     const { env, logger } = this.environment.config;
-    if (env.VITE_VIVARIUM_URL) return;
+    if (env.VITE_VIVARIUM_URL || !hasWrittenPages) return;
     logger.warn(`
 WARNING: VITE_VIVARIUM_URL is not set, so these pages show only an error. Do not publish them.
 Run \`npm run deploy\`, which sets it, or build with the URL of your database:

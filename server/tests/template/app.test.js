@@ -130,7 +130,7 @@ test('the build names the line of a wrong write, tsc that of a wrong function, a
 });
 
 test('a build without the URL of the database names the variable, and so does its page', async () => {
-  assert.match(await inApp('npx vite build').ends(), /WARNING: VITE_VIVARIUM_URL is not set/);
+  assert.match(await inApp('npx vite build').ends(), /built in .*WARNING: VITE_VIVARIUM_URL is not set/s);
   const preview = inApp('npx vite preview --host 127.0.0.1 --port 0');
   // `visit` would count the page's exception as a failure.
   const page = await browser.newPage();
