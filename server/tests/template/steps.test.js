@@ -186,15 +186,28 @@ test("backups stay out of the database's reserve, keep the newest intact one, an
   // The data has outgrown the room, and the newest backup is damaged.
   await grow();
   await grow();
-  const [, intact, damaged] = backups();
+  const [spare, intact, damaged] = backups();
   truncateSync(`${folder}/${damaged}`, size - 100);
   assert.match(await night().ends(1), /no room for a backup/);
-  assert.deepEqual(backups(), [intact, damaged]);
   assert.match(await host.step('back_up_before_upgrade').ends(1), /no room for a backup/);
+  assert.deepEqual(backups(), [spare, intact, damaged]);
 
   leaveRoom(1_000_000);
   await night().ends();
   assert.ok(!existsSync(`${folder}/short-of-room`));
   leaveRoom(7 * size);
+  const onAnotherDisk = 'stat() { if [[ $* == *%d*vivarium-backups ]]; then echo other; else command stat "$@"; fi; }';
+  assert.match(await host.step(`${onAnotherDisk}; back_up_before_upgrade`).ends(1), /no room for a backup/);
+  assert.equal(backups().length, 4);
   assert.match(await host.step('back_up_before_upgrade').ends(), /was deleted early/);
+
+  // Other files have filled a disk of 10 GB. A small backup may use the margin for growth, but not the reserve.
+  const kept = backups();
+  host.stub('df', 'echo 10000000000 500000');
+  assert.match(await night().ends(1), /^The disk has no room for a backup/);
+  assert.deepEqual(backups(), kept);
+  host.stub('df', 'echo 10000000000 900000000');
+  assert.match(await night().ends(), /Warning: The disk is short of room, so the backup took/);
+  assert.deepEqual(backups().slice(0, -1), kept);
+  assert.ok(existsSync(`${folder}/short-of-room`));
 });

@@ -339,15 +339,22 @@ check_background_work() {
 
 # Backups
 
-room_for_backups() { # room_for_backups FOLDER: in bytes
-    local disk size free reserve growth gib=$((1 << 30))
+on_same_disk() { [ "$(stat --dereference --format %d "$1")" = "$(stat --dereference --format %d "$2")" ]; }
+
+# room_for_backups FOLDER [FREED]: prints the most bytes that a backup may take, and those of them that lie outside the
+# margin for growth. FREED more bytes count as free. A deficit is negative.
+room_for_backups() {
+    local disk size free reserve growth small gib=$((1 << 30))
     disk=$(df --block-size 1 --output=size,avail "$1" | tail -n 1)
     read -r size free <<< "$disk"
     # Below its reserve, the database refuses writes. It must also be able to grow until the next backup.
     reserve=$(setting storage.reserve_bytes)
     reserve=${reserve:-$((size / 2 < gib ? size / 2 : gib))}
     growth=$((size / 10 < 10 * gib ? size / 10 : 10 * gib))
-    echo $((free > reserve + growth ? free - reserve - growth : 0))
+    free=$((free + ${2:-0} - reserve))
+    # A backup of up to a hundredth of that margin may use it: all that are kept then take less than a fifth.
+    small=$((free < growth / 100 ? free : growth / 100))
+    echo $((free - growth > small ? free - growth : small)) $((free - growth))
 }
 
 backups_in() { # backups_in FOLDER: the newest first
@@ -366,18 +373,31 @@ spare_backups_in() { # spare_backups_in FOLDER: those before the newest intact o
     }
 }
 
-delete_spare_backup() { # delete_spare_backup FOLDER: one of that folder, or else a nightly one. Fails if there is none.
-    local spare
-    spare=$(spare_backups_in "$1")
-    spare=${spare:-$(spare_backups_in "$NIGHTLY")}
-    spare=${spare%%$'\n'*}
-    [ -n "$spare" ] && rm "$spare" || return 1
-    echo "Warning: The disk is short of room, so $spare was deleted early." >&2
-    touch "$1/short-of-room"
+spare_backups_near() { # spare_backups_near FOLDER: those of that folder, and then the nightly ones on its disk
+    spare_backups_in "$1"
+    if [ -d "$NIGHTLY" ] && [ ! "$1" -ef "$NIGHTLY" ] && on_same_disk "$1" "$NIGHTLY"; then spare_backups_in "$NIGHTLY"; fi
 }
 
-back_up_into() { # back_up_into FOLDER OPTION...: takes no room that the database needs
-    local folder=$1 newest expected=0 room printed
+make_room() { # make_room FOLDER BYTES: deletes as few spare backups as it takes, and none if all would not be enough
+    local spares spare chosen=() freed=0 room
+    mapfile -t spares < <(spare_backups_near "$1")
+    while read -r room _ < <(room_for_backups "$1" $freed) && [ "$room" -lt "$2" ]; do
+        if [ ${#chosen[@]} = ${#spares[@]} ]; then
+            touch "$1/short-of-room"
+            fail "The disk has no room for a backup beside the database's reserve. Enlarge it, or delete files on it."
+        fi
+        chosen+=("${spares[${#chosen[@]}]}")
+        freed=$((freed + $(stat --format %s "${chosen[-1]}")))
+    done
+    for spare in "${chosen[@]}"; do
+        rm "$spare"
+        echo "Warning: The disk is short of room, so $spare was deleted early." >&2
+        touch "$1/short-of-room"
+    done
+}
+
+back_up_into() { # back_up_into FOLDER --keep COUNT [OPTION...]: takes no room that the database needs
+    local folder=$1 newest expected=0 room size printed
     shift
     # An object store takes no room here.
     if [[ $folder != /* ]]; then
@@ -391,16 +411,26 @@ back_up_into() { # back_up_into FOLDER OPTION...: takes no room that the databas
 
     while true; do
         room=$(room_for_backups "$folder")
-        if [ "$room" -lt "$expected" ] && delete_spare_backup "$folder"; then continue; fi
-        # The size of a backup is known only at its end. At this limit the command fails, and deletes its file.
-        if printed=$(trap '' XFSZ && ulimit -f $((room / 1024)) && vivarium backup --out "$folder" "$@" 2>&1); then break; fi
-        [[ $printed == *'File too large'* ]] || fail "$printed"
-        expected=$((room + room / 4 + 1))
-        delete_spare_backup "$folder" && continue
-        touch "$folder/short-of-room"
-        fail "The disk has no room for a backup beside the database's reserve. Enlarge it, or delete files on it."
+        room=${room% *}
+        size=0
+        if [ "$room" -ge "$expected" ]; then
+            # The size of a backup is known only at its end. At this limit the command fails, and deletes its file.
+            if printed=$(trap '' XFSZ && ulimit -f $((room / 1024)) && vivarium backup --out "$folder" "$@" 2>&1); then break; fi
+            [[ $printed == *'File too large'* ]] || fail "$printed"
+            size=$room
+        fi
+        # Nothing is deleted on a guess. The limit counts whole KiB.
+        printed=$({ vivarium backup --out - "${@:3}" | wc -c; } 2>&1) || fail "$printed"
+        expected=${printed##*$'\n'}
+        expected=$(((expected > size ? expected : size) + 1024))
+        make_room "$folder" $expected
     done
     echo "$printed" >&2
+    room=$(room_for_backups "$folder")
+    if [ "${room#* }" -lt 0 ]; then
+        echo "Warning: The disk is short of room, so the backup took some of what the database needs to grow." >&2
+        touch "$folder/short-of-room"
+    fi
 }
 
 install_nightly_backup() { # Makes the package's unit call `back_up_into`.
@@ -408,7 +438,7 @@ install_nightly_backup() { # Makes the package's unit call `back_up_into`.
         echo "# Written by \`npm run deploy\`. Do not edit."
         echo 'set -euo pipefail; shopt -s inherit_errexit; export LC_ALL=C.UTF-8'
         declare -p CONFIG NIGHTLY
-        declare -f fail setting room_for_backups backups_in spare_backups_in delete_spare_backup back_up_into
+        declare -f fail setting on_same_disk room_for_backups backups_in spare_backups_in spare_backups_near make_room back_up_into
         echo 'back_up_into "$@"'
     } | save 644 $NIGHTLY_SCRIPT
     save 644 /etc/systemd/system/vivarium-backup.service.d/deploy.conf << END
@@ -422,7 +452,7 @@ END
 
 warn_of_backups() {
     if [ -e $NIGHTLY/short-of-room ]; then
-        echo "Warning: The host's disk is short of room, so it keeps fewer nightly backups, or takes none. Enlarge it." >&2
+        echo "Warning: The host's disk is short of room, so it may keep fewer nightly backups, or take none. Enlarge it." >&2
     fi
     if systemctl is-failed --quiet vivarium-backup; then
         echo "Warning: The last nightly backup failed. On the host, see: journalctl -u vivarium-backup" >&2
