@@ -24,7 +24,7 @@ const STEP_BYTES_MAX: usize = 16 << 20;
 
 /// How much a delete may change.
 #[derive(Clone, Copy)]
-pub(super) struct Size {
+pub(crate) struct Size {
     /// The records besides the given ones.
     pub records: usize,
     /// Its documents, except that of a single given record. With `None`, too many of them are the request's error.
@@ -85,13 +85,24 @@ pub(super) async fn delete_if_it_fits(
     if working_set.view.keep_if_they_fit(subtransaction) { deleted } else { Ok(None) }
 }
 
-/// Deletes records if that is no more than [`Size::STEP`].
+/// Loads the documents of records that are to be deleted. Returns false, and stops, once they exceed `limit`.
+pub(super) async fn load_within(
+    working_set: &mut WorkingSet<'_>,
+    collection: CollectionId,
+    ids: &[DocumentId],
+    limit: Size,
+) -> Result<bool, TransactionError> {
+    Loader::new(limit).load_given(working_set, collection, ids).await
+}
+
+/// Deletes records if that is no more than `limit`.
 pub(super) async fn delete_step(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
+    limit: Size,
 ) -> Result<(), TransactionError> {
-    if delete_if_it_fits(working_set, collection, ids, Size::STEP, &InputPath::Root(&[])).await?.is_some() {
+    if delete_if_it_fits(working_set, collection, ids, limit, &InputPath::Root(&[])).await?.is_some() {
         return Ok(());
     }
 
@@ -110,10 +121,8 @@ fn delete_within<'f>(
     Box::pin(async move {
         let ids = deletable.ids();
         let Some(first) = ids.first() else { return Ok(Some(Records::new())) };
-        let mut loader = Loader { bytes: 0, bytes_max: limit.bytes };
-        if ids.len() == 1 {
-            working_set.load_documents(collection.id, [*first]).await?;
-        } else if !loader.load(working_set, collection.id, ids.to_vec()).await? {
+        let mut loader = Loader::new(limit);
+        if !loader.load_given(working_set, collection.id, ids).await? {
             return Ok(None);
         }
         if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
@@ -241,6 +250,23 @@ struct Loader {
 }
 
 impl Loader {
+    fn new(limit: Size) -> Loader {
+        Loader { bytes: 0, bytes_max: limit.bytes }
+    }
+
+    /// As [`Loader::load`], but a single record always fits.
+    async fn load_given(
+        &mut self,
+        working_set: &mut WorkingSet<'_>,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<bool, TransactionError> {
+        if let [id] = ids {
+            return working_set.load_documents(collection, [*id]).await.map(|()| true);
+        }
+        self.load(working_set, collection, ids.to_vec()).await
+    }
+
     /// Returns false, and stops, once the documents exceed the limit.
     async fn load(
         &mut self,

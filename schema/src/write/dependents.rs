@@ -16,8 +16,6 @@ pub(crate) const DEPENDENTS_MAX: usize = 2_000;
 
 /// The size of the documents that a step detaches, unless a single one is larger.
 const DETACHED_BYTES_WANTED: usize = 4 << 20;
-/// The documents that it reads at once.
-const LOADED_MAX: usize = 100;
 
 pub(crate) type RecordId = (CollectionId, DocumentId);
 
@@ -181,16 +179,17 @@ async fn clear(
     let gone = [(found.reference.target, [target].into())].into();
 
     let (mut done, mut bytes) = (0, 0);
-    for ids in found.ids.chunks(LOADED_MAX) {
-        working_set.load_documents(holder, ids.to_vec()).await?;
-        for id in ids {
-            bytes += working_set.document(holder, *id).await?.map_or(0, |cell| cell.value.len());
-            if done > 0 && bytes > DETACHED_BYTES_WANTED {
-                return Ok(done);
-            }
-            delete::clear_references(working_set, holder, *id, &paths, &gone, &InputPath::Root(&[])).await?;
-            done += 1;
+    let mut unloaded = found.ids.clone();
+    for id in &found.ids {
+        if unloaded.first() == Some(id) {
+            working_set.load_first(holder, &mut unloaded).await?;
         }
+        bytes += working_set.document(holder, *id).await?.map_or(0, |cell| cell.value.len());
+        if done > 0 && bytes > DETACHED_BYTES_WANTED {
+            break;
+        }
+        delete::clear_references(working_set, holder, *id, &paths, &gone, &InputPath::Root(&[])).await?;
+        done += 1;
     }
     Ok(done)
 }

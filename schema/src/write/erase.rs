@@ -5,7 +5,7 @@
 //! to detach.
 
 use super::Writer;
-use super::delete::{self, CASCADE_MAX};
+use super::delete::{self, CASCADE_MAX, Size};
 use super::dependents::{self, Portion};
 use super::working_set::WorkingSet;
 use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
@@ -122,14 +122,14 @@ impl Writer<'_> {
         let Some(collection) = self.view.catalog().collection(collection) else { return Ok(delete::Records::new()) };
         let mut working_set = self.working_set();
         let mut existing = Vec::from_iter(ids.iter().copied());
-        working_set.load_documents(collection.id, existing.clone()).await?;
-        existing.retain(|id| working_set.exists(collection.id, *id));
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
-        let deleted =
-            delete::delete_if_it_fits(&mut working_set, collection, &existing, delete::Size::WHOLE, &path).await;
-        if let Some(deleted) = deleted.map_err(with_advice)? {
-            return Ok(deleted);
+        if delete::load_within(&mut working_set, collection.id, &existing, Size::WHOLE).await? {
+            existing.retain(|id| working_set.exists(collection.id, *id));
+            let deleted = delete::delete_if_it_fits(&mut working_set, collection, &existing, Size::WHOLE, &path).await;
+            if let Some(deleted) = deleted.map_err(with_advice)? {
+                return Ok(deleted);
+            }
         }
 
         // Steps cannot be undone, so none is named if the last one would be refused.

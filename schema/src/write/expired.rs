@@ -55,7 +55,7 @@ impl WorkingSet<'_> {
         let deleted = if may_expire {
             delete::delete_checked(self, collection, &ids, &InputPath::Root(&[])).await
         } else {
-            delete::delete_step(self, collection, &ids).await
+            delete::delete_step(self, collection, &ids, delete::Size::STEP).await
         };
         self.view.replace_policy(policy);
         // The real cause may quote hidden records. The sweeper logs it.

@@ -83,6 +83,7 @@ pub use create::Created;
 pub use deferred::Deferred;
 pub(crate) use deferred::Displacement;
 pub use delete::CASCADE_MAX;
+pub(crate) use delete::Size;
 pub(crate) use dependents::{DEPENDENTS_MAX, Dependents, RecordId};
 pub use edit::Edit;
 pub use entries::of_document;
@@ -222,13 +223,14 @@ impl Writer<'_> {
     ) -> Result<(), TransactionError> {
         delete::delete_checked(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
-    /// As [`Writer::delete`], for the sweeper: it fails early if the records are too large for one of its steps.
+    /// As [`Writer::delete`], for the sweeper: it fails early if the deletion exceeds `limit`.
     pub(crate) async fn delete_step(
         &mut self,
         collection: &Collection,
         ids: &[DocumentId],
+        limit: Size,
     ) -> Result<(), TransactionError> {
-        delete::delete_step(&mut self.working_set(), collection, ids).await
+        delete::delete_step(&mut self.working_set(), collection, ids, limit).await
     }
     /// As [`Writer::delete`], for records that this transaction has read.
     pub(crate) async fn delete_read(

@@ -7,7 +7,7 @@ use crate::database::Database;
 use crate::horizon::{Expiring, Horizons};
 use crate::kv::layout;
 use crate::view::View;
-use crate::write::{Deferred, Dependents, Origin, RecordId, Writer};
+use crate::write::{Deferred, Dependents, Origin, RecordId, Size, Writer};
 use crate::{Catalog, TransactionError};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -131,7 +131,7 @@ impl Committer<'_> {
                 if let (Action::Detach { start, left_out, .. }, [id]) = (action, &ids[..]) {
                     effect.dependents = Some(writer.next_dependents((collection.id, *id), start, left_out).await?);
                 } else {
-                    writer.delete_step(collection, &ids).await?;
+                    writer.delete_step(collection, &ids, candidates.size_max()).await?;
                     effect.deleted = ids.len();
                 }
                 writer.check_deferred().await?;
@@ -165,6 +165,11 @@ impl Committer<'_> {
 }
 
 impl Candidates<'_> {
+    /// One expired record may take along as much as a request's delete, since no step makes a cycle or a chain shorter.
+    fn size_max(&self) -> Size {
+        if matches!((self.cause, self.ids), (Cause::Expiry { .. }, [_])) { Size::WHOLE } else { Size::STEP }
+    }
+
     /// The candidates that still exist and are still due.
     async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, TransactionError> {
         let mut horizons = Horizons::default();

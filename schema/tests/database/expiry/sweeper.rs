@@ -44,6 +44,25 @@ async fn a_cascade_beyond_the_limit_is_deleted_in_steps() {
 }
 
 #[tokio::test]
+async fn a_cycle_of_more_bytes_than_a_step_goes_in_one_commit() {
+    let schema = r#"type Link @collection @ttl(field: "ends") {
+        id: ID! name: String! @unique ends: DateTime text: String previous: Link @relation(onDelete: CASCADE)
+    }"#;
+    let Host { main: db, .. } = &Host::open(schema).await;
+    let after = |number: usize| format!(r#"previous: {{ connect: {{ name: "{number}" }} }}"#);
+    create(db, "Link", "0", &ends(db, 1)).await;
+    for number in 1..=40 {
+        let fields = format!(r#"text: "{}" {}"#, "x".repeat(450_000), after(number - 1));
+        create(db, "Link", &number.to_string(), &fields).await;
+    }
+    update(db, "Link", "0", &after(40)).await;
+
+    set_clock(db, 2).await;
+
+    assert_eq!(stored(db).await, 0);
+}
+
+#[tokio::test]
 async fn a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other() {
     let schema = format!(
         "{SCHEMA} type Line {{ cart: Cart @relation(onDelete: SET_NULL) }}

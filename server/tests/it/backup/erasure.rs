@@ -258,3 +258,26 @@ fn an_erasure_of_more_records_than_one_commit_changes_finishes_by_itself() {
     assert_eq!(succeed(&erase).lines().count(), 10_005);
     assert_eq!(counts(), json!({ "notes": { "totalCount": 0 }, "visits": { "totalCount": 10_001 } }));
 }
+
+#[test]
+fn an_erasure_of_more_bytes_than_a_request_may_hold_finishes_by_itself() {
+    let dir = TestDir::new();
+    let schema = r#"
+        type User @collection { id: ID! name: String! @unique }
+        type Note @collection { id: ID! text: String owner: User! @relation(onDelete: CASCADE) }"#;
+    let schema = dir.write("long.graphql", schema);
+    let config = dir.write("config.toml", "limits.memory_bytes_max = 3145728");
+    let server = Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config]);
+    let created = server.data(r#"mutation { createUser(data: { name: "ann" }) { user { id } } }"#, json!({}));
+    let note = r#"mutation ($text: String) {
+        createNote(data: { text: $text, owner: { connect: { name: "ann" } } }) { __typename }
+    }"#;
+    for _ in 0..60 {
+        server.data(note, json!({ "text": "x".repeat(100_000) }));
+    }
+
+    succeed(&["erase", "User", created["createUser"]["user"]["id"].as_str().unwrap(), "--url", &server.url]);
+
+    let counts = server.data("{ users { totalCount } notes { totalCount } }", json!({}));
+    assert_eq!(counts, json!({ "users": { "totalCount": 0 }, "notes": { "totalCount": 0 } }));
+}
