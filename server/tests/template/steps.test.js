@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
 import { test } from 'node:test';
 import { Command, until } from '../../../tools/harness/process.mjs';
 import { MockHost } from './mock-host.js';
@@ -132,6 +132,31 @@ test('an erasure that cannot be repeated stops a restore, unless the author waiv
 
   await host.npmRun('restore', 'backup', '--without-erasures').ends();
   assert.deepEqual(await names(host), ['ada', 'bob']);
+});
+
+test('a restore without room says so before it begins, and a full disk is no reason to waive the erasures', async t => {
+  const host = await MockHost.start(t);
+  await host.apply(USERS);
+  await addUser(host, randomBytes(60_000).toString('hex'));
+  const erased = await addUser(host, 'bob');
+  await host.backUp();
+  const spare = 'var/lib/vivarium-backups/vivarium-20200101T000000Z.backup';
+  for (const name of [spare, spare.replace('2020', '2021')]) cpSync(host.path('backup'), host.path(name));
+  host.write('var/lib/private/vivarium-replaced-1/FORMAT', '');
+
+  // The upload, the snapshot of the present data and the new folder fit. A further copy for an erasure does not.
+  host.stub('df', `echo ${Math.round(3.5 * statSync(host.path('backup')).size)}`);
+  await host.npmRun('restore', 'backup', '--dry-run').ends();
+  await host.admin('erase', 'User', erased);
+  const refusal = await host.npmRun('restore', 'backup').ends(1);
+  assert.match(refusal, /needs at least 1 MiB.*vivarium-20200101T000000Z\.backup.*vivarium-replaced-1/s);
+  assert.doesNotMatch(refusal, /vivarium-2021|--without-erasures/);
+  assert.ok(!existsSync(host.path('var/lib/vivarium-deploy/restoring')));
+
+  const full = 'unpack() { echo "No space left on device" >&2; return 1; }';
+  const failure = await host.step(`${full}; restore "$ROOT/backup"`).ends(1);
+  assert.match(failure, /The data was not replaced.*vivarium-replaced-1/s);
+  assert.doesNotMatch(failure, /--without-erasures/);
 });
 
 for (const [state, change] of Object.entries({

@@ -64,15 +64,16 @@ export function fetchedBackups() {
  * Fails unless the backup exists and is intact. No backup is the default: on a new host, the newest would be empty.
  * @param {string} backup
  * @param {Host} host
+ * @returns {Promise<{ bytes: number, version: string }>}
  */
 export async function verifyBackup(backup, host) {
   const paths = (await host.step('list_backups')).split('\n').filter(Boolean);
   const onHost = paths.map(path => ON_HOST + path);
   if (onHost.includes(backup)) {
-    await host.step('verify_backup', [backup.slice(ON_HOST.length)]);
+    return JSON.parse(await host.step('verify_backup', [backup.slice(ON_HOST.length)]));
   } else if (existsSync(backup)) {
     const failure = `${backup} is not an intact backup. Nothing was changed.`;
-    await run('vivarium', ['backup', 'verify', '--quiet', '--', backup], { failure });
+    return JSON.parse(await run('vivarium', ['backup', 'verify', '--json', '--', backup], { failure }));
   } else {
     const commands = [...fetchedBackups(), ...onHost].map(each => `\n  npm run restore -- ${each}`);
     const problem = backup ? `There is no backup ${backup}.` : 'Name the backup to restore.';

@@ -78,7 +78,10 @@ class Deployment {
     const { domain, databaseDomain, host } = this.#settings;
     const { backup, isDryRun } = this.#options;
     await this.#inspect();
-    if (backup !== undefined) await verifyBackup(backup, this.#host);
+    if (backup !== undefined) {
+      const { bytes, version } = await verifyBackup(backup, this.#host);
+      await this.#host.step('check_room_for_restore', [String(bytes), version, ...this.#wordsOfRestore(backup)]);
+    }
     const addresses = this.#facts.get('addresses')?.split(' ').filter(Boolean) ?? [];
     const areNamesRight = await checkNames(this.#settings, [await this.#host.address(), ...addresses]);
     if (!isDryRun) this.#secrets = await askForSecrets(this.#neededSecrets(), this.#settings);
@@ -225,11 +228,16 @@ class Deployment {
     return steps;
   }
 
+  /** The arguments of the step `restore`. @param {string} backup */
+  #wordsOfRestore(backup) {
+    const path = backup.startsWith(ON_HOST) ? backup.slice(ON_HOST.length) : '-';
+    return this.#options.skipsErasures ? [path, 'without-erasures'] : [path];
+  }
+
   /** @param {string} backup */
   async #restore(backup) {
-    const mode = this.#options.skipsErasures ? ['without-erasures'] : [];
-    if (backup.startsWith(ON_HOST)) await this.#host.step('restore', [backup.slice(ON_HOST.length), ...mode]);
-    else await this.#host.step('restore', ['-', ...mode], { input: createReadStream(backup) });
+    const input = backup.startsWith(ON_HOST) ? [] : createReadStream(backup);
+    await this.#host.step('restore', this.#wordsOfRestore(backup), { input });
     this.#hasRestored = true;
   }
 

@@ -467,7 +467,55 @@ print_backup() { # print_backup DOMAIN
 }
 
 list_backups() { printf '%s\n' "$NIGHTLY"/*.backup "$STATE"/before-upgrade/*.backup; }
-verify_backup() { vivarium backup verify --quiet "$1"; }
+verify_backup() { vivarium backup verify --json "$1"; }
+
+advise_on_room() { # advise_on_room FOLDER...: lists what could be deleted on the disks of these folders
+    local path folder paths
+    mapfile -t paths < <(spare_backups_in $NIGHTLY && spare_backups_in $STATE/before-upgrade)
+    echo "Enlarge the disk, or delete files on it. Old backups and replaced data that could go, unless you are restoring one:"
+    for path in "${paths[@]}" "$DATA"-replaced-*; do
+        for folder; do
+            if on_same_disk "$path" "$folder"; then du --summarize --human-readable "$path" && break; fi
+        done
+    done | grep . || echo none
+}
+
+require_room() { # require_room FOLDER BYTES
+    local free
+    free=$(df --block-size 1 --output=avail "$1" | tail -n 1)
+    # A restore deletes what a killed one has left.
+    if [ -d $DATA-restoring ] && on_same_disk $DATA-restoring "$1"; then
+        free=$((free + $(du --summarize --block-size 1 $DATA-restoring | cut -f 1)))
+    fi
+    [ "$free" -ge "$2" ] ||
+        fail "The restore needs at least $((($2 >> 20) + 1)) MiB on the disk of $1, which has $((free >> 20)) MiB free. Nothing was changed.
+$(advise_on_room "$1")"
+}
+
+has_erasure_after() { # has_erasure_after VERSION: a version is a time in microseconds
+    local newest
+    newest=$(admin audit --json --limit 1000 | tr '{' '\n' | sed -n '/"action":"record.erase"/s/.*"atMicros":"\([0-9]*\)".*/\1/p' | sed -n 1p)
+    [ "${newest:-0}" -gt "$1" ]
+}
+
+# check_room_for_restore BYTES VERSION PATH [without-erasures]: the backup's size and version, and the arguments of `restore`.
+# It counts only what is certain, so it refuses no restore that fits. Unpacked data is no smaller than its backup.
+check_room_for_restore() {
+    local bytes=$1 temporary=0 snapshot folder=${DATA%/*}
+    [ -d "$folder" ] || folder=${folder%/*}
+    if [ "$3" = - ]; then temporary=$bytes; fi
+    if [ "${4:-}" != without-erasures ] && is_active vivarium && snapshot=$(admin backup --quiet --out - 2> /dev/null | wc -c); then
+        temporary=$((temporary + snapshot))
+        # Erasures are repeated in a further copy.
+        if has_erasure_after "$2"; then temporary=$((temporary + bytes)); fi
+    fi
+    if on_same_disk "$work" "$folder"; then
+        require_room "$folder" $((bytes + temporary))
+    else
+        require_room "$folder" "$bytes"
+        require_room "${work%/*}" "$temporary"
+    fi
+}
 
 # Until the restore has ended, a deploy could serve an empty database, and is refused.
 begin_restore() { : | save 644 $STATE/restoring; }
@@ -484,10 +532,16 @@ unpack() { # unpack FILE [OPTION...]
 }
 
 refuse_restore() {
+    local advice="Mend the cause, and run the restore again."
+    if grep -qE 'No space left on device|disk is full' "$work/log"; then
+        advice=$(advise_on_room "${DATA%/*}" "$work")
+    elif grep -q 'a later erasure cannot be repeated' "$work/log"; then
+        advice="Mend the cause, or choose a newer backup. Or bring all erased records back, and erase
+them again: note their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`."
+    fi
     fail "$(cat "$work/log")
 
-The data was not replaced. If an erasure cannot be repeated, mend the cause or choose a newer backup. Or bring all erased
-records back, and erase them again: note their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`.
+The data was not replaced. $advice
 To give the restore up, delete $STATE/restoring on the host."
 }
 
