@@ -85,6 +85,20 @@ test('a restore goes on after the loss of its connection', async t => {
   assert.deepEqual(await names(host), ['ada']);
 });
 
+test('no erasure is acknowledged while a restore unpacks', async t => {
+  const host = await MockHost.start(t);
+  await host.apply(USERS);
+  const id = await addUser(host, 'ada');
+  await host.backUp();
+
+  const eraseFirst = `vivarium() {
+    if [ "$1" = restore ]; then admin erase User ${id} && echo acknowledged || echo refused; fi
+    command vivarium "$@"
+  }`;
+  assert.match(await host.step(`${eraseFirst}; begin_restore; restore "$ROOT/backup"`).ends(), /^refused$/m);
+  assert.deepEqual(await names(host), ['ada']);
+});
+
 test('a step that fails after it has stopped the database starts it again', async t => {
   const host = await MockHost.start(t);
   await host.apply(USERS);
@@ -126,9 +140,6 @@ test('an erasure that cannot be repeated stops a restore, unless the author waiv
 
   assert.match(await host.npmRun('restore', 'backup').ends(1), /The data was not replaced.*--without-erasures/s);
   assert.deepEqual(await names(host), ['cy']);
-  // A server that refuses the key is no reason to skip the erasures.
-  assert.match(await host.step('ADMIN_KEY=/dev/null; restore "$ROOT/backup"').ends(1), /cannot be repeated\. /);
-  assert.deepEqual(await names(host), ['cy']);
 
   await host.npmRun('restore', 'backup', '--without-erasures').ends();
   assert.deepEqual(await names(host), ['ada', 'bob']);
@@ -157,6 +168,7 @@ test('a restore without room says so before it begins, and a full disk is no rea
   const failure = await host.step(`${full}; restore "$ROOT/backup"`).ends(1);
   assert.match(failure, /The data was not replaced.*vivarium-replaced-1/s);
   assert.doesNotMatch(failure, /--without-erasures/);
+  assert.equal((await names(host)).length, 1);
 });
 
 for (const [state, change] of Object.entries({

@@ -546,15 +546,14 @@ To give the restore up, delete $STATE/restoring on the host."
 }
 
 unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the present data has erased
-    if ! { is_active vivarium && admin backup --out - > "$work/replaced" 2> "$work/log"; }; then
-        stop_vivarium
-        if ! vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log"; then
-            # The exit code does not tell a damaged folder from a full disk.
-            grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" || refuse_restore
-            unpack "$1"
-            echo "Warning: The replaced data is unreadable. Records that were erased since the backup are back." >&2
-            return
-        fi
+    # A running server could acknowledge an erasure that this snapshot lacks.
+    stop_vivarium
+    if ! vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log"; then
+        # The exit code does not tell a damaged folder from a full disk.
+        grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" || refuse_restore
+        unpack "$1"
+        echo "Warning: The replaced data is unreadable. Records that were erased since the backup are back." >&2
+        return
     fi
 
     # The default folder may be in memory.
