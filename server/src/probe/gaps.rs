@@ -10,7 +10,7 @@ use super::write::{Standing, Write};
 use std::collections::BTreeSet;
 use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, Roles, USER, parameters};
 use vivarium_schema::api::literal;
-use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind, Rule};
+use vivarium_schema::catalog::{AccessOperation, ChangeKind, Collection, Field, FieldKind, Rule};
 use vivarium_schema::database::Writer;
 use vivarium_schema::{ApiError, Catalog};
 
@@ -33,6 +33,7 @@ pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), ApiEr
         }
     }
     note_published(model, findings);
+    note_triggers(model, findings);
     note_sign_up(worlds, findings)
 }
 
@@ -99,6 +100,38 @@ fn note_published(model: &Model<'_>, findings: &mut Findings<'_>) {
     if !published.is_empty() {
         findings
             .untried(format!("What users publish in their own records was not judged: {}.", list(&published)), None);
+    }
+}
+
+/// A trigger may grant rights for a value that no rule tells apart. The line names the fields, so that one which users can
+/// newly write gives a new line.
+fn note_triggers(model: &Model<'_>, findings: &mut Findings<'_>) {
+    let roles = plain_roles(model);
+    for trigger in &model.catalog.logic.triggers {
+        let collection = model.collection(trigger.collection);
+        for (change, operation) in
+            [(ChangeKind::Created, AccessOperation::Create), (ChangeKind::Updated, AccessOperation::Update)]
+        {
+            let is_allowed =
+                collection.rules.iter().any(|rule| roles.applies(rule) && rule.operations.contains(&operation));
+            if !trigger.on.contains(&change) || !is_allowed {
+                continue;
+            }
+
+            let is_unvaried = |field: &&Field| field.relation().is_none() && !model.is_read(collection, field);
+            let unvaried = collection.fields.iter().filter(is_unvaried);
+            let written = unvaried.filter(|field| roles.writes(model.catalog, field, operation));
+            let names = Vec::from_iter(BTreeSet::from_iter(written.map(|field| field.name.clone())));
+            if !names.is_empty() {
+                let write = format!("{} of {}", operation.name(), collection.name);
+                let text = format!(
+                    "The trigger {} on {write} was not tried with other values of {}.",
+                    trigger.run,
+                    list(&names)
+                );
+                findings.untried(text, None);
+            }
+        }
     }
 }
 

@@ -50,6 +50,19 @@ fn a_write_that_a_trigger_rejects_is_untried() {
 }
 
 #[test]
+fn the_values_that_only_a_trigger_may_read_are_untried() {
+    let types = r#"
+        type Request @collection @trigger(run: "admit", on: [CREATED]) @access(to: [CREATE], role: "user") {
+          id: ID! note: String isApproved: Boolean decidedAt: DateTime @access(to: [READ])
+        }"#;
+    let dir = TestDir::new();
+    dir.write("app.js", "export function admit() {}");
+    let report = try_report(&format!("{USERS}{types}"), Some(&dir.path("app.js"))).unwrap();
+    let line = "untried The trigger admit on CREATE of Request was not tried with other values of isApproved and note.";
+    assert!(lines(&report).contains(line), "{report}");
+}
+
+#[test]
 fn claims_roles_of_keys_buckets_and_rules_that_never_hold_are_untried() {
     let types = r#"
         extend schema @bucket(name: "flags", to: [READ], role: "public")
