@@ -173,7 +173,9 @@ impl Database {
                 && cached.user_version == user_version
                 && cached.policy.diagnostics == session.diagnostics
         };
-        let cached = schema.callers.get(&principal.name).filter(is_current);
+        // A horizon changes the values of `$user` without a write of the user's record.
+        let has_backlog = self.may_have_hidden_references(&schema.catalog, &principal, transaction).await?;
+        let cached = schema.callers.get(&principal.name).filter(|cached| !has_backlog && is_current(cached));
         if let Some(api) = cached.as_ref().and_then(|cached| cached.api.upgrade()) {
             return Ok(Authorization::new(api, schema, principal, cached, fresh_until));
         }
@@ -184,8 +186,22 @@ impl Database {
         };
         let (api, restriction) = self.restrict(&schema, principal.clone(), user.as_ref(), adjust);
         let restriction = Arc::new(restriction);
-        schema.callers.insert(principal.name.clone(), restriction.clone());
+        if !has_backlog {
+            schema.callers.insert(principal.name.clone(), restriction.clone());
+        }
         Ok(Authorization::new(api, schema, principal, Some(restriction), fresh_until))
+    }
+
+    /// Whether the caller's record may refer to one that is hidden, and not deleted yet.
+    async fn may_have_hidden_references(
+        &self,
+        catalog: &Catalog,
+        principal: &Principal,
+        transaction: &mut Transaction,
+    ) -> Result<bool, TransactionError> {
+        let Some(account) = catalog.account.filter(|_| principal.user.is_some()) else { return Ok(false) };
+        let mut view = View::new(self.node(), self.id(), catalog, transaction);
+        Box::pin(view.has_backlog_among_targets(account.collection)).await
     }
 
     /// Authorizes a user whose record is about to be created.
@@ -260,7 +276,10 @@ impl Database {
         let Some(id) = principal.user else { return Ok(None) };
         let account = catalog.account.ok_or_else(auth::invalid_token)?;
         let mut view = View::new(self.node(), self.id(), catalog, transaction);
-        Ok(Some(view.records(account.collection, &[id]).await?.pop().flatten().ok_or_else(auth::invalid_token)?))
+        let mut record =
+            view.records(account.collection, &[id]).await?.pop().flatten().ok_or_else(auth::invalid_token)?;
+        Box::pin(view.clear_expired_references(account.collection, &mut record)).await?;
+        Ok(Some(record))
     }
 }
 

@@ -264,6 +264,31 @@ async fn a_rule_and_its_stream_lose_the_deleted_record_at_once() {
     assert_eq!(changes.next().await, format!("DELETED {}", version.0));
 }
 
+#[tokio::test]
+async fn a_users_reference_to_the_deleted_record_is_null_for_rules_at_once() {
+    let schema = r#"
+        type Room @collection @largeCascade { id: ID! name: String! @unique }
+        type Message @collection { id: ID! room: Room! @relation(onDelete: CASCADE) }
+        type User @collection @account(login: "name") {
+          id: ID! name: String! @unique team: String room: Room @relation(onDelete: SET_NULL)
+        }
+        type Log @collection @access(to: [READ], where: { roomId: { eq: "$user.room" } }) { id: ID! roomId: ID }"#;
+    let host = &Host::without_tasks().await;
+    let db = &host.main;
+    apply(db, schema).await;
+    create(db, "Room", "gone", "").await;
+    create_many(db, "Messages", vec![format!("{{ {} }}", connect("room", "gone")); 1_001]).await;
+    let ann = user(db, "ann", "red").await;
+    update(db, "User", "ann", &connect("room", "gone")).await;
+    write(db, &format!("createLog(data: {{ roomId: {:?} }})", read(db, "rooms { nodes { id } }").await)).await;
+    let logs = async || values(&ask(db, &ann, "{ logs { totalCount } }").await);
+    assert_eq!(logs().await, "1");
+
+    delete(db, "Room", "gone").await;
+
+    assert_eq!(logs().await, "0");
+}
+
 #[test]
 fn nothing_in_the_schema_may_refuse_its_rest() {
     let refusal = |schema: &str| vivarium_schema::sdl::declare(schema, None).unwrap_err()[0].message.clone();
