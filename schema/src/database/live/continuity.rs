@@ -123,6 +123,7 @@ impl<'a> Continuity<'a> {
         page: &mut ChangePage,
         transaction: &mut Transaction,
     ) -> Result<(), TransactionError> {
+        self.check_lost_record(transaction).await?;
         if self.is_unchanged() {
             return Ok(());
         }
@@ -139,6 +140,19 @@ impl<'a> Continuity<'a> {
         page.commits.retain(|commit| commit.version <= through);
         page.through = through;
         ending.filter(|_| page.commits.is_empty()).map_or(Ok(()), |ending| Err(ending.into()))
+    }
+
+    /// A JWT stays valid when its user's record is deleted, and no version tells that there was one. The digest does.
+    async fn check_lost_record(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
+        let principal = &self.caller.principal;
+        let has_subjects = self.caller.schema.catalog.account.is_some_and(|account| account.subject.is_some());
+        let may_have_lost = has_subjects && principal.claims.is_some() && principal.user.is_none();
+        let Some(digest) = self.rights.filter(|_| may_have_lost) else { return Ok(()) };
+
+        if (digest ^ self.rights_at(self.token, transaction).await?) & !ORIGIN_BITS == 0 {
+            return Ok(());
+        }
+        Err(ending("The caller's roles or $user values have changed since the token", transaction.version()).into())
     }
 
     /// Whether neither the schema nor the caller's record was written after the token.

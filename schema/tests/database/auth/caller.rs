@@ -92,6 +92,24 @@ async fn a_live_me_shows_the_record_that_a_jwt_gets_later() {
 }
 
 #[tokio::test]
+async fn the_stream_of_a_jwt_ends_with_the_record_that_its_rules_read() {
+    let docs = r#"type Doc @collection @access(to: [READ, SUBSCRIBE], where: { team: { eq: "$user.team" } }) {
+        id: ID! name: String team: String
+    }"#;
+    let users = BLOG.replace("team: String", "team: String @access(to: [READ])");
+    let Host { main: db, .. } = &Host::open(&format!("{users} {docs}")).await;
+    create(db, "User", "ann", r#"sub: "s" team: "red""#).await;
+    let (digest, subject, expires_at) = (Digest::of(b"s"), "s".to_owned(), u64::MAX / 2);
+    let jwt = Jwt { digest, subject, roles: [].into(), claims: Arc::default(), issued_at: None, expires_at };
+    let mut changes = subscribe_as(db, &Session::jwt(Arc::new(jwt)), "docChanges { kind }", "").await;
+
+    delete(db, "User", "ann").await;
+    create(db, "Doc", "later", r#"team: "red""#).await;
+
+    assert_eq!(changes.end().await.1, Code::InvalidCursor);
+}
+
+#[tokio::test]
 async fn only_admins_choose_a_read_only_id_or_that_of_a_user() {
     let Host { main: db, .. } = &Host::open(BLOG).await;
     let (ann, catalog) = (user(db, "ann", "red").await, db.catalog().await.unwrap());
