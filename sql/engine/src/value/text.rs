@@ -7,6 +7,9 @@ use vivarium_pattern::float_text::{of_double, of_real};
 use super::{Array, cast::checked_int, check_size, datetime, json, json_path::JsonPath, spatial, style};
 use crate::{Error, Inet, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
+/// Each level of records doubles the quotes of those in it, so a short statement could fill a node's memory.
+const QUOTED_LEVELS_MAX: usize = 16;
+
 impl Value {
     /// Reads the text form of a type.
     ///
@@ -100,15 +103,48 @@ impl Value {
             Value::Vector(components) => spatial::vector_text(components),
             Value::Array(array) => array_text(array, ty, session)?,
             Value::Record(record) => {
+                if self.is_nested_beyond(QUOTED_LEVELS_MAX) {
+                    let message = format!(
+                        "the text of a row cannot have more than {QUOTED_LEVELS_MAX} levels of rows and arrays"
+                    );
+                    return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+                }
                 let fields = record.values.iter().zip(record.columns.iter()).map(|(value, column)| {
                     let text = value.to_text(column.ty, session)?;
-                    let plain = value.is_null() || !needs_quotes(&text, ['(', ')']);
-                    Ok(if plain { text } else { format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\"\"")) })
+                    if value.is_null() || !needs_quotes(&text, ['(', ')']) { Ok(text) } else { quoted_field(&text) }
                 });
                 format!("({})", join(fields, ",")?)
             }
         })
     }
+
+    /// Whether it has more than so many levels of records and arrays.
+    fn is_nested_beyond(&self, levels: usize) -> bool {
+        let parts = match self {
+            Value::Record(record) => &record.values,
+            Value::Array(array) => &array.items,
+            _ => return false,
+        };
+        levels == 0 || parts.iter().any(|part| part.is_nested_beyond(levels - 1))
+    }
+}
+
+/// A field of a record in quotes, with its own quotes and backslashes doubled.
+fn quoted_field(text: &str) -> Result<String> {
+    let is_doubled = |character: char| matches!(character, '"' | '\\');
+    let bytes = text.len() + text.matches(is_doubled).count() + 2;
+    check_size(bytes)?;
+
+    let mut quoted = String::with_capacity(bytes);
+    quoted.push('"');
+    for character in text.chars() {
+        if is_doubled(character) {
+            quoted.push(character);
+        }
+        quoted.push(character);
+    }
+    quoted.push('"');
+    Ok(quoted)
 }
 
 /// Joins texts, and stops as soon as the result is too large.
@@ -116,8 +152,9 @@ pub(crate) fn join<T: AsRef<str>>(parts: impl IntoIterator<Item = Result<T>>, se
     let mut joined = String::new();
     for (index, part) in parts.into_iter().enumerate() {
         joined += if index > 0 { separator } else { "" };
-        joined += part?.as_ref();
-        check_size(joined.len())?;
+        let part = part?;
+        check_size(joined.len() + part.as_ref().len())?;
+        joined += part.as_ref();
     }
     Ok(joined)
 }

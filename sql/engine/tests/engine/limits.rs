@@ -263,3 +263,10 @@ fn a_constant_pattern_is_compiled_once() {
     let (few, many) = (checks(10), checks(40));
     assert!((few + 30..few + 100).contains(&many), "{few} and {many} checks");
 }
+
+#[test]
+fn the_text_of_a_deeply_nested_row_is_refused_before_its_quotes_multiply() {
+    let nested = |levels: usize| format!("SELECT length({}1{}::text)", "(1, ".repeat(levels), ")".repeat(levels));
+    assert!(memory().run(&nested(16)).is_ok());
+    assert!(memory().run(&nested(17)).is_err_and(|error| error.message.contains("16 levels")));
+}
