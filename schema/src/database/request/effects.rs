@@ -164,7 +164,7 @@ impl<'c> Effects<'c> {
 
     /// Equal for two runs that make the same changes, apart from the provisional fields.
     pub(super) fn token(&self, provisional: &Provisional) -> String {
-        let mut parts = Vec::from_iter(self.records.iter().map(|effect| effect.digest(provisional)));
+        let mut parts = Vec::from_iter(self.records.iter().map(|effect| effect.digest(self.catalog, provisional)));
         parts.sort_unstable();
         parts.extend(self.jobs.iter().map(|(kind, name)| hash([kind.as_bytes(), name.as_bytes()].into_iter())));
         let buckets = [u8::from(self.writes_buckets)];
@@ -211,7 +211,7 @@ impl<'c> Effect<'c> {
         facts
     }
 
-    fn digest(&self, provisional: &Provisional) -> Fingerprint {
+    fn digest(&self, catalog: &Catalog, provisional: &Provisional) -> Fingerprint {
         let id = if self.kind == ChangeKind::Created { &[][..] } else { &self.id.0[..] };
         let mut parts = vec![self.collection.name.as_bytes(), self.kind.name().as_bytes(), id];
         for (field, fact) in &self.facts {
@@ -219,6 +219,11 @@ impl<'c> Effect<'c> {
                 parts.extend([field.as_bytes(), &fact[..]]);
             }
         }
+
+        // A record that was edited since the preview is not the one that it showed as deleted.
+        let lost = self.fields.iter().filter(|_| self.kind == ChangeKind::Deleted);
+        let lost = Vec::from_iter(lost.map(|field| Effect::value(catalog, self.before.as_ref(), field)));
+        parts.extend(lost.iter().map(Vec::as_slice));
         hash(parts.into_iter())
     }
 }

@@ -65,6 +65,22 @@ async fn a_preview_shows_what_triggers_add_and_leaves_nothing() {
 }
 
 #[tokio::test]
+async fn a_record_that_was_edited_after_the_preview_of_its_delete_stays() {
+    let (Host { main: db, .. }, admin) = (&open().await, &Session::admin());
+    let fields = r#"{ deleteAccount(by: { name: "a" }) { deletedId } }"#;
+    let mutation = format!("mutation {fields}");
+    let outdated = preview(db, admin, fields).await;
+    update(db, "Account", "a", "balance: 70").await;
+
+    assert_error(&commit(db, admin, &mutation, &outdated).await, "PRECONDITION_FAILED", "preview it again");
+    assert_eq!(values(&ask(db, admin, BALANCES).await), "70 0");
+
+    let current = preview(db, admin, fields).await;
+    values(&commit(db, admin, &mutation, &current).await);
+    assert_eq!(values(&ask(db, admin, BALANCES).await), "0");
+}
+
+#[tokio::test]
 async fn a_commit_that_would_differ_from_its_preview_is_refused() {
     let (Host { main: db, .. }, admin) = (&open().await, &Session::admin());
     let shown = preview(db, admin, PAY).await;
