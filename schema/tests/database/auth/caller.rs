@@ -22,6 +22,17 @@ fn visitor() -> Session {
     Session::assume(Principal::default())
 }
 
+fn with_jwt(subject: &str) -> Session {
+    Session::jwt(Arc::new(Jwt {
+        digest: Digest::of(subject.as_bytes()),
+        subject: subject.to_owned(),
+        roles: [].into(),
+        claims: Arc::default(),
+        issued_at: None,
+        expires_at: u64::MAX / 2,
+    }))
+}
+
 #[tokio::test]
 async fn an_operation_names_its_caller_and_a_visitor_is_nobody() {
     let Host { main: db, .. } = &Host::open(BLOG).await;
@@ -84,9 +95,7 @@ async fn users_with_equal_rights_do_not_share_a_live_query_that_names_them() {
 #[tokio::test]
 async fn a_live_me_shows_the_record_that_a_jwt_gets_later() {
     let Host { main: db, .. } = &Host::open(BLOG).await;
-    let (digest, subject, expires_at) = (Digest::of(b"s"), "s".to_owned(), u64::MAX / 2);
-    let jwt = Jwt { digest, subject, roles: [].into(), claims: Arc::default(), issued_at: None, expires_at };
-    let mut me = subscribe_as(db, &Session::jwt(Arc::new(jwt)), "me { name }", "null").await;
+    let mut me = subscribe_as(db, &with_jwt("s"), "me { name }", "null").await;
     create(db, "User", "ann", r#"sub: "s""#).await;
     assert_eq!(me.next().await, "ann");
 }
@@ -99,9 +108,7 @@ async fn the_stream_of_a_jwt_ends_with_the_record_that_its_rules_read() {
     let users = BLOG.replace("team: String", "team: String @access(to: [READ])");
     let Host { main: db, .. } = &Host::open(&format!("{users} {docs}")).await;
     create(db, "User", "ann", r#"sub: "s" team: "red""#).await;
-    let (digest, subject, expires_at) = (Digest::of(b"s"), "s".to_owned(), u64::MAX / 2);
-    let jwt = Jwt { digest, subject, roles: [].into(), claims: Arc::default(), issued_at: None, expires_at };
-    let mut changes = subscribe_as(db, &Session::jwt(Arc::new(jwt)), "docChanges { kind }", "").await;
+    let mut changes = subscribe_as(db, &with_jwt("s"), "docChanges { kind }", "").await;
 
     delete(db, "User", "ann").await;
     create(db, "Doc", "later", r#"team: "red""#).await;

@@ -94,7 +94,8 @@ fn a_branch_that_never_holds_is_untried() {
         );
         Vec::from_iter(untried(&types).into_iter().filter(|line| line.contains("never held")))
     };
-    let (mine, tagged) = (r#"{ owner: { _is: "me" } }"#, r#"{ tags: { hasAll: ["a", "b"] } }"#);
+    let mine = r#"{ owner: { _is: "me" } }"#;
+    let tagged = r#"{ tags: { hasAll: ["a", "b"] } }"#;
 
     let line =
         r#"Doc has a rule with a branch that never held: (to: [READ], role: ["user"], where: { or: [TAGGED] })."#;
@@ -132,7 +133,8 @@ fn a_sign_up_is_untried_if_it_may_set_what_an_update_may_not() {
         );
         Vec::from_iter(lines(&report(&sdl)).into_iter().filter(|line| line.contains("sign-up")))
     };
-    let (own, plain) = (r#"where: { _is: "me" }"#, "check: { isStaff: { eq: false } }");
+    let own = r#"where: { _is: "me" }"#;
+    let plain = "check: { isStaff: { eq: false } }";
     let line = r#"untried A sign-up that sets User.isStaff was not tried: (to: [CREATE], role: ["public"]"#;
 
     assert_eq!(sign_ups("", own), [""; 0]);
