@@ -1,4 +1,4 @@
-# From the root of the repository: docker build --file deploy/Dockerfile --tag vivarium:0.4.0 .
+# From the root of the repository: docker build --file deploy/Dockerfile --tag vivarium:0.5.0 .
 # With --target sim it makes the image of the simulator instead.
 # All stages are of one Debian release, because the programs link to its C library.
 FROM rust:1.95.0-bookworm AS build

@@ -11,7 +11,7 @@ x-environment: &environment
   VIVARIUM_HOSTS: node-1,node-2,node-3
 
 x-node: &node
-  image: vivarium:0.4.0
+  image: vivarium:0.5.0
   pull_policy: never
   restart: unless-stopped
   # A stop drains requests for up to ten seconds, and then closes the store.
