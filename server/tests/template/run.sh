@@ -13,11 +13,13 @@ npm ci --silent --no-audit --no-fund --ignore-scripts
 node_modules/.bin/tsc
 node_modules/.bin/biome check --error-on-warnings .
 (cd ../../../tools/harness && ../../server/tests/template/node_modules/.bin/biome check --error-on-warnings .)
-# The template has no configuration of its own, and takes the client's.
+# The template has no configuration of its own, and its pages take the client's.
 (cd ../../template/app && ../../tests/template/node_modules/.bin/biome check --error-on-warnings \
-    --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx vivarium/functions.ts vite.config.ts)
+    --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx)
+# Biome skips a file that its configuration does not include, and fails for that only if it has no other file.
 tools=$PWD
-for scripts in cli/launcher app/deploy; do
-    (cd "../../template/$scripts" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" ./*.js)
+for file in ../../template/{cli/launcher/*.js,app/deploy/*.js,app/vivarium/*.ts}; do
+    (cd "${file%/*}" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" "${file##*/}")
 done
+(cd ../../template/app && "$tools/node_modules/.bin/biome" lint --error-on-warnings --config-path "$tools" vite.config.ts)
 node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js offline.test.js
