@@ -37,6 +37,14 @@ const STUBS = {
   journalctl: '',
 };
 
+/** The host has version 2. A package is a tar file, and has version 1. */
+const PACKAGE_STUBS = {
+  'dpkg-query': 'if [[ $* == *Status* ]]; then echo installed; else echo 2; fi',
+  'dpkg-deb': `case $1:$3 in --fsys-tarfile:) cat "$2" ;; *:Version) echo 1 ;; *) echo vivarium ;; esac`,
+  dpkg: `case $1 in --compare-versions) [ "$2" "-$3" "$4" ] ;; --print-architecture) echo vivarium ;; esac`,
+  'apt-get': `[ "$1" != install ] || tar -xf "\${*: -1}" -C "$ROOT" --unlink-first --strip-components 2`,
+};
+
 const CLOCK = `#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <time.h>
@@ -129,6 +137,17 @@ export class MockHost {
   /** Saves the file `backup`. */
   async backUp() {
     await this.admin('backup', '--out', 'backup');
+  }
+
+  /** Gives the app the package of an earlier release, which refuses a data folder that has the file `newer`. */
+  nameEarlierPackage() {
+    const earlier = `#!/bin/bash
+      [[ $* =~ --data\\ ([^ ]+) && -e \${BASH_REMATCH[1]}/newer ]] || exec '${BINARY}' "$@"
+      echo 'The data folder needs a newer release than this one' >&2
+      exit 5`;
+    this.write('usr/bin/vivarium', earlier, 0o700);
+    execFileSync('tar', ['-cf', 'vivarium.deb', './usr/bin/vivarium'], { cwd: this.root });
+    for (const [name, script] of Object.entries(PACKAGE_STUBS)) this.stub(name, script);
   }
 
   /** Runs `main.js` of the app. The steps that concern the data are real, and the others are skipped. */

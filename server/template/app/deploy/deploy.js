@@ -2,7 +2,7 @@
 //
 // 1. Inspect the host, build the pages, and show the plan of the schema. Up to here nothing on the host changes.
 // 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
-// 3. Start what has changed. A restore first replaces the data.
+// 3. Start what has changed. A restore first replaces the data, and only then installs an earlier release.
 // 4. Apply the schema and the functions, resume what a restore has paused, and switch the pages in one rename.
 // 5. Request the app from this machine.
 //
@@ -191,8 +191,11 @@ class Deployment {
       steps.push({ title: 'Back up before the upgrade', run: () => host.step('back_up_before_upgrade') });
     }
     if (version) {
-      const install = () => host.step('install_vivarium', [], { input: createReadStream(this.#settings.package) });
-      steps.push({ title: `Install Vivarium ${version}`, run: install });
+      const goesBack = isRestore && this.#facts.has('earlier') && this.#facts.has('data');
+      const [step, title] = goesBack
+        ? ['hold_package', `Upload Vivarium ${version}, to install it when the data is replaced`]
+        : ['install_vivarium', `Install Vivarium ${version}`];
+      steps.push({ title, run: () => host.step(step, [], { input: createReadStream(this.#settings.package) }) });
     }
 
     for (const name of this.#neededSecrets()) {

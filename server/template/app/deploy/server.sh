@@ -24,6 +24,8 @@ SETTINGS=("$CONFIG" /etc/systemd/system/vivarium.service.d/deploy.conf)
 SITES=/etc/caddy/vivarium.caddy
 NIGHTLY=/var/lib/vivarium-backups
 NIGHTLY_SCRIPT=/etc/vivarium/nightly-backup.sh
+# The package that a restore goes back to, and its binary, until the data is replaced.
+HELD=$STATE/held-package
 # A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
 EARLIER_ASSETS_DAYS=30
 
@@ -34,6 +36,8 @@ exec 2> >(tee -p /dev/null >&2)
 # A step of an interrupted run may still be at work.
 exec 9> /run/vivarium-deploy.lock
 flock --nonblock 9 || { echo "Waiting for a step of another run to end..." >&2 && flock 9; }
+# A killed step may have left copies of all data.
+rm -rf /var/tmp/vivarium-deploy.??????
 work=$(mktemp -d /var/tmp/vivarium-deploy.XXXXXX)
 must_start=
 trap clean_up EXIT
@@ -149,6 +153,7 @@ inspect_package() { # inspect_package COMMAND FILE: fails unless it fits the hos
         # Two builds of a checkout have the same version.
         if [ "$version" = "$installed" ] &&
             [ "$(dpkg-deb --info "$1" md5sums)" = "$(dpkg-query --control-show vivarium md5sums)" ]; then return; fi
+        if dpkg --compare-versions "$version" le "$installed"; then echo earlier; fi
     fi
 
     depends=$(dpkg-deb --field "$1" Depends)
@@ -192,6 +197,11 @@ back_up_before_upgrade() {
 install_vivarium() { # Standard input has the package.
     cat > "$work/vivarium.deb"
     install_packages "$work/vivarium.deb"
+}
+
+hold_package() { # Standard input has the package. `restore` installs it, because only the installed release may read the data.
+    save 600 $HELD/vivarium.deb
+    dpkg-deb --fsys-tarfile $HELD/vivarium.deb | tar --extract --to-stdout ./usr/bin/vivarium | save 700 $HELD/vivarium
 }
 
 store_secret() { # store_secret NAME RECIPIENT: standard input has the secret
@@ -333,6 +343,7 @@ check_background_work() {
     fi
     systemctl enable --quiet --now vivarium-backup.timer
     warn_of_backups
+    warn_of_reserve
     [[ $(admin jobs --json) == *'"paused":null'* ]] || echo "Warning: $(admin jobs)" >&2
     [[ $(admin expiry status --json) == *'"clockJump":null'* ]] || echo "Warning: $(admin expiry status)" >&2
 }
@@ -459,6 +470,14 @@ warn_of_backups() {
     fi
 }
 
+warn_of_reserve() { # A restore may use the reserve, and keeps the data that it has replaced.
+    local room
+    room=$(room_for_backups $DATA)
+    [ "${room% *}" -ge 0 ] ||
+        echo "Warning: The host's disk is below the database's reserve, so the database refuses writes.
+$(advise_on_room $DATA)" >&2
+}
+
 print_backup() { # print_backup DOMAIN
     check_app "$1"
     is_active vivarium || fail "Vivarium does not run on the host, so it cannot take a backup."
@@ -518,7 +537,10 @@ check_room_for_restore() {
 }
 
 # Until the restore has ended, a deploy could serve an empty database, and is refused.
-begin_restore() { : | save 644 $STATE/restoring; }
+begin_restore() {
+    : | save 644 $STATE/restoring
+    rm -rf $HELD
+}
 
 unpack() { # unpack FILE [OPTION...]
     local source value keys=()
@@ -531,8 +553,8 @@ unpack() { # unpack FILE [OPTION...]
     CREDENTIALS_DIRECTORY=$SECRETS vivarium restore "$@" "${keys[@]}" --data $DATA-restoring --quiet
 }
 
-refuse_restore() {
-    local advice="Mend the cause, and run the restore again."
+refuse_restore() { # refuse_restore ADVICE: for a cause in the log that has no advice of its own
+    local advice=$1
     if grep -qE 'No space left on device|disk is full' "$work/log"; then
         advice=$(advise_on_room "${DATA%/*}" "$work")
     elif grep -q 'a later erasure cannot be repeated' "$work/log"; then
@@ -550,7 +572,9 @@ unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the presen
     stop_vivarium
     if ! vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log"; then
         # The exit code does not tell a damaged folder from a full disk.
-        grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" || refuse_restore
+        grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" ||
+            refuse_restore "Its erasures cannot be read. Mend the cause, and run the restore again.
+Or bring all erased records back: run \`npm run restore -- BACKUP --without-erasures\`."
         unpack "$1"
         echo "Warning: The replaced data is unreadable. Records that were erased since the backup are back." >&2
         return
@@ -562,7 +586,8 @@ unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the presen
         return
     fi
     # Such data has no erasures for this backup. An example is the empty database of a new host.
-    grep -qE 'is a backup of other databases|has none of the databases|is older than' "$work/log" || refuse_restore
+    grep -qE 'is a backup of other databases|has none of the databases|is older than' "$work/log" ||
+        refuse_restore "Mend the cause, and run the restore again."
     unpack "$1"
     echo "Warning: The replaced data does not continue the backup. Records that were erased since the backup are back." >&2
 }
@@ -583,6 +608,11 @@ restore() { # restore PATH [without-erasures]: a dash stands for standard input
         unpack_with_erasures "$backup"
     else
         unpack "$backup"
+        echo "Warning: The replaced data is missing, or lacks its file FORMAT. Records that were erased since the backup are back." >&2
+    fi
+    if [ -e $HELD ] && ! $HELD/vivarium backup --data $DATA-restoring --out - > /dev/null 2> "$work/log"; then
+        rm -r $DATA-restoring
+        refuse_restore "The package's release cannot read this backup. Choose one from before the upgrade, or name a newer package."
     fi
 
     # The backup's functions may be what destroyed the data. Its jobs stay paused until a run has applied the app's.
@@ -595,6 +625,11 @@ restore() { # restore PATH [without-erasures]: a dash stands for standard input
     mv -T $DATA-restoring $DATA
     # The backup may lack these keys, or know them as revoked. New ones replace them.
     rm -f $ADMIN_KEY $BACKUP_KEY
+    # Both releases read the restored data, so the host has a working pair wherever this step ends.
+    if [ -e $HELD ]; then
+        install_packages $HELD/vivarium.deb
+        rm -r $HELD
+    fi
     start_vivarium
     rm $STATE/restoring
 }
