@@ -148,7 +148,8 @@ async function request<Data>(stores: Stores, query: string, variables: unknown, 
   if (idempotencyKey !== undefined) headers.set('idempotency-key', idempotencyKey);
   const follow = optimistic && (() => showChanges(stores, optimistic));
   const body = { query, variables, operationName };
-  const [response, text] = await post(stores.session, '/graphql', body, { headers, signal, ordered, follow });
+  const call = { headers, signal, ordered, follow, needsData: true };
+  const [response, text] = await post(stores.session, '/graphql', body, call);
   const result = parseResult(text);
   if (!result || result.errors || !response.ok) throw errorOf(response, text);
   return result.data as Data;

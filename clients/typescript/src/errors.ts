@@ -63,7 +63,7 @@ export interface ResponseError {
 
 export type ResponseErrors = [ResponseError, ...ResponseError[]];
 
-/** The server returned errors, and nothing was written. */
+/** The server returned errors, and nothing was written, except by an action that fails with `outcome: "PARTIAL"`. */
 export class VivariumError extends Error {
   override readonly name = 'VivariumError';
   /** The code of the first error. */

@@ -51,6 +51,8 @@ export interface CallOptions {
   /** By default, reads and writes with an idempotency key are retried. */
   isRepeatable?: boolean;
   ordered?: boolean | undefined;
+  /** Whether the caller takes errors for a refusal. It then gets no response that reports a commit as an error. */
+  needsData?: boolean;
   follow?: (() => Progress) | undefined;
   /** Gets the token, if a write waits for this request. */
   ask?: PendingWrite['ask'] | undefined;
@@ -65,7 +67,7 @@ export async function retryingFetch(
   session: Session,
   input: RequestInfo | URL,
   init?: RequestInit,
-  { ordered = session.options.ordered ?? isBrowser(), follow, isRepeatable, ask }: CallOptions = {},
+  { ordered = session.options.ordered ?? isBrowser(), follow, isRepeatable, ask, needsData }: CallOptions = {},
 ): Promise<Response> {
   const target = targetOf(session, input, init);
   // A body that is no string can be read only later, when the write would have lost its place.
@@ -83,7 +85,11 @@ export async function retryingFetch(
       else pending?.end();
       await call.pending?.begin(call.signal);
       progress?.onSend();
-      const { response, errors } = await conclude(session, call);
+      const { response, text, errors } = await conclude(session, call);
+      if (needsData && call.write && errors?.[0]?.extensions.outcome === 'COMMITTED') {
+        // An erasure has removed the response. That of an action may have been a failure, so this is no success either.
+        throw new OutcomeUnknownError(call.write.key, errorOf(response, text));
+      }
       if (response.ok && !errors) version = versionOf(response.headers.get('vivarium-version'));
       return response;
     } finally {

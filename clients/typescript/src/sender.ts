@@ -155,6 +155,9 @@ export class Sender {
     }
 
     const mayHaveCommitted = verdict === 'unknown' || (verdict === 'refused' && wasInDoubt);
+    // The server looks for the key before it reports a full disk. A further refusal leaves that finding true.
+    const isDiskFull = error instanceof VivariumError && error.code === 'DISK_FULL';
+    const isAbsent = verdict === 'refused' && (isDiskFull || row.absentAtAttempt === row.attempts - 1);
     // A session that has ended is no fault of the write, which waits for its user's next sign-in.
     const hasFailed = error && this.queue.head() && (isFinal || this.strike(row, error));
 
@@ -162,14 +165,15 @@ export class Sender {
       // Another tab has taken the lock from this one, and its attempt counts.
       if (current.attempts !== row.attempts || !isWaiting(current)) return undefined;
       if (hasFailed) return { ...current, failure: failureOf(error, { mayHaveCommitted }) };
-      return mayHaveCommitted ? undefined : { ...current, doubtSince: undefined };
+      if (!mayHaveCommitted) return { ...current, doubtSince: undefined };
+      return isAbsent ? { ...current, absentAtAttempt: row.attempts } : undefined;
     });
     return hasFailed ? undefined : error;
   }
 
   private async send(row: Row): Promise<Ending> {
     const headers = { accept: 'application/graphql-response+json', 'idempotency-key': row.key };
-    const options = { headers, isRepeatable: false, ordered: false };
+    const options = { headers, isRepeatable: false, ordered: false, needsData: true };
     try {
       const [response, text] = await post(this.session, '/graphql', operationOf(row), options);
       this.noteAnswer(response);
@@ -185,7 +189,7 @@ export class Sender {
     } catch (error) {
       if (!(error instanceof OutcomeUnknownError)) return { verdict: 'refused', error: error as Error };
       const cause = error.cause as Error;
-      return { verdict: 'unknown', error: cause, isFinal: isInterruptedAction(cause) };
+      return { verdict: 'unknown', error: cause, isFinal: hasNoResponse(cause) };
     }
   }
 
@@ -199,12 +203,20 @@ export class Sender {
 
 /** The server's state is the cause, so giving up this write would only lose the next one too. */
 function meetsLaterWrites(error: Error): boolean {
-  return error instanceof VivariumError && ['DISK_FULL', 'RATE_LIMITED', 'UNAVAILABLE'].includes(error.code);
+  if (!(error instanceof VivariumError)) return false;
+  // Paused jobs stop only actions. Nothing but the message tells that from an outage.
+  if (error.message.startsWith('Actions do not run')) return false;
+  return ['DISK_FULL', 'RATE_LIMITED', 'UNAVAILABLE'].includes(error.code);
 }
 
-/** The server never runs such an action again. An unknown outcome that a retry can resolve comes without `data`. */
-function isInterruptedAction(error: Error): boolean {
-  return error instanceof VivariumError && error.errors[0].extensions.outcome === 'UNKNOWN' && error.data === null;
+/**
+ * Whether the key is used up, by an interrupted action or by a commit whose response is erased. An unknown outcome that
+ * a retry can resolve comes without `data`.
+ */
+function hasNoResponse(error: Error): boolean {
+  if (!(error instanceof VivariumError)) return false;
+  const { outcome } = error.errors[0].extensions;
+  return outcome === 'COMMITTED' || (outcome === 'UNKNOWN' && error.data === null);
 }
 
 function hasExpired(since: Moment, now: Moment): boolean {

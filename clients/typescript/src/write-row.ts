@@ -56,6 +56,11 @@ export interface State {
   attempts: number;
   /** When the first attempt began that may have committed. */
   doubtSince?: Moment | undefined;
+  /**
+   * The last attempt after which the server had no commit of it. Until the next one, it holds back no result.
+   * `doubtSince` stays, because an attempt whose response was lost may still have been running.
+   */
+  absentAtAttempt?: number | undefined;
   commit?: Commit | undefined;
   failure?: Failure | undefined;
 }
@@ -64,7 +69,8 @@ export type Row = State & Parts;
 export type NewRow = Omit<Row, 'position'>;
 
 export const isWaiting = (row: State): boolean => !row.commit && !row.failure;
-export const isInDoubt = (row: State): boolean => isWaiting(row) && row.doubtSince !== undefined;
+export const isInDoubt = (row: State): boolean =>
+  isWaiting(row) && row.doubtSince !== undefined && row.absentAtAttempt !== row.attempts;
 export const bytesOf = (text: string): number => new Blob([text]).size;
 
 /** Takes what `encodeBody` returns. Files are copied, because one on a disk may change before it is sent. */

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { connect, VivariumError } from '@vivarium-db/client';
-import { Server, scratch, until } from '../../../server/tests/clients/src/server.js';
+import { Server, scratch, until, vivarium } from '../../../server/tests/clients/src/server.js';
 import { Browser, IN_TAB } from './browser.js';
 import { NO_BACKOFF, patchedPackage } from './patched.js';
 
@@ -77,5 +77,22 @@ test('a stored action whose node went down has an unknown outcome, and the later
   await later.result();
   const failures = db.outbox.get().failed.map(({ name, error }) => [name, error.name]);
   assert.deepEqual(failures, [['ask', 'OutcomeUnknownError']]);
+  assert.equal(asked.length, 0);
+});
+
+test('a stored action fails with the reason while jobs stay paused, and the later writes go on', async t => {
+  vivarium('jobs', 'pause', '--url', server.origin);
+  t.after(() => vivarium('jobs', 'resume', '--url', server.origin));
+  const browser = new Browser(await patchedPackage([NO_BACKOFF], IN_TAB));
+  t.after(() => browser.kill());
+  let refusals = 0;
+  const { db } = await browser.open({ url: server.origin, onRetry: () => refusals++ });
+  const action = await db.write('ask', 'mutation { ask }')({});
+  const later = await db.write('note', 'mutation { createNote(data: {}) { note { id } } }')({});
+
+  await until('the end of the action', () => refusals > 30 || db.outbox.get().failed.length > 0);
+  assert.ok(refusals > 1 && refusals <= 30, `${refusals} refusals`);
+  await assert.rejects(action.result(), { name: 'VivariumError', message: /jobs of this database are paused/ });
+  await later.result();
   assert.equal(asked.length, 0);
 });

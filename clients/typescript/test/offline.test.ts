@@ -345,6 +345,53 @@ test('writes wait in order for a full disk of the server, which still takes dele
   assert.deepEqual(await Promise.all(counts), [0, 0, 1, 0]);
 });
 
+test('results go on while a write whose response was lost waits for a full disk, and its doubt stays', async t => {
+  const errors = [{ message: 'The disk is full.', extensions: { code: 'DISK_FULL', retryable: false } }];
+  const room = 'full';
+  let attempts = 0;
+  const full: typeof fetch = async (url, init) => {
+    if (isWrite(init) && attempts++ === 0) return new Response('', { status: 502 });
+    if (isWrite(init)) return Response.json({ errors }, { status: 507 });
+    const response = await fetch(url, init);
+    const headers = [...response.headers].filter(([name]) => name !== 'date');
+    return new Response(response.body, { status: response.status, headers });
+  };
+  const own = await startChat(t);
+  const { db, send } = await start(t, { url: own.server.origin, fetch: full }).load();
+  const write = await send({ room, text: 'mine' });
+  await until('a refusal', () => attempts > 1);
+  const { reaches } = record(t, db.live(Posts, { room }));
+  await own.open().request(Send, { room, text: 'other' });
+  await reaches(state => !state.stale && shown(state) === 'other,mine');
+
+  const { now } = Date;
+  t.mock.method(Date, 'now', () => now() + DAY_MS);
+  await assert.rejects(write.result(), client.OutcomeUnknownError);
+});
+
+test('a write whose lost response an erasure has removed is not called refused', async t => {
+  const server = await startServer(t);
+  const erasing: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    const id = isWrite(init) && (await response.clone().json()).data?.createNote.note.id;
+    if (!id) return response;
+    await direct(server).request(`mutation { eraseNotes(ids: ["${id}"]) { deletedIds } }`);
+    throw new TypeError('Failed to fetch');
+  };
+  const { db } = await start(t, { url: server.origin, fetch: erasing }).load();
+  const write = await db.write('create', Create)({ text: 'stored' });
+  const errors = [await write.result().catch(error => error)];
+  errors.push(await db.request(Create, { text: 'plain' }, { idempotencyKey: 'key' }).catch(error => error));
+  assert.deepEqual(
+    errors.map(error => [error.name, error.idempotencyKey, error.cause?.errors[0].extensions.outcome]),
+    [write.id, 'key'].map(key => ['OutcomeUnknownError', key, 'COMMITTED']),
+  );
+
+  const headers = { 'content-type': 'application/json', 'idempotency-key': 'key' };
+  const body = JSON.stringify({ query: Create, variables: { text: 'plain' } });
+  assert.match(await (await db.fetch(db.graphql, { method: 'POST', headers, body })).text(), /"COMMITTED"/);
+});
+
 test('a write is repeated while the server does not know whether it has committed', async t => {
   const extensions = { code: 'UNAVAILABLE', retryable: false, outcome: 'UNKNOWN' };
   // So many requests would use up the rate limit of the shared server.

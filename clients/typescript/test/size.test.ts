@@ -8,7 +8,7 @@ const BYTES_MAX = 12_700;
 /** Of a part that is loaded on demand, without what the entries have. */
 const PART_BYTES_MAX = 2_500;
 /** Of the part that only the option `offline` loads. */
-const DEVICE_BYTES_MAX = 7_500;
+const DEVICE_BYTES_MAX = 7_600;
 
 /** Bundles `contents` without the files in `loaded`. Returns its size, its files, and those that it loads on demand. */
 async function bundle(contents: string, loaded: string[] = []) {
