@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { HANG_MS, stopAll, until } from '../../../tools/harness/process.mjs';
-import { add, askForMail, enterCode, screenshot, shows } from './page.js';
+import { add, askForMail, click, enterCode, screenshot, shows } from './page.js';
 import { bash, codeBlocks } from './shell.js';
 
 /** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
@@ -91,6 +91,40 @@ test("the list follows its owner's writes, and nobody else reaches it", async ()
   await screenshot(ada, 'tasks');
   await ada.getByRole('listitem').filter({ hasText: 'Buy moss' }).getByRole('button').click();
   await shows(ada, ['Water the fern']);
+});
+
+test("another user's link is offered with a warning, and an unsent write waits for its user", async () => {
+  const page = await visit(ada.url());
+  const openLink = async (/** @type {string} */ email, earlier = 0) => {
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' } };
+    await fetch(`${await dev.listens()}/auth/mail`, { ...request, body: JSON.stringify({ email, kind: 'SIGN_IN' }) });
+    const mail = `"${email}", with the code`;
+    const token = await dev.prints(new RegExp(`(?:${mail}[^]*?){${earlier}}${mail} \\d+, for \\S+ (\\S+)\\n`));
+    await page.goto(`${ada.url()}sign-in#${token}`);
+  };
+  await openLink('eve@example.com');
+  await click(page, 'Sign in');
+  await page.getByText('eve@example.com').waitFor();
+  await page.goto(`${ada.url()}sign-in#spent`);
+  await click(page, 'Sign in with the link');
+  await page.getByRole('alert').waitFor();
+
+  await page.route('**/graphql', route => route.abort());
+  await add(page, 'Of Eve');
+  await page.getByText('1 change waits').waitFor();
+  await openLink('joe@example.com');
+  await page.getByText('Some of your changes are not saved.').waitFor();
+  await screenshot(page, 'link');
+  await click(page, 'Sign in with the link');
+  await page.getByText('1 change waits').waitFor({ state: 'detached' });
+  await page.unrouteAll();
+  await page.getByText('joe@example.com').waitFor();
+
+  await openLink('eve@example.com', 1);
+  await click(page, 'Sign in with the link');
+  await page.getByText('eve@example.com').waitFor();
+  await shows(page, ['Of Eve']);
+  await page.close();
 });
 
 test('the function enforces its limit', async () => {

@@ -2,7 +2,7 @@ import { useSession } from '@vivarium-db/client/react';
 import { db } from './db';
 import { Header } from './Header';
 import { Outbox } from './Outbox';
-import { SignIn } from './SignIn';
+import { LinkOffer, SignIn } from './SignIn';
 import { Tasks } from './Tasks';
 import { Update } from './Update';
 
@@ -14,6 +14,7 @@ export function App() {
       {user ? (
         <main key={user.id}>
           <Header />
+          <LinkOffer />
           <Tasks />
           <Outbox />
         </main>
