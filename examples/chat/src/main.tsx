@@ -1,5 +1,6 @@
 import { StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
+import './check-url';
 import { App } from './App';
 import './style.css';
 

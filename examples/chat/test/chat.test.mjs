@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
+import { chromium } from 'playwright-core';
 import { build, preview } from 'vite';
 import { alert, button, composer, launch, online, screenshot, send, shows, signUp, status, submit } from './page.mjs';
 import { emailOf, mailed, Project } from './project.mjs';
@@ -295,4 +296,17 @@ test('the chat', async t => {
   }
   await t.test('waiting writes never go out under another user', () => anotherUser(chat));
   await t.test('a revoked session ends in both tabs, and in no other browser', () => revoked(chat));
+});
+
+test('a page that was built without the URL of the database names the variable', async t => {
+  const config = { root: new Project(t).folder, logLevel: 'warn' };
+  await build({ ...config, define: { 'import.meta.env.VITE_VIVARIUM_URL': 'undefined' } });
+  const site = await preview({ ...config, preview: { host: '127.0.0.1', port: 0 } });
+  t.after(() => site.close());
+  // `launch` would count the page's exception as a failure.
+  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM });
+  t.after(() => browser.close());
+  const page = await browser.newPage();
+  await page.goto(site.resolvedUrls.local[0]);
+  assert.match(await page.textContent('body'), /VITE_VIVARIUM_URL is not set/);
 });
