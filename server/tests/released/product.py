@@ -19,10 +19,13 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from email.message import EmailMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from string import Template
 from typing import Any, Self
+
+from smtp import MailServer
 
 Json = Any
 PORTS = itertools.cycle(range(7530, 7570))
@@ -151,7 +154,7 @@ def joined(stream: http.client.HTTPResponse, count: int) -> str:
 
 
 class Receiver(ThreadingHTTPServer):
-    """Takes the requests of functions, on loopback. A folder names a destination, and the configuration its URL.
+    """Takes the requests and mails of functions, on loopback. A folder names a destination, and the configuration its URL.
 
     Account mails are kept apart from the other requests, because their tokens differ from run to run.
     """
@@ -160,11 +163,23 @@ class Receiver(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Delivery)
         self.secrets, self.status, self.requests = secrets_folder, 200, dict[str, Json]()
         self.mailed_tokens: dict[str, str] = {}
+        self.mails: dict[str, Json] = {}
+        self.mail_server = MailServer(self.take_mail)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def __exit__(self, *_: object) -> None:
+        self.mail_server.stop()
         self.shutdown()
         self.server_close()
+
+    def take_mail(self, mail: EmailMessage, login: list[str]) -> None:
+        """An account mail has its kind as its subject, and its token as its text."""
+        texts = {part.get_content_type(): part.get_content().strip() for part in mail.walk() if not part.is_multipart()}
+        if mail["subject"] == "VERIFY":
+            self.mailed_tokens[f"VERIFY {mail['to']}"] = texts["text/plain"]
+        else:
+            headers = {name: str(mail[name]) for name in ("from", "reply-to", "subject")}
+            self.mails[str(mail["to"])] = headers | texts | {"login": login}
 
     def take_token(self, mail: str) -> str:
         """Waits for a mail, which is named by its kind and its address."""
@@ -177,9 +192,8 @@ class Receiver(ThreadingHTTPServer):
 
     def configure(self, template: str, file: Path) -> list[str | Path]:
         """Returns the options of `serve`."""
-        file.write_text(
-            Template(template).substitute(secrets=self.secrets, receiver=f"http://127.0.0.1:{self.server_port}")
-        )
+        url = f"http://127.0.0.1:{self.server_port}"
+        file.write_text(Template(template).substitute(secrets=self.secrets, receiver=url, smtp=self.mail_server.url))
         return ["--config", file]
 
 
@@ -292,6 +306,10 @@ class Client:
         if "received" in question:
             assert self.receiver
             return {"count": len(self.receiver.requests), "requests": dict(sorted(self.receiver.requests.items()))}
+        if "mailbox" in question:
+            assert self.receiver
+            mail = self.receiver.mails.get(question["mailbox"])
+            return {"arrived": mail is not None, "mail": mail}
         caller = question["as"]
         if "sql" in question:
             with self.sql(question["database"], caller) as session:

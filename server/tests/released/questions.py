@@ -14,6 +14,8 @@ SAMPLE = Path(__file__).resolve().parent / "sample"
 APP, APP_ADMIN = "/db/app/graphql", "/db/app/admin/graphql"
 STUDIO, STUDIO_ADMIN = "/db/studio/graphql", "/db/studio/admin/graphql"
 CLUB = "/db/club/graphql"
+GUILD, GUILD_ADMIN = "/db/guild/graphql", "/db/guild/admin/graphql"
+BACKLOG = "{ expiry { hasBacklog } }"
 NDJSON = {"accept": "application/x-ndjson"}
 CHUNK_BYTES = 256 * 1024
 NOTE = "id slug title stars published author { id name } labels(orderBy: [{name: ASC}]) { nodes { name } }"
@@ -539,3 +541,69 @@ def resumed_streams(token: str) -> Iterator[Json]:
     for field, path in (("noteChanges", "/graphql"), ("doctorChanges", APP)):
         stream = f'subscription {{ {field}(after: "{token}") {{ kind id }} }}'
         yield gql(stream, path=path, stream=1, headers=NDJSON, ignore=["oldest"])
+
+
+# The database guild
+
+
+def guild_reads() -> Iterator[Json]:
+    """No answer tells whether the large cascade is only hidden, or already removed."""
+    yield gql("{ players(orderBy: {email: ASC}) { nodes { id email name motto avatar { colour } } } }", path=GUILD)
+    yield gql("{ avatars(orderBy: {colour: ASC}) { nodes { colour player { name } } } }", path=GUILD)
+    yield gql(
+        '{ halls(orderBy: {name: ASC}) { nodes { name } } hall(by: {name: "large"}) { name }'
+        " events { totalCount } posts { totalCount } pins { totalCount } }",
+        path=GUILD,
+    )
+    yield gql(
+        "{ schema { sdl } verify { problems } encryption { collections } users { users { login verified hasPassword } } }",
+        path=GUILD_ADMIN,
+    )
+    yield sql("SELECT * FROM slogans ORDER BY name", database="guild")
+    yield sql("SELECT name, count(*) FROM posts JOIN halls h ON h.id = hall_id GROUP BY 1 ORDER BY 1", database="guild")
+
+
+def guild_removal() -> Iterator[Json]:
+    """The large cascade is removed after the start, and its unique key is free again."""
+    yield gql(BACKLOG, path=GUILD_ADMIN, until={"body": {"data": {"expiry": {"hasBacklog": False}}}})
+    yield gql("{ verify { documents problems } }", path=GUILD_ADMIN)
+    yield gql('mutation { createHall(data: {name: "large"}) { hall { name } } }', path=GUILD)
+
+
+def guild_use() -> Iterator[Json]:
+    """A pending sign-up ends after a day, so each answer must be the same with the stored ones and without them."""
+
+    def auth(route: str, name: str, password: str, **more: Json) -> Json:
+        body = {"email": f"{name}@example.com", "password": password} | more
+        return http(f"POST /db/guild/auth/{route}", "public", body=body, ignore=["token", "expiresAt"])
+
+    yield from guild_removal()
+    yield {"mailbox": "invited@example.com"}
+    yield from (command(f"{words} --database guild") for words in ("expiry confirm-clock", "jobs resume"))
+    yield {"mailbox": "invited@example.com", "until": {"arrived": True}}
+    yield command("mail test --from guild@example.com --to test@example.com --database guild")
+
+    yield auth("sign-in", "bob", "not the password")
+    for name, password in (
+        ("ada", "sixsix"),  # her bcrypt hash was replaced before the recording
+        ("bob", "pässword of bob"),  # this replaces his
+        ("bob", "pässword of bob"),
+        ("cy", "password of cy"),
+        ("dee", "password of dee"),
+        ("pia", "of a stranger"),
+    ):
+        yield auth("sign-in", name, password)
+    yield auth("sign-up", "pia", "of the owner", data={"name": "pia"})
+    yield http(
+        "POST /db/guild/auth/verify",
+        "public",
+        body={"password": "of the owner"},
+        mailed="VERIFY pia@example.com",
+        ignore=["id"],
+    )
+    yield auth("sign-in", "pia", "of the owner") | {"ignore": ["token", "expiresAt", "id"]}
+
+    for delete in ('deleteAvatar(by: {colour: "red"})', 'deletePlayer(by: {email: "bob@example.com"})'):
+        yield gql(f"mutation {{ {delete} {{ deletedId }} }}", path=GUILD)
+    yield gql("{ players(orderBy: {email: ASC}) { nodes { name motto } } avatars { totalCount } }", path=GUILD)
+    yield gql("{ verify { problems } }", path=GUILD_ADMIN)

@@ -8,8 +8,21 @@ import json
 import re
 import time
 
-from product import Broken, Client, Json, prefix_of
-from questions import APP, APP_ADMIN, CLUB, SAMPLE, STUDIO, AppPast, command, sql
+from product import TIMEOUT_S, Broken, Client, Json, prefix_of
+from questions import (
+    APP,
+    APP_ADMIN,
+    BACKLOG,
+    CLUB,
+    GUILD,
+    GUILD_ADMIN,
+    SAMPLE,
+    STUDIO,
+    AppPast,
+    command,
+    sql,
+)
+from smtp import REFUSED_ADDRESS
 
 LATE = "only-in-the-log"
 # The generator of P-256 as a SubjectPublicKeyInfo, so its private key is 1.
@@ -365,7 +378,76 @@ def early_club(client: Client) -> None:
         moment = commit(client, f"createPerson(data: {{{data}}})", path=CLUB)
     client.command(*apply, SAMPLE / "club.graphql")
     client.command("database", "create", "closed", "--from", "club", "--at", moment["version"])
-    stranger = {"email": "una@example.com", "password": "of a stranger", "data": {"name": "?", "motto": "unproved"}}
-    for kind in ("VERIFY", "RESET"):
-        client.post("/db/club/auth/sign-up", stranger)
+    stranger = {"email": "una@example.com", "data": {"name": "?", "motto": "unproved"}}
+    for kind, password in (("VERIFY", "of a stranger"), ("RESET", "of another stranger")):
+        client.post("/db/club/auth/sign-up", stranger | {"password": password})
         client.receiver.take_token(f"{kind} una@example.com")
+
+
+# The database guild
+
+
+def request_sign_up(client: Client, address: str, password: str) -> None:
+    data = {"name": address.split("@")[0], "motto": "from the form"}
+    client.post("/db/guild/auth/sign-up", {"email": address, "password": password, "data": data})
+
+
+def early_guild(client: Client) -> None:
+    assert client.receiver
+    database = ("--database", "guild")
+    apply = ("schema", "apply", "--functions", SAMPLE / "guild.js", "--force", *database)
+    client.command("database", "create", "guild")
+    client.command(*apply, SAMPLE / "guild.graphql")
+    client.command("import", SAMPLE / "players.jsonl", *database)
+    client.post("/db/guild/auth/sign-in", {"email": "ada@example.com", "password": "sixsix"})
+    for colour, name in (("red", "ada"), ("blue", "bob")):
+        player = f'{{connect: {{email: "{name}@example.com"}}}}'
+        commit(client, f'createAvatar(data: {{colour: "{colour}", player: {player}}})', path=GUILD)
+
+    request_sign_up(client, REFUSED_ADDRESS, "never mailed")
+    request_sign_up(client, "pia@example.com", "of a stranger")
+    client.receiver.take_token("VERIFY pia@example.com")
+    request_sign_up(client, "dee@example.com", "password of dee")
+    token = client.receiver.take_token("VERIFY dee@example.com")
+    client.post("/db/guild/auth/verify", {"token": token, "password": "password of dee"})
+
+    for name, count in (("small", 1), ("large", 501)):  # A cascade is large from 1,001 records on.
+        commit(client, f'createHall(data: {{name: "{name}"}})', path=GUILD)
+        for collection in ("Event", "Post"):
+            create = (
+                f"mutation ($data: [{collection}Create!]!) {{ create{collection}s(data: $data) {{ affectedCount }} }}"
+            )
+            client.graphql(create, path=GUILD, data=[{"hall": {"connect": {"name": name}}}] * count)
+    hall = client.graphql('{ hall(by: {name: "large"}) { id } }', path=GUILD)["hall"]["id"]
+    pin = client.graphql(f'mutation {{ createPin(data: {{spot: {{hall: "{hall}"}}}}) {{ pin {{ at }} }} }}', path=GUILD)
+    check = f'@updatedAt @check(expr: {{ lte: "{pin["createPin"]["pin"]["at"]}" }})'
+    checked = client.server.log.with_suffix(".graphql")
+    checked.write_text((SAMPLE / "guild.graphql").read_text().replace("@updatedAt", check))
+    client.command(*apply, checked)
+    execute(client, "CREATE TABLE slogans AS SELECT name, upper(motto) AS loud FROM players", "guild")
+
+
+def late_guild(leader: Client) -> None:
+    """Leaves a pending sign-up, a queued mail, and a large cascade that stays unfinished for a minute.
+
+    The check of the pin refuses every update, so the sweeper cannot clear its reference. The pin is deleted before the
+    sweeper's next attempt, and nothing holds up the removal after a start.
+    """
+    assert leader.receiver
+    request_sign_up(leader, "lou@example.com", LATE)
+    leader.receiver.take_token("VERIFY lou@example.com")
+    leader.command("jobs", "pause", "--database", "guild")
+    leader.graphql('mutation { invite(to: "invited@example.com") }', path=GUILD)
+
+    commit(leader, 'deleteHall(by: {name: "large"})', path=GUILD)
+    deadline = time.monotonic() + TIMEOUT_S
+    while b"a deleted record cannot be removed" not in leader.server.log.read_bytes():
+        if time.monotonic() > deadline:
+            raise Broken("the pin does not hold up the large cascade")
+        time.sleep(0.1)
+    commit(leader, "deletePins(where: {at: {isNull: false}})", path=GUILD)
+
+
+def require_unfinished_cascade(client: Client) -> None:
+    if not client.graphql(BACKLOG, path=GUILD_ADMIN)["expiry"]["hasBacklog"]:
+        raise Broken("the large cascade has ended before the kill: record on a machine that is less busy")
