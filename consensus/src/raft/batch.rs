@@ -46,8 +46,7 @@ impl Group {
     pub fn propose_admitted(&mut self, payload: Vec<u8>) -> Result<Option<EntryId>, GroupFailed> {
         self.catch_panic(|group| {
             // The conditions of `RawNode::propose`, which would also build an append for each follower.
-            let is_member = group.raw.raft.prs().get(group.node()).is_some();
-            let may_append = group.role() == Role::Leader && is_member && !group.is_transferring();
+            let may_append = group.role() == Role::Leader && group.is_member() && !group.is_transferring();
             if !may_append || !group.raw.raft.append_entry(&mut [Entry { data: payload.into(), ..Entry::default() }]) {
                 return None;
             }

@@ -130,11 +130,15 @@ impl Group {
     /// A voter can be elected before it has applied its own removal. raft-rs 0.7.0 lets it lead on, and panics when it
     /// next commits. If the others have not heard of the commit, they learn of it from this node's answer to a vote.
     fn step_down_if_removed(&mut self) {
-        let is_member = self.raw.raft.prs().get(self.node()).is_some();
-        if self.role() == Role::Leader && !is_member {
+        if self.role() == Role::Leader && !self.is_member() {
             let term = self.term();
             self.raw.raft.become_follower(term, INVALID_ID);
         }
+    }
+
+    /// Whether the applied configuration has this node, as a voter or a learner.
+    pub(super) fn is_member(&self) -> bool {
+        self.raw.raft.prs().get(self.node()).is_some()
     }
 
     /// The configuration that applies while the store holds none.
