@@ -201,7 +201,7 @@ impl Database {
     ) -> Result<bool, TransactionError> {
         let Some(account) = catalog.account.filter(|_| principal.user.is_some()) else { return Ok(false) };
         let mut view = View::new(self.node(), self.id(), catalog, transaction);
-        Box::pin(view.has_backlog_among_targets(account.collection)).await
+        view.has_backlog_among_targets(account.collection).await
     }
 
     /// Authorizes a user whose record is about to be created.
@@ -278,7 +278,9 @@ impl Database {
         let mut view = View::new(self.node(), self.id(), catalog, transaction);
         let mut record =
             view.records(account.collection, &[id]).await?.pop().flatten().ok_or_else(auth::invalid_token)?;
-        Box::pin(view.clear_expired_references(account.collection, &mut record)).await?;
+
+        let fields = Vec::from_iter(view.collection(account.collection).fields.iter().map(|field| field.id));
+        Box::pin(view.mask_references(account.collection, &fields, std::slice::from_mut(&mut record))).await?;
         Ok(Some(record))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
 
-use super::{Fork, Record, UNCOMMITTED, View};
+use super::{Fork, UNCOMMITTED, View};
 use crate::TransactionError;
 use crate::catalog::{Collection, FieldKind, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
@@ -91,29 +91,13 @@ impl<'a> View<'a> {
     ) -> Result<bool, TransactionError> {
         for field in &self.collection(collection).fields {
             if let FieldKind::ToOne { target, .. } = field.kind
-                && self.backlog(target).await?.is_some()
+                && self.may_hide_expired(target)
+                && Box::pin(self.backlog(target)).await?.is_some()
             {
                 return Ok(true);
             }
         }
         Ok(false)
-    }
-
-    /// Makes a record's references to hidden records null, as the sweeper will.
-    pub(crate) async fn clear_expired_references(
-        &mut self,
-        collection: CollectionId,
-        record: &mut Record,
-    ) -> Result<(), TransactionError> {
-        let mut cleared = Vec::new();
-        for field in &self.collection(collection).fields {
-            let FieldKind::ToOne { target, .. } = field.kind else { continue };
-            let ids = Vec::from_iter(referenced_ids(record.document(), &[field.id]));
-            if !ids.is_empty() && !self.expired(target, &ids).await?.is_empty() {
-                cleared.push(field.id);
-            }
-        }
-        Ok(record.clear_fields(cleared.into_iter())?)
     }
 
     /// Drops the expired documents.
