@@ -44,7 +44,13 @@ pub fn is_inline(media_type: &str) -> bool {
 /// shown in place. They also win over a range, such as `image/*`.
 pub(super) fn corrected<'t>(declared: &'t str, bytes: &[u8]) -> &'t str {
     let is_contradicted = INLINE.iter().any(|(name, has_signature)| *name == declared && !has_signature(bytes));
-    if is_contradicted || declared.ends_with("/*") { recognized(bytes).unwrap_or(UNKNOWN) } else { declared }
+    if !is_contradicted && !declared.ends_with("/*") {
+        return declared;
+    }
+
+    // A frame of layer III. Too many other files begin like this to overrule a vague type.
+    let is_mp3 = matches!(bytes, [0xff, 0xe2 | 0xe3 | 0xf2 | 0xf3 | 0xfa | 0xfb, ..]);
+    recognized(bytes).unwrap_or(if is_mp3 { "audio/mpeg" } else { UNKNOWN })
 }
 
 /// The type of the bytes, if the declared one is vague or missing, and the bytes tell it.

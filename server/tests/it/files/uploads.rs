@@ -221,6 +221,8 @@ fn a_file_is_stored_with_the_type_of_its_bytes_and_a_name_that_can_be_saved() {
         ("application/pdf", b"\xff\xfeT\0h\0e\0", "application/octet-stream"),
         ("image/png", b"a text about %PDF-1.7", "application/octet-stream"),
         ("audio/mpeg", b"\xff\xfb\x90\0", "audio/mpeg"),
+        ("video/mp4", b"\xff\xfb\x90\0", "audio/mpeg"),
+        ("application/octet-stream", b"\xff\xfb\x90\0", "application/octet-stream"),
     ] {
         assert_eq!(stored(&Sample::new("a", declared, bytes))["type"], wanted);
     }
