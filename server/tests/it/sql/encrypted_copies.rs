@@ -46,6 +46,28 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
         ("SELECT (SELECT a FROM unnest(ARRAY[p.ssn]) a) AS a FROM patients p", "a"),
         ("VALUES (1, 'x'), ((SELECT ward FROM patients), (SELECT ssn FROM patients))", "column2"),
         ("SELECT v.a FROM patients, LATERAL (VALUES (ssn)) v (a)", "a"),
+        ("SELECT a, b FROM patients, generate_series(1, ward) a, LATERAL (SELECT ward + a AS b LIMIT 1) l", ""),
+        ("SELECT a, b FROM patients, unnest(ARRAY[ssn]) a LEFT JOIN LATERAL (SELECT a AS b LIMIT 1) l ON true", "a b"),
+        (
+            "WITH RECURSIVE r (n, a, b, c) AS (SELECT ward, ssn, '', '' FROM patients
+             UNION ALL SELECT n + 1, '', a, b FROM r WHERE n < 4) SELECT * FROM r",
+            "a b c",
+        ),
+        (
+            "WITH RECURSIVE r (n, a, b) AS (SELECT 1, '', ''
+             UNION ALL (WITH w AS (TABLE r) SELECT n + 1, ssn, a FROM w, patients WHERE n < 4)) SELECT * FROM r",
+            "a b",
+        ),
+        (
+            "WITH RECURSIVE r (n, a, b, c, d, e) AS (SELECT ward, ssn, '', '', '', '' FROM patients
+             UNION ALL SELECT n + 1, '', a, b, c, d FROM r WHERE n < 7) SELECT e FROM r",
+            "e",
+        ),
+        (
+            "SELECT a FROM patients p, LATERAL (WITH RECURSIVE r (n, a) AS (SELECT 1, ''
+             UNION ALL SELECT n + 1, p.ssn FROM r WHERE n < 2) TABLE r) l",
+            "a",
+        ),
     ]
     .into_iter()
     .enumerate()

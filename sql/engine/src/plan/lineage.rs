@@ -5,41 +5,55 @@
 
 use std::collections::BTreeMap;
 
-use super::{Aggregate, Expr, Invocation, Node, Op, Plan, Slots, SubqueryKind};
+use super::{Aggregate, Expr, Invocation, Node, Op, Plan, Recursive, Slots, SubqueryKind};
 use crate::{Table, deeper, function::Body};
 
 /// Tells whether the column at a position of a table is marked.
 pub(crate) type IsMarked<'a> = &'a dyn Fn(&Table, usize) -> bool;
 
+/// How often the step of a recursive query is followed, while it passes marked values on to further columns.
+const ROUNDS_MAX: usize = 4;
+
 struct Lineage<'a> {
     is_marked: IsMarked<'a>,
     /// The unmarked columns of the `WITH` queries that have been visited.
     commons: BTreeMap<usize, Slots>,
+    /// The unmarked columns of the working table, inside the step of a recursive query.
+    working: Option<Slots>,
 }
 
 impl Plan {
     /// The positions in its rows that cannot derive from marked columns.
     pub fn unmarked(&self, is_marked: IsMarked<'_>) -> Slots {
-        Lineage { is_marked, commons: BTreeMap::new() }.of_plan(self)
+        Lineage::new(is_marked).of_plan(self)
     }
 }
 
 impl Expr {
     /// Whether its value cannot derive from marked columns, if that is so for these slots of its row.
     pub fn is_unmarked(&self, is_marked: IsMarked<'_>, unmarked: &Slots) -> bool {
-        Lineage { is_marked, commons: BTreeMap::new() }.is_unmarked(self, unmarked)
+        Lineage::new(is_marked).is_unmarked(self, unmarked)
     }
 }
 
-impl Lineage<'_> {
+impl<'a> Lineage<'a> {
+    fn new(is_marked: IsMarked<'a>) -> Lineage<'a> {
+        Lineage { is_marked, commons: BTreeMap::new(), working: None }
+    }
+
     /// It visits a subquery only if all that it captures is unmarked.
     fn of_plan(&mut self, plan: &Plan) -> Slots {
+        self.of_lateral(plan, &Slots::new())
+    }
+
+    /// `left` has the unmarked slots of the relations that are joined before this one.
+    fn of_lateral(&mut self, plan: &Plan, left: &Slots) -> Slots {
         deeper(|| match &**plan {
             Node::Scan(table, columns) => {
                 (0..columns.len()).filter(|at| !(self.is_marked)(table, columns[*at])).collect()
             }
             Node::Place(input, places, present) => {
-                let unmarked = self.of_plan(input);
+                let unmarked = self.of_lateral(input, left);
                 places.iter().filter(|(at, _)| unmarked.contains(at)).map(|(_, slot)| *slot).chain(*present).collect()
             }
             Node::Project(input, _, outputs) => {
@@ -66,32 +80,61 @@ impl Lineage<'_> {
                 }
                 self.commons[&common.id].clone()
             }
-            Node::Nested(input, captured) if captured.iter().all(|each| self.is_unmarked(each, &Slots::new())) => {
+            Node::Nested(input, captured) if captured.iter().all(|each| self.is_unmarked(each, left)) => {
                 self.of_plan(input)
             }
             Node::Values(rows) => {
                 let width = rows.first().map_or(0, Vec::len);
                 (0..width).filter(|at| rows.iter().all(|row| self.is_unmarked(&row[*at], &Slots::new()))).collect()
             }
-            Node::Functions(calls) if calls.iter().all(|call| self.gives_unmarked_rows(call)) => {
+            Node::Functions(calls) if calls.iter().all(|call| self.gives_unmarked_rows(call, left)) => {
                 let width: usize = calls.iter().map(|call| call.callee.columns.len()).sum();
                 // The number of the row follows the columns.
                 (0..=width).collect()
             }
-            Node::Join(join) => &self.of_plan(&join.left) | &self.of_plan(&join.right),
+            Node::Join(join) => {
+                let unmarked = self.of_lateral(&join.left, left);
+                &self.of_lateral(&join.right, &(&unmarked | left)) | &unmarked
+            }
+            Node::Filter(input, _) => self.of_lateral(input, left),
             Node::Append(left, right) => &self.of_plan(left) & &self.of_plan(right),
             Node::Point(point) => self.of_plan(&point.general),
             Node::Search(search) => self.of_plan(&search.input),
-            Node::Filter(input, _)
-            | Node::Sort(input, _)
+            Node::Sort(input, _)
             | Node::Distinct(input, _)
             | Node::Lock(input, _)
             | Node::Limit(input, _)
             | Node::Expand(input, _)
             | Node::Intersect(input, _)
             | Node::Except(input, _) => self.of_plan(input),
+            // Inside another step, a working table could be that of either query.
+            Node::Recursive(recursive) if self.working.is_none() => self.of_recursive(recursive),
+            // A constant stands for the rows that a write returns.
+            Node::Working(table) if table.as_constant().is_none() => self.working.clone().unwrap_or_default(),
             Node::Unit | Node::Functions(_) | Node::Working(_) | Node::Nested(..) | Node::Recursive(_) => Slots::new(),
         })
+    }
+
+    /// The unmarked columns of the anchor that stay so in every step.
+    fn of_recursive(&mut self, recursive: &Recursive) -> Slots {
+        let Node::Nested(step, captured) = &*recursive.step else { return Slots::new() };
+        let working_table = Slots::from([0]);
+        if !captured.iter().all(|each| self.is_unmarked(each, &working_table)) {
+            return Slots::new();
+        }
+
+        let mut unmarked = self.of_plan(&recursive.anchor);
+        for _ in 0..ROUNDS_MAX {
+            // The step's own `WITH` queries may read the working table, so a round remembers none of them.
+            let mut round =
+                Lineage { is_marked: self.is_marked, commons: self.commons.clone(), working: Some(unmarked.clone()) };
+            let kept = &round.of_plan(step) & &unmarked;
+            if kept == unmarked {
+                return kept;
+            }
+            unmarked = kept;
+        }
+        Slots::new()
     }
 
     /// Adds the slots of the calls that read nothing marked.
@@ -103,9 +146,9 @@ impl Lineage<'_> {
         }
     }
 
-    /// Whether a function in `FROM` reads nothing but its arguments, and those need no slot and are unmarked.
-    fn gives_unmarked_rows(&mut self, call: &Invocation) -> bool {
-        matches!(call.callee.body, Body::Set(_)) && call.args.iter().all(|arg| self.is_unmarked(arg, &Slots::new()))
+    /// Whether a function in `FROM` reads nothing but its arguments, and those are unmarked.
+    fn gives_unmarked_rows(&mut self, call: &Invocation, left: &Slots) -> bool {
+        matches!(call.callee.body, Body::Set(_)) && call.args.iter().all(|arg| self.is_unmarked(arg, left))
     }
 
     fn is_unmarked(&mut self, expr: &Expr, unmarked: &Slots) -> bool {
