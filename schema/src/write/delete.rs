@@ -27,16 +27,29 @@ const STEP_BYTES_MAX: usize = 16 << 20;
 pub(crate) struct Size {
     /// The records besides the given ones.
     pub records: usize,
-    /// Its documents, except that of a single given record. With `None`, too many of them are the request's error.
-    pub bytes: Option<usize>,
+    /// Its documents, except that of a single given record.
+    pub bytes: Bytes,
+}
+
+/// The bound on the documents of a delete. Those of one collection must always fit into the memory of a request.
+#[derive(Clone, Copy)]
+pub(crate) enum Bytes {
+    /// More of them are the request's error.
+    Strict,
+    /// More of them make the delete too large.
+    EachCollection,
+    /// Those of all collections together must fit there too, and into this number.
+    Together(usize),
 }
 
 impl Size {
-    const PLAIN: Size = Size { records: CASCADE_MAX, bytes: None };
-    /// All that a commit and the memory of a request have room for.
-    pub const WHOLE: Size = Size { records: CASCADE_MAX, bytes: Some(usize::MAX) };
+    const PLAIN: Size = Size { records: CASCADE_MAX, bytes: Bytes::Strict };
+    /// As much as a plain delete. It needs the limit on the allocations of a request.
+    pub const ERASURE: Size = Size { records: CASCADE_MAX, bytes: Bytes::EachCollection };
+    /// All that a commit and the memory of a request have room for, in the background.
+    pub const WHOLE: Size = Size { records: CASCADE_MAX, bytes: Bytes::Together(usize::MAX) };
     /// What may run in the background, beside other requests on a small node.
-    pub const STEP: Size = Size { records: CASCADE_MAX, bytes: Some(STEP_BYTES_MAX) };
+    pub const STEP: Size = Size { records: CASCADE_MAX, bytes: Bytes::Together(STEP_BYTES_MAX) };
 }
 
 /// Records by collection.
@@ -246,12 +259,12 @@ impl Budget {
 /// Counts the documents that a delete loads.
 struct Loader {
     bytes: usize,
-    bytes_max: Option<usize>,
+    bound: Bytes,
 }
 
 impl Loader {
     fn new(limit: Size) -> Loader {
-        Loader { bytes: 0, bytes_max: limit.bytes }
+        Loader { bytes: 0, bound: limit.bytes }
     }
 
     /// As [`Loader::load`], but a single record always fits.
@@ -274,8 +287,13 @@ impl Loader {
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
     ) -> Result<bool, TransactionError> {
-        let Some(bytes_max) = self.bytes_max else {
-            return working_set.load_documents(collection, ids).await.map(|()| true);
+        let bytes_max = match self.bound {
+            Bytes::Strict => return working_set.load_documents(collection, ids).await.map(|()| true),
+            Bytes::EachCollection => {
+                self.bytes = 0;
+                usize::MAX
+            }
+            Bytes::Together(bytes_max) => bytes_max,
         };
 
         while !ids.is_empty() {

@@ -124,9 +124,10 @@ impl Writer<'_> {
         let mut existing = Vec::from_iter(ids.iter().copied());
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
-        if delete::load_within(&mut working_set, collection.id, &existing, Size::WHOLE).await? {
+        if delete::load_within(&mut working_set, collection.id, &existing, Size::ERASURE).await? {
             existing.retain(|id| working_set.exists(collection.id, *id));
-            let deleted = delete::delete_if_it_fits(&mut working_set, collection, &existing, Size::WHOLE, &path).await;
+            let deleted =
+                delete::delete_if_it_fits(&mut working_set, collection, &existing, Size::ERASURE, &path).await;
             if let Some(deleted) = deleted.map_err(with_advice)? {
                 return Ok(deleted);
             }

@@ -281,3 +281,29 @@ fn an_erasure_of_more_bytes_than_a_request_may_hold_finishes_by_itself() {
     let counts = server.data("{ users { totalCount } notes { totalCount } }", json!({}));
     assert_eq!(counts, json!({ "users": { "totalCount": 0 }, "notes": { "totalCount": 0 } }));
 }
+
+#[test]
+fn one_erasure_takes_along_as_many_bytes_as_a_delete() {
+    let dir = TestDir::new();
+    let schema = r#"
+        type User @collection { id: ID! name: String! @unique }
+        type Note @collection { id: ID! text: String owner: User! @relation(onDelete: CASCADE) }
+        type Mail @collection { id: ID! text: String owner: User! @relation(onDelete: CASCADE) }"#;
+    let schema = dir.write("long.graphql", schema);
+    let config = dir.write("config.toml", "limits.memory_bytes_max = 3145728");
+    let server = Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config]);
+    let created = server.data(r#"mutation { createUser(data: { name: "ann" }) { user { id } } }"#, json!({}));
+    let both = r#"mutation ($text: String) {
+        createNote(data: { text: $text, owner: { connect: { name: "ann" } } }) { __typename }
+        createMail(data: { text: $text, owner: { connect: { name: "ann" } } }) { __typename }
+    }"#;
+    for _ in 0..20 {
+        server.data(both, json!({ "text": "x".repeat(100_000) }));
+    }
+
+    let id = &created["createUser"]["user"]["id"];
+    server.data("mutation ($id: ID!) { eraseUsers(ids: [$id]) { __typename } }", json!({ "id": id }));
+
+    let counts = server.data("{ notes { totalCount } mails { totalCount } }", json!({}));
+    assert_eq!(counts, json!({ "notes": { "totalCount": 0 }, "mails": { "totalCount": 0 } }));
+}
