@@ -374,7 +374,9 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
                 output::print_info(&failure.message);
             }
             Ok(()) => {
-                refused = None;
+                if refused.take().is_some() && compared == Some(database.schema_version()) {
+                    crate::cli::dev::types::return_to_applied();
+                }
                 warnings.log_database(MAIN_NAME, &database).await;
             }
         }

@@ -37,6 +37,20 @@ fn saved_files_are_applied_and_the_types_follow() {
 }
 
 #[test]
+fn the_types_return_when_a_refused_edit_is_checked_and_undone() {
+    let project = Project::new(SCHEMA);
+    let server = project.start(&[]);
+    server.data(r#"mutation { createNote(data: { text: "a", price: "1" }) { note { id } } }"#, json!({}));
+    project.save("schema.graphql", "type Note @collection { id: ID! text: String! @unique }");
+    server.await_log("To accept");
+    project.run(0, &["schema", "check"]);
+    assert!(!project.read("graphql.ts").contains("'price'"));
+
+    project.save("schema.graphql", SCHEMA);
+    await_condition("the types have the field", || project.read("graphql.ts").contains("'price'"));
+}
+
+#[test]
 fn the_printed_command_accepts_a_loss_together_with_what_else_breaks() {
     let project = Project::new(SCHEMA);
     let server = project.start(&[]);
