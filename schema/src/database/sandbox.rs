@@ -118,6 +118,8 @@ impl Sandbox {
                 earlier = Some(Reported::all_written(database, &catalog, transaction).await?);
             }
             let mut execution = Execution::new(database, caller, deadline);
+            // The user of a sandbox has no server log to look into.
+            execution.has_diagnostics = true;
             bound.run(&mut execution, transaction, Quoted::Any).await?;
             match earlier {
                 Some(earlier) => execution.fire_triggers(transaction, earlier).await,

@@ -22,6 +22,7 @@ mod report;
 mod rights;
 mod scene;
 mod search;
+pub mod stand_ins;
 mod variation;
 mod wording;
 mod world;

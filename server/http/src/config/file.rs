@@ -8,9 +8,11 @@ use super::{
     BackupSettings, EncryptionFlags, HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError,
     SqlSettings, StorageSettings,
 };
+use crate::functions::FunctionSettings;
 use serde::Deserialize;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::plan::Limits;
 
 /// The configuration file. Unknown keys are errors, so that a typo does not silently select a default.
@@ -104,4 +106,13 @@ fn describe(mut error: toml::de::Error, text: &str) -> String {
 /// When the file is unreadable or invalid.
 pub fn limits_in(path: &Path) -> Result<Limits, SettingsError> {
     Ok(ConfigFile::load(Some(path))?.limits)
+}
+
+/// The `[functions]` of the database `main` in a configuration file. The files that they name are not read.
+///
+/// # Errors
+/// When the file is unreadable or invalid.
+pub fn functions_in(path: &Path) -> Result<FunctionSettings, SettingsError> {
+    let mut by_database = ConfigFile::load(Some(path))?.functions.by_database().map_err(SettingsError::invalid)?;
+    Ok(by_database.remove(MAIN_NAME).unwrap_or_default())
 }

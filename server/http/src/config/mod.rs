@@ -25,7 +25,7 @@ pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_region, chec
 pub use encryption::EncryptionFlags;
 pub use error::SettingsError;
 pub use exposure::{ExposureFlags, TlsFiles};
-pub use file::limits_in;
+pub use file::{functions_in, limits_in};
 pub use flags::ServeFlags;
 pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use reload::{ReloadSource, Reloaded};

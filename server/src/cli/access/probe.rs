@@ -4,7 +4,7 @@ use crate::cli::backup::{offline_settings, runtime};
 use crate::cli::dev::seed::Seed;
 use crate::import::Destination;
 use crate::module_file::{ModuleFile, render_errors};
-use crate::probe::{self, Line, Report, Story, list};
+use crate::probe::{self, Line, Report, Story, list, stand_ins};
 use crate::project;
 use crate::temporary_folder::TemporaryFolder;
 use crate::terminal::diagnostic::{Diagnostic, Source};
@@ -16,7 +16,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use tokio::runtime::Handle;
 use vivarium_consensus::Node;
-use vivarium_schema::database::{self, ApplyOptions, MAIN};
+use vivarium_http::config;
+use vivarium_schema::database::{self, ApplyOptions, Endpoints, MAIN, MAIN_NAME};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session, counted};
 use vivarium_storage::cipher::MasterKeys;
@@ -53,6 +54,7 @@ struct Sources {
     sdl: String,
     module: ModuleFile,
     seed: Option<Seed>,
+    endpoints: Endpoints,
 }
 
 impl Probe {
@@ -101,29 +103,51 @@ impl Probe {
             None => ModuleFile::read_or_blank(&project::module_in(folder))?,
         };
         let seed = if self.schema.is_none() { Seed::find_in(folder)? } else { None };
-        Ok(Sources { schema, sdl, module, seed })
+        // An invalid configuration is for `dev` to report.
+        let settings = config::functions_in(&folder.join(project::CONFIG)).unwrap_or_default();
+        let endpoints = stand_ins::endpoints(settings, &module.module());
+        Ok(Sources { schema, sdl, module, seed, endpoints })
     }
 }
 
 impl Sources {
     fn probe(&self) -> Result<Report, CliError> {
+        let seeded = self.probe_after(self.seed.as_ref())?;
+        if self.seed.is_none() || seeded.collections_built == seeded.collections {
+            return Ok(seeded);
+        }
+
+        // A seed can take all values of a unique key, such as those of an enum.
+        let unseeded = self.probe_after(None)?;
+        Ok(if unseeded.collections_built > seeded.collections_built { unseeded } else { seeded })
+    }
+
+    fn probe_after(&self, seed: Option<&Seed>) -> Result<Report, CliError> {
         let folder = TemporaryFolder::new("probe")?;
         let runtime = runtime()?;
         let _entered = runtime.enter();
         let node = runtime.block_on(Node::open(offline_settings(folder.path())?.node())).map_err(failed)?;
         // For `@encrypted`. The key protects nothing, since the folder gets no more than the seed.
         node.set_master_keys(MasterKeys::parse(&"0".repeat(64)).expect("it has 64 hexadecimal digits"));
-        let report = self.probe_in(&node, runtime.handle());
+        let report = self.probe_in(&node, seed, runtime.handle());
         let closed = runtime.block_on(node.close()).map_err(failed);
         report.and_then(|report| closed.map(|()| report))
     }
 
-    fn probe_in(&self, node: &Node, runtime: &Handle) -> Result<Report, CliError> {
+    fn probe_in(&self, node: &Node, seed: Option<&Seed>, runtime: &Handle) -> Result<Report, CliError> {
         let database = runtime.block_on(Database::open(node.clone(), MAIN, Limits::default())).map_err(failed)?;
         let options = ApplyOptions { functions: Some(self.module.module()), ..ApplyOptions::default() };
         runtime.block_on(database.apply_schema(&self.sdl, options)).map_err(|error| self.refused(error))?;
         let catalog = runtime.block_on(database.catalog()).map_err(|error| failed(error.message))?;
-        if let Some(seed) = &self.seed {
+
+        // Jobs would change the records at any moment.
+        if catalog.logic.module.is_some() {
+            let paused = runtime.block_on(database.pause_jobs(&Session::admin()));
+            paused.map_err(|error| failed(error.into_failure().message))?;
+            database.replace_endpoints([(MAIN_NAME.to_owned(), self.endpoints.clone())].into());
+        }
+
+        if let Some(seed) = seed {
             let destination = Destination::InProcess(database.clone(), Session::admin(), runtime.clone());
             seed.write(&destination, &catalog).map_err(bad_input)?;
         }

@@ -76,6 +76,42 @@ fn the_seed_gives_the_records_that_defaults_name() {
 }
 
 #[test]
+fn a_seed_that_takes_every_value_of_a_key_hides_no_collection() {
+    let types = r#"
+        enum Name { ASK SHOW }
+        type Kind @collection { id: ID! name: Name! @unique }
+        type Post @collection @access(to: [READ], role: "public") { id: ID! kind: Kind! author: User! }"#;
+    let dir = project(&format!("{USERS}{types}"));
+    std::fs::create_dir(dir.path("vivarium/seed")).unwrap();
+    dir.write("vivarium/seed/Kind.jsonl", "{ \"name\": \"ASK\" }\n{ \"name\": \"SHOW\" }\n");
+
+    let printed = cli(&dir, "access probe").exit(1).0;
+    assert!(printed.contains("A visitor has READ of Post") && printed.contains("in 3 of 3 collections"), "{printed}");
+}
+
+#[test]
+fn a_trigger_that_sends_runs_for_the_seed_and_for_bob() {
+    let types = r#"
+        type Gift @collection @trigger(run: "notify", on: [CREATED]) @access(to: [CREATE], role: "user") {
+          id: ID!
+          to: User
+        }"#;
+    let module = r#"export function notify(change, tx) {
+        if (!tx.env.SITE) throw new Error("there is no site");
+        tx.send("push", { headers: { "x-key": tx.secret("key") }, json: { site: tx.env.SITE } });
+    }"#;
+    let dir = project(&format!("{USERS}{types}"));
+    dir.write("vivarium/functions.js", module);
+    let printed = cli(&dir, "access probe").exit(1).0;
+    assert!(printed.contains("untried createGift failed") && printed.contains("there is no site"), "{printed}");
+
+    dir.write("vivarium/config.toml", "[functions.env]\nSITE = \"https://example.com\"\n");
+    dir.write("vivarium/seed.graphql", "mutation { createGift(data: {}) { gift { id } } }");
+    let printed = cli(&dir, "access probe").exit(1).0;
+    assert!(printed.contains("can set Gift.to to Ann") && !printed.contains("createGift failed"), "{printed}");
+}
+
+#[test]
 fn a_role_that_can_give_itself_another_gains_its_rights() {
     let sdl = r#"
         enum Role { PLAIN SUPPORT BOSS }
