@@ -13,7 +13,9 @@ const serviceWorker: Plugin = {
     this.emitFile({ type: 'chunk', id: 'src/service-worker.ts', fileName: WORKER });
   },
   generateBundle(_, { [WORKER]: worker, 'index.html': page, ...assets }) {
-    if (worker?.type !== 'chunk' || page?.type !== 'asset') return this.error('The build lacks the page or the worker.');
+    if (worker?.type !== 'chunk' || page?.type !== 'asset') {
+      return this.error('The build lacks the page or the worker.');
+    }
     const files = Object.keys(assets).filter(name => !name.endsWith('.map'));
     const version = createHash('sha256').update(page.source).update(files.join()).digest('hex');
     worker.code = `const BUILD = ${JSON.stringify({ version, files })};${worker.code}`;

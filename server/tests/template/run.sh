@@ -21,5 +21,5 @@ tools=$PWD
 for file in ../../template/{cli/launcher/*.js,app/deploy/*.js,app/vivarium/*.ts}; do
     (cd "${file%/*}" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" "${file##*/}")
 done
-(cd ../../template/app && "$tools/node_modules/.bin/biome" lint --error-on-warnings --config-path "$tools" vite.config.ts)
+(cd ../../template/app && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" vite.config.ts)
 node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js offline.test.js
