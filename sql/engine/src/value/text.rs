@@ -111,9 +111,10 @@ impl Value {
                 }
                 let fields = record.values.iter().zip(record.columns.iter()).map(|(value, column)| {
                     let text = value.to_text(column.ty, session)?;
-                    if value.is_null() || !needs_quotes(&text, ['(', ')']) { Ok(text) } else { quoted_field(&text) }
+                    let is_plain = value.is_null() || !needs_quotes(&text, ['(', ')']);
+                    if is_plain { Ok(text) } else { quoted(&text, |special| special) }
                 });
-                format!("({})", join(fields, ",")?)
+                enclosed("(", join(fields, ",")?, ')')
             }
         })
     }
@@ -129,17 +130,25 @@ impl Value {
     }
 }
 
-/// A field of a record in quotes, with its own quotes and backslashes doubled.
-fn quoted_field(text: &str) -> Result<String> {
-    let is_doubled = |character: char| matches!(character, '"' | '\\');
-    let bytes = text.len() + text.matches(is_doubled).count() + 2;
+/// Encloses a text without a second copy of it.
+fn enclosed(start: &str, mut text: String, end: char) -> String {
+    text.reserve_exact(start.len() + 1);
+    text.insert_str(0, start);
+    text.push(end);
+    text
+}
+
+/// A field or an element in quotes. `escape` gives the character that precedes each of its quotes and backslashes.
+fn quoted(text: &str, escape: fn(char) -> char) -> Result<String> {
+    let is_special = |character: char| matches!(character, '"' | '\\');
+    let bytes = text.len() + text.matches(is_special).count() + 2;
     check_size(bytes)?;
 
     let mut quoted = String::with_capacity(bytes);
     quoted.push('"');
     for character in text.chars() {
-        if is_doubled(character) {
-            quoted.push(character);
+        if is_special(character) {
+            quoted.push(escape(character));
         }
         quoted.push(character);
     }
@@ -235,16 +244,14 @@ fn array_text(array: &Array, ty: Type, session: &dyn Session) -> Result<String> 
         let text = item.to_text(element, session)?;
         Ok(match item {
             Value::Null => "NULL".to_owned(),
-            _ if needs_quotes(&text, ['{', '}']) || text.eq_ignore_ascii_case("null") => {
-                format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
-            }
+            _ if needs_quotes(&text, ['{', '}']) || text.eq_ignore_ascii_case("null") => quoted(&text, |_| '\\')?,
             _ => text,
         })
     });
     match (ty, array.items.len() as i64, i64::from(array.lower)) {
         (Type::Int2Vector | Type::OidVector, ..) => join(items, " "),
-        (_, 0, _) | (_, _, 1) => Ok(format!("{{{}}}", join(items, ",")?)),
-        (_, length, lower) => Ok(format!("[{lower}:{}]={{{}}}", lower + length - 1, join(items, ",")?)),
+        (_, 0, _) | (_, _, 1) => Ok(enclosed("{", join(items, ",")?, '}')),
+        (_, length, lower) => Ok(enclosed(&format!("[{lower}:{}]={{", lower + length - 1), join(items, ",")?, '}')),
     }
 }
 
