@@ -31,21 +31,21 @@ pub(crate) struct Size {
     pub bytes: Bytes,
 }
 
-/// The bound on the documents of a delete. Those of one collection must always fit into the memory of a request.
+/// The bound on the documents of a delete.
 #[derive(Clone, Copy)]
 pub(crate) enum Bytes {
-    /// More of them are the request's error.
-    Strict,
-    /// More of them make the delete too large.
+    /// It is the request's error if those of one collection exceed the memory of a request.
     EachCollection,
-    /// Those of all collections together must fit there too, and into this number.
+    /// All together must fit into the memory of a request, and into this number.
     Together(usize),
+    /// All together may exceed the memory of a request by half. At twice that memory, the request could be ended.
+    Overdrawn,
 }
 
 impl Size {
-    const PLAIN: Size = Size { records: CASCADE_MAX, bytes: Bytes::Strict };
-    /// As much as a plain delete. It needs the limit on the allocations of a request.
-    pub const ERASURE: Size = Size { records: CASCADE_MAX, bytes: Bytes::EachCollection };
+    const PLAIN: Size = Size { records: CASCADE_MAX, bytes: Bytes::EachCollection };
+    /// Nearly as much as a plain delete, whose memory is counted for each collection.
+    pub const ERASURE: Size = Size { records: CASCADE_MAX, bytes: Bytes::Overdrawn };
     /// All that a commit and the memory of a request have room for, in the background.
     pub const WHOLE: Size = Size { records: CASCADE_MAX, bytes: Bytes::Together(usize::MAX) };
     /// What may run in the background, beside other requests on a small node.
@@ -287,18 +287,18 @@ impl Loader {
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
     ) -> Result<bool, TransactionError> {
-        let bytes_max = match self.bound {
-            Bytes::Strict => return working_set.load_documents(collection, ids).await.map(|()| true),
-            Bytes::EachCollection => {
-                self.bytes = 0;
-                usize::MAX
-            }
-            Bytes::Together(bytes_max) => bytes_max,
-        };
+        if matches!(self.bound, Bytes::EachCollection) {
+            return working_set.load_documents(collection, ids).await.map(|()| true);
+        }
 
         while !ids.is_empty() {
             self.bytes += working_set.load_first(collection, &mut ids).await?;
-            if self.bytes > bytes_max || !working_set.view.hold_if_allowed(self.bytes).await? {
+            let counted = match self.bound {
+                Bytes::Together(bytes_max) if self.bytes > bytes_max => return Ok(false),
+                Bytes::Overdrawn => self.bytes / 3 * 2,
+                Bytes::Together(_) | Bytes::EachCollection => self.bytes,
+            };
+            if !working_set.view.hold_if_allowed(counted).await? {
                 return Ok(false);
             }
         }

@@ -283,7 +283,7 @@ fn an_erasure_of_more_bytes_than_a_request_may_hold_finishes_by_itself() {
 }
 
 #[test]
-fn one_erasure_takes_along_as_many_bytes_as_a_delete() {
+fn one_erasure_takes_along_two_collections_that_each_fit_into_a_request() {
     let dir = TestDir::new();
     let schema = r#"
         type User @collection { id: ID! name: String! @unique }
