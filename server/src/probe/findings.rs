@@ -6,7 +6,7 @@ use super::branches::{Branches, RuleId};
 use super::condition;
 use super::model::Model;
 use super::place::Place;
-use super::report::{Line, ShownRight, Step, Story};
+use super::report::{Line, ShownRight, Step, Story, UNTRIED};
 use super::rights::{Grant, Right, Rights};
 use super::scene::Scene;
 use super::search::Scope;
@@ -135,7 +135,7 @@ impl<'c> Findings<'c> {
             lines.push(Line { kind, text, is_new: true, cause: None, stories: stories(&reported) });
         }
         for (text, cause) in self.untried.clone() {
-            lines.push(Line { kind: "untried", text, is_new: true, cause, stories: Vec::new() });
+            lines.push(Line { kind: UNTRIED, text, is_new: true, cause, stories: Vec::new() });
         }
         lines.sort_by_key(Line::identity);
         lines

@@ -5,6 +5,9 @@ use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+/// The kind of a line that is no finding.
+pub const UNTRIED: &str = "untried";
+
 /// All that a probe has found.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -68,6 +71,17 @@ pub struct ShownRight {
     pub collection: String,
     pub field: Option<String>,
     pub id: String,
+}
+
+impl Report {
+    /// Adds what a probe with fewer records has found.
+    pub fn with_findings_of(mut self, other: Report) -> Report {
+        self.lines.extend(other.lines.into_iter().filter(|line| line.kind != UNTRIED));
+        self.lines.sort_by_key(Line::identity);
+        self.lines.dedup_by_key(|line| line.identity());
+        self.writes_tried += other.writes_tried;
+        self
+    }
 }
 
 impl Line {

@@ -1,11 +1,13 @@
 //! Stand-ins for the destinations and secrets of an app, so that its triggers run as they do on a server.
 //!
-//! Invariant: no file of a secret is read, and no stand-in has an address.
+//! Invariant: no file of a secret is read, and no request leaves.
 
 use std::collections::BTreeSet;
 use vivarium_http::functions::FunctionSettings;
-use vivarium_schema::database::{Endpoints, ModuleSource};
+use vivarium_schema::Database;
+use vivarium_schema::database::{Endpoints, ModuleSource, ObjectStore};
 use vivarium_schema::javascript::{SettingKind, missing_settings};
+use vivarium_schema::s3::Signer;
 
 /// The value of every secret.
 const SECRET: &[u8] = b"a stand-in for a secret of the app";
@@ -27,5 +29,18 @@ pub fn endpoints(settings: FunctionSettings, module: &ModuleSource) -> Endpoints
     for limits in endpoints.destinations.values_mut() {
         limits.secrets = secrets.clone();
     }
-    Endpoints { env: settings.env, ..endpoints }
+    let stores = destinations.into_iter().map(|name| (name, store())).collect();
+    Endpoints { stores, env: settings.env, ..endpoints }
+}
+
+/// Ends each request of an action at once, without an answer.
+pub async fn refuse_requests(database: Database) {
+    loop {
+        database.next_delivery().await.finish(Err("the probe sends no requests".to_owned()));
+    }
+}
+
+fn store() -> ObjectStore {
+    let signer = Signer { region: "auto".to_owned(), access_key_id: "stand-in".to_owned(), secret: SECRET.to_vec() };
+    ObjectStore { scheme: "https".to_owned(), host: "store.invalid".to_owned(), path: String::new(), signer }
 }

@@ -40,6 +40,7 @@ use crate::name_pattern::ByDatabase;
 use crate::plan::Limits;
 use arc_swap::ArcSwapOption;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 use vivarium_storage::fair_queue::{Class, Party};
@@ -81,6 +82,8 @@ pub(super) struct Engines {
     /// The part of the node's budget that the heaps of `public` may take.
     public_memory: MemoryBudget,
     endpoints: ArcSwapOption<ByDatabase<Arc<Endpoints>>>,
+    /// Whether this node runs no job, although it has endpoints.
+    holds_jobs: AtomicBool,
 }
 
 /// A node's state for the functions of one database.
@@ -107,6 +110,7 @@ impl Engines {
             actions: action::Places::new(limits),
             public_memory,
             endpoints: ArcSwapOption::empty(),
+            holds_jobs: AtomicBool::new(false),
         }
     }
 
@@ -129,6 +133,17 @@ impl Database {
     pub fn replace_endpoints(&self, endpoints: BTreeMap<String, Endpoints>) {
         let endpoints = endpoints.into_iter().map(|(name, each)| (name, Arc::new(each))).collect();
         self.inner.shared.engines.endpoints.store(Some(Arc::new(endpoints)));
+    }
+
+    /// Gives endpoints to the functions of this database, while no job runs on this node.
+    pub fn hold_jobs_with(&self, endpoints: Endpoints) {
+        self.inner.shared.engines.holds_jobs.store(true, Ordering::SeqCst);
+        self.replace_endpoints([(self.inner.name.to_string(), endpoints)].into());
+    }
+
+    /// As [`Database::endpoints`], if this node runs jobs.
+    pub(super) fn endpoints_of_jobs(&self) -> Option<Arc<Endpoints>> {
+        self.endpoints().filter(|_| !self.inner.shared.engines.holds_jobs.load(Ordering::SeqCst))
     }
 
     /// `None` before [`Database::start_jobs`].

@@ -73,7 +73,7 @@ impl BackgroundTask for Lanes {
         Box::pin(async move {
             let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
             if Control::exists(database.id(), &mut snapshot)? {
-                let Some(endpoints) = database.endpoints() else { return Ok(Next::After(POLL_INTERVAL)) };
+                let Some(endpoints) = database.endpoints_of_jobs() else { return Ok(Next::After(POLL_INTERVAL)) };
                 let mut names = vec![String::new()];
                 names.extend(endpoints.destinations.keys().cloned());
                 names.retain(|name| !self.0.contains_key(name));

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use tokio::runtime::Handle;
 use vivarium_consensus::Node;
 use vivarium_http::config;
-use vivarium_schema::database::{self, ApplyOptions, Endpoints, MAIN, MAIN_NAME};
+use vivarium_schema::database::{self, ApplyOptions, Endpoints, MAIN};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session, counted};
 use vivarium_storage::cipher::MasterKeys;
@@ -119,7 +119,11 @@ impl Sources {
 
         // A seed can take all values of a unique key, such as those of an enum.
         let unseeded = self.probe_after(None)?;
-        Ok(if unseeded.collections_built > seeded.collections_built { unseeded } else { seeded })
+        Ok(if unseeded.collections_built > seeded.collections_built {
+            unseeded.with_findings_of(seeded)
+        } else {
+            seeded
+        })
     }
 
     fn probe_after(&self, seed: Option<&Seed>) -> Result<Report, CliError> {
@@ -141,11 +145,8 @@ impl Sources {
         let catalog = runtime.block_on(database.catalog()).map_err(|error| failed(error.message))?;
 
         // Jobs would change the records at any moment.
-        if catalog.logic.module.is_some() {
-            let paused = runtime.block_on(database.pause_jobs(&Session::admin()));
-            paused.map_err(|error| failed(error.into_failure().message))?;
-            database.replace_endpoints([(MAIN_NAME.to_owned(), self.endpoints.clone())].into());
-        }
+        database.hold_jobs_with(self.endpoints.clone());
+        runtime.spawn(stand_ins::refuse_requests(database.clone()));
 
         if let Some(seed) = seed {
             let destination = Destination::InProcess(database.clone(), Session::admin(), runtime.clone());

@@ -80,13 +80,21 @@ fn a_seed_that_takes_every_value_of_a_key_hides_no_collection() {
     let types = r#"
         enum Name { ASK SHOW }
         type Kind @collection { id: ID! name: Name! @unique }
-        type Post @collection @access(to: [READ], role: "public") { id: ID! kind: Kind! author: User! }"#;
+        type Post @collection @access(to: [READ], role: "public") { id: ID! kind: Kind! author: User! }
+        type Level @collection { id: ID! name: String! @unique }
+        type Gift @collection @access(to: [CREATE], role: "user") {
+          id: ID!
+          to: User!
+          level: Level! @default(key: { name: "plain" }) @access(to: [READ])
+        }"#;
     let dir = project(&format!("{USERS}{types}"));
     std::fs::create_dir(dir.path("vivarium/seed")).unwrap();
     dir.write("vivarium/seed/Kind.jsonl", "{ \"name\": \"ASK\" }\n{ \"name\": \"SHOW\" }\n");
+    dir.write("vivarium/seed/Level.jsonl", r#"{ "name": "plain" }"#);
 
     let printed = cli(&dir, "access probe").exit(1).0;
-    assert!(printed.contains("A visitor has READ of Post") && printed.contains("in 3 of 3 collections"), "{printed}");
+    assert!(printed.contains("A visitor has READ of Post") && printed.contains("in 5 of 5 collections"), "{printed}");
+    assert!(printed.contains("can set Gift.to to Ann"), "what only the seed shows is reported too: {printed}");
 }
 
 #[test]
@@ -95,18 +103,21 @@ fn a_trigger_that_sends_runs_for_the_seed_and_for_bob() {
         type Gift @collection @trigger(run: "notify", on: [CREATED]) @access(to: [CREATE], role: "user") {
           id: ID!
           to: User
-        }"#;
+        }
+        type Mutation { ask: Int @action(role: "user") }"#;
     let module = r#"export function notify(change, tx) {
         if (!tx.env.SITE) throw new Error("there is no site");
-        tx.send("push", { headers: { "x-key": tx.secret("key") }, json: { site: tx.env.SITE } });
-    }"#;
+        const url = tx.signUrl("media", { path: "/a" });
+        tx.send("push", { headers: { "x-key": tx.secret("key") }, json: { site: tx.env.SITE, url } });
+    }
+    export const ask = (args, ctx) => ctx.fetch("push").then(() => 1, () => 0);"#;
     let dir = project(&format!("{USERS}{types}"));
     dir.write("vivarium/functions.js", module);
     let printed = cli(&dir, "access probe").exit(1).0;
     assert!(printed.contains("untried createGift failed") && printed.contains("there is no site"), "{printed}");
 
     dir.write("vivarium/config.toml", "[functions.env]\nSITE = \"https://example.com\"\n");
-    dir.write("vivarium/seed.graphql", "mutation { createGift(data: {}) { gift { id } } }");
+    dir.write("vivarium/seed.graphql", "mutation A { createGift(data: {}) { gift { id } } } mutation B { ask }");
     let printed = cli(&dir, "access probe").exit(1).0;
     assert!(printed.contains("can set Gift.to to Ann") && !printed.contains("createGift failed"), "{printed}");
 }
