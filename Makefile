@@ -163,7 +163,7 @@ reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, 
 	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) VIVARIUM_REALITY_REGIONS=$(REGIONS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
 FIRST_RELEASE = d8eba8a
-LATER_RELEASES = 31a4b1a a5ad00c6 78121c77
+LATER_RELEASES = 31a4b1a a5ad00c6 78121c77 4c7b15d0
 release = target/releases/$(1)/bin/vivarium
 UPGRADE_TESTS = $(NEXTEST) --workspace --test reality --run-ignored only --test-threads 1 upgrade::
 
