@@ -3,13 +3,14 @@
 
 Each folder with a cases.json holds data folders and backups, which must open and return the recorded answers, and
 lists of names, which must still exist in the binary, the client packages and workload files. Additions pass.
-See README.md.
+Without LONG_TESTS=1, it leaves out the rarer kinds of backups of 0.2.1 and 0.3.0. See README.md.
 """
 
 from __future__ import annotations
 
 import json
 import lzma
+import os
 import subprocess
 import sys
 import tarfile
@@ -34,6 +35,15 @@ from product import (
 
 HERE = Path(__file__).resolve().parent
 CHECKOUT = HERE.parents[2]
+# The gate restores these kinds of backups from the later releases only.
+LONG_FOLDERS = ("format-8", "format-9")
+LONG_CASES = (
+    "encrypted backup",
+    "continuous backup at a time",
+    "older backup with later erasures",
+    "backup of one database",
+    "backup of an encrypted database",
+)
 
 
 @dataclass(frozen=True)
@@ -159,6 +169,8 @@ def main() -> int:
     # One release at a time: the clusters of two releases may use the same ports.
     for file in sorted(HERE.glob("*/cases.json")):
         cases = json.loads(file.read_text()) | {"names": None}
+        if file.parent.name in LONG_FOLDERS and not os.environ.get("LONG_TESTS"):
+            cases = {name: case for name, case in cases.items() if name not in LONG_CASES}
         with ThreadPoolExecutor(len(cases)) as pool:
             results += pool.map(faults, [Release(file.parent, binary)] * len(cases), cases, cases.values())
     failed = [found for found in results if found]
