@@ -282,7 +282,8 @@ test('after the loss of the machine, one command brings the app back on a new on
 });
 
 test("the host's own nightly backup undoes a mistake, but no erasure", async () => {
-  const { tasks } = JSON.parse(await admin(`query '{ tasks(where: { text: { eq: "Second" } }) { nodes { id } } }'`));
+  const second = '{ tasks(first: 1, where: { text: { eq: "Second" } }) { nodes { id } } }';
+  const { tasks } = JSON.parse(await admin(`query '${second}'`));
   await admin(`erase Task ${tasks.nodes[0].id}`);
   await admin(`query 'mutation { deleteTasks(where: { done: { eq: false } }) { affectedCount } }'`);
   await shows(page, []);
