@@ -58,9 +58,9 @@ impl Query {
         self.plan.narrow(is_needed);
     }
 
-    /// The positions of its columns whose values may derive from marked columns of tables. It may name too many.
-    pub fn columns_derived_from(&self, is_marked: &dyn Fn(&crate::Table, usize) -> bool) -> BTreeSet<usize> {
-        let unmarked = self.plan.unmarked(is_marked);
+    /// The positions of its columns whose values may derive from `marks`. It may name too many.
+    pub fn columns_derived_from(&self, marks: &dyn crate::Marks) -> BTreeSet<usize> {
+        let unmarked = self.plan.unmarked(marks);
         (0..self.columns.len()).filter(|at| !unmarked.contains(at)).collect()
     }
 }
@@ -84,9 +84,9 @@ impl Expression {
         self.expr.slots().into_iter()
     }
 
-    /// Whether its value may derive from marked columns of tables, or from the `marked` positions of its row.
-    pub fn may_derive_from(&self, is_marked: &dyn Fn(&crate::Table, usize) -> bool, marked: &BTreeSet<usize>) -> bool {
-        !self.expr.is_unmarked(is_marked, &(&self.expr.slots() - marked))
+    /// Whether its value may derive from `marks`, or from the `marked` positions of its row.
+    pub fn may_derive_from(&self, marks: &dyn crate::Marks, marked: &BTreeSet<usize>) -> bool {
+        !self.expr.is_unmarked(marks, &(&self.expr.slots() - marked))
     }
 
     /// Whether it may read tables.

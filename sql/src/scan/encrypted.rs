@@ -3,7 +3,35 @@
 use super::Schema;
 use crate::tables::{Column, Content, Start, Table};
 use std::collections::BTreeSet;
-use vivarium_sql_engine::{self as engine, Binder, Expression, Query};
+use vivarium_sql_engine::{self as engine, Binder, Expression, Marks, Query};
+
+/// Where one statement can read encrypted values.
+struct EncryptedSources<'a> {
+    schema: &'a Schema,
+    /// The statement may put an encrypted value into a setting, and read it from there.
+    changes_settings: bool,
+}
+
+impl<'a> EncryptedSources<'a> {
+    fn new(schema: &'a Schema, binder: &Binder<'_>) -> EncryptedSources<'a> {
+        let changes_settings = binder.volatile_functions().any(|name| name == "set_config");
+        EncryptedSources { schema, changes_settings }
+    }
+}
+
+impl Marks for EncryptedSources<'_> {
+    fn has_column(&self, table: &engine::Table, position: usize) -> bool {
+        match self.schema.tables.table_in(&table.schema, &table.name) {
+            Some(table) => self.schema.is_encrypted(table, &table.columns[position]),
+            // Catalogs such as `pg_settings` show settings.
+            None => self.changes_settings,
+        }
+    }
+
+    fn has_function(&self, name: &str) -> bool {
+        self.changes_settings && name == "current_setting"
+    }
+}
 
 impl Schema {
     /// The positions of those columns of a query that may derive from encrypted values. `binder` has bound it.
@@ -11,23 +39,18 @@ impl Schema {
         if !self.reads_encrypted(binder) {
             return BTreeSet::new();
         }
-        query.columns_derived_from(&|table, at| self.is_encrypted_at(table, at))
+        query.columns_derived_from(&EncryptedSources::new(self, binder))
     }
 
     /// Whether an expression may derive from encrypted values: those of tables, or at these positions of its row.
-    pub fn may_be_encrypted(&self, expression: &Expression, positions: &BTreeSet<usize>) -> bool {
-        expression.may_derive_from(&|table, at| self.is_encrypted_at(table, at), positions)
+    pub fn may_be_encrypted(&self, expression: &Expression, binder: &Binder<'_>, positions: &BTreeSet<usize>) -> bool {
+        expression.may_derive_from(&EncryptedSources::new(self, binder), positions)
     }
 
     /// Whether `binder` has met a table with encrypted columns.
     pub fn reads_encrypted(&self, binder: &Binder<'_>) -> bool {
         let has_encrypted = |table: &Table| table.columns.iter().any(|column| self.is_encrypted(table, column));
         self.catalog.is_sealed() && self.tables_of(binder).any(has_encrypted)
-    }
-
-    fn is_encrypted_at(&self, table: &engine::Table, at: usize) -> bool {
-        let table = self.tables.table_in(&table.schema, &table.name);
-        table.is_some_and(|table| self.is_encrypted(table, &table.columns[at]))
     }
 
     /// Whether a column shows an encrypted value: of its own record, or of the key that it refers to.

@@ -19,7 +19,7 @@ impl Action {
             Action::Insert(insert) => filled_by_insert(insert, schema, table, binder),
             Action::Update(query, assignments) => {
                 let read = schema.encrypted_outputs(query, binder);
-                assignments.columns_where(|value| schema.may_be_encrypted(value, &read)).collect()
+                assignments.columns_where(|value| schema.may_be_encrypted(value, binder, &read)).collect()
             }
             Action::Delete(_) => BTreeSet::new(),
         };
@@ -31,15 +31,12 @@ impl Action {
 fn filled_by_insert(insert: &Insert, schema: &Schema, table: &Table, binder: &Binder<'_>) -> BTreeSet<usize> {
     let places = match &insert.rows {
         Rows::Query(query) => schema.encrypted_outputs(query, binder),
-        Rows::Values(rows) => {
+        Rows::Values(rows) if schema.reads_encrypted(binder) => {
+            let may_be_encrypted = |value| schema.may_be_encrypted(value, binder, &BTreeSet::new());
             let values = rows.iter().flat_map(|row| row.iter().enumerate());
-            let subqueries =
-                values.filter_map(|(place, value)| Some((place, value.as_ref().filter(|it| it.has_subquery())?)));
-            subqueries
-                .filter(|(_, value)| schema.may_be_encrypted(value, &BTreeSet::new()))
-                .map(|(place, _)| place)
-                .collect()
+            values.filter(|(_, value)| value.as_ref().is_some_and(may_be_encrypted)).map(|(place, _)| place).collect()
         }
+        Rows::Values(_) => BTreeSet::new(),
     };
     let mut filled = BTreeSet::from_iter(places.into_iter().map(|place| insert.columns[place]));
 
@@ -48,7 +45,7 @@ fn filled_by_insert(insert: &Insert, schema: &Schema, table: &Table, binder: &Bi
         let excluded =
             encrypted_columns(schema, table).chain(filled.iter().copied()).map(|at| table.columns.len() + at);
         let read = BTreeSet::from_iter(encrypted_columns(schema, table).chain(excluded));
-        filled.extend(upsert.assignments.columns_where(|value| schema.may_be_encrypted(value, &read)));
+        filled.extend(upsert.assignments.columns_where(|value| schema.may_be_encrypted(value, binder, &read)));
     }
     filled
 }

@@ -40,6 +40,13 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
         ("SELECT (SELECT p.ssn) AS a, to_jsonb(p) AS b, ward FROM patients p", "a b"),
         ("SELECT a, b, ward FROM patients, unnest(ARRAY[ssn]) a, LATERAL (SELECT ssn AS b) l", "a b"),
         ("SELECT unnest(ARRAY[ssn]) AS a, ward FROM patients", "a"),
+        ("SELECT set_config('my.x', ssn, true) AS a, current_setting('my.x') AS b, ward FROM patients", "a b"),
+        (
+            "SELECT set_config('application_name', ssn, true) AS a,
+             (SELECT setting FROM pg_settings WHERE name = 'application_name') AS b FROM patients",
+            "a b",
+        ),
+        ("SELECT current_setting('TimeZone') AS a, ward FROM patients", ""),
         ("SELECT ward FROM patients ORDER BY ssn", ""),
         ("SELECT n, ward FROM patients, generate_series(1, 2) n", ""),
         ("SELECT a FROM unnest(ARRAY(SELECT ssn FROM patients)) a", "a"),
@@ -104,6 +111,14 @@ fn every_write_warns_of_the_plain_columns_that_it_fills_from_encrypted_ones() {
         ("UPDATE plain SET ward = p.ward FROM patients p WHERE p.ssn = plain.ssn", ""),
         ("UPDATE patients SET address_city = address_street, ward = ward + 1, ssn = ssn || 'x'", "address_city"),
         ("INSERT INTO plain VALUES (2, (SELECT ssn FROM patients))", "ssn"),
+        (
+            "UPDATE plain SET ssn = current_setting('my.x') FROM patients p WHERE set_config('my.x', p.ssn, true) > ''",
+            "ssn",
+        ),
+        (
+            "INSERT INTO plain VALUES ((SELECT 3 FROM patients WHERE set_config('my.x', ssn, true) > ''), current_setting('my.x', true))",
+            "ssn",
+        ),
         ("INSERT INTO plain VALUES (1) ON CONFLICT (ward) DO UPDATE SET ssn = (SELECT ssn FROM patients)", "ssn"),
         ("INSERT INTO plain VALUES (1, 'x') ON CONFLICT (ward) DO UPDATE SET ssn = excluded.ssn", ""),
     ] {

@@ -1,4 +1,4 @@
-//! Finds the columns of a query whose values may derive from some columns of its tables, which are called marked.
+//! Finds the columns of a query whose values may derive from some columns and functions, which are called marked.
 //!
 //! Invariant: a column counts as unmarked only if all operators on its way are understood. Which rows a query returns, and
 //! in which order, may depend on marked columns.
@@ -8,14 +8,20 @@ use std::collections::BTreeMap;
 use super::{Aggregate, Expr, Invocation, Node, Op, Plan, Recursive, Slots, SubqueryKind};
 use crate::{Table, deeper, function::Body};
 
-/// Tells whether the column at a position of a table is marked.
-pub(crate) type IsMarked<'a> = &'a dyn Fn(&Table, usize) -> bool;
+/// The sources of the values that a caller wants to follow.
+pub trait Marks {
+    /// Whether the column at a position of a table is marked.
+    fn has_column(&self, table: &Table, position: usize) -> bool;
+
+    /// Whether the result of a function is marked, whatever its arguments are.
+    fn has_function(&self, name: &str) -> bool;
+}
 
 /// How often the step of a recursive query is followed, while it passes marked values on to further columns.
 const ROUNDS_MAX: usize = 4;
 
 struct Lineage<'a> {
-    is_marked: IsMarked<'a>,
+    marks: &'a dyn Marks,
     /// The unmarked columns of the `WITH` queries that have been visited.
     commons: BTreeMap<usize, Slots>,
     /// The unmarked columns of the working table, inside the step of a recursive query.
@@ -24,21 +30,21 @@ struct Lineage<'a> {
 
 impl Plan {
     /// The positions in its rows that cannot derive from marked columns.
-    pub fn unmarked(&self, is_marked: IsMarked<'_>) -> Slots {
-        Lineage::new(is_marked).of_plan(self)
+    pub fn unmarked(&self, marks: &dyn Marks) -> Slots {
+        Lineage::new(marks).of_plan(self)
     }
 }
 
 impl Expr {
     /// Whether its value cannot derive from marked columns, if that is so for these slots of its row.
-    pub fn is_unmarked(&self, is_marked: IsMarked<'_>, unmarked: &Slots) -> bool {
-        Lineage::new(is_marked).is_unmarked(self, unmarked)
+    pub fn is_unmarked(&self, marks: &dyn Marks, unmarked: &Slots) -> bool {
+        Lineage::new(marks).is_unmarked(self, unmarked)
     }
 }
 
 impl<'a> Lineage<'a> {
-    fn new(is_marked: IsMarked<'a>) -> Lineage<'a> {
-        Lineage { is_marked, commons: BTreeMap::new(), working: None }
+    fn new(marks: &'a dyn Marks) -> Lineage<'a> {
+        Lineage { marks, commons: BTreeMap::new(), working: None }
     }
 
     /// It visits a subquery only if all that it captures is unmarked.
@@ -50,7 +56,7 @@ impl<'a> Lineage<'a> {
     fn of_lateral(&mut self, plan: &Plan, left: &Slots) -> Slots {
         deeper(|| match &**plan {
             Node::Scan(table, columns) => {
-                (0..columns.len()).filter(|at| !(self.is_marked)(table, columns[*at])).collect()
+                (0..columns.len()).filter(|at| !self.marks.has_column(table, columns[*at])).collect()
             }
             Node::Place(input, places, present) => {
                 let unmarked = self.of_lateral(input, left);
@@ -127,7 +133,7 @@ impl<'a> Lineage<'a> {
         for _ in 0..ROUNDS_MAX {
             // The step's own `WITH` queries may read the working table, so a round remembers none of them.
             let mut round =
-                Lineage { is_marked: self.is_marked, commons: self.commons.clone(), working: Some(unmarked.clone()) };
+                Lineage { marks: self.marks, commons: self.commons.clone(), working: Some(unmarked.clone()) };
             let kept = &round.of_plan(step) & &unmarked;
             if kept == unmarked {
                 return kept;
@@ -156,6 +162,7 @@ impl<'a> Lineage<'a> {
             && expr.ops().all(|op| match op {
                 Op::Subquery(subquery) if subquery.kind == SubqueryKind::Exists => true,
                 Op::Subquery(subquery) => subquery.tested <= 1 && self.of_plan(&subquery.plan).contains(&0),
+                Op::Call(callee) => !self.marks.has_function(&callee.name),
                 _ => true,
             })
     }
