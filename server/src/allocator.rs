@@ -3,6 +3,7 @@
 use crate::resources::listed_bytes;
 use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for. The count
@@ -16,6 +17,10 @@ const ROOMY_BYTES_MIN: u64 = 2 << 30;
 const TIGHT_DATA_BYTES_MAX: u64 = 8 << 30;
 /// The part of such a limit that allows for one further thread, whose stack and pages count against it.
 const DATA_BYTES_PER_THREAD: u64 = 64 << 20;
+/// A process is full when less than this part of its memory is free, since its code and the kernel need room too.
+const MARGIN_PARTS: u64 = 10;
+/// That room does not grow with the machine.
+const MARGIN_BYTES_MAX: u64 = 128 << 20;
 /// How long free pages stay with an idle process.
 const PURGE_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -71,10 +76,24 @@ pub fn threads_max() -> Option<usize> {
     usize::try_from(tight_data_limit()?.div_ceil(DATA_BYTES_PER_THREAD)).ok()
 }
 
-/// The percentage of the limit on the data segment that the process has used, or 0 if that is unknown.
-pub fn data_fill_percent() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    tight_data_limit().and_then(|limit| fill_percent(&status, limit)).unwrap_or(0)
+/// Makes the meter end growing operations before an allocation fails, or the system kills the process.
+pub fn watch_process(memory_bytes: u64) {
+    static MEMORY_BYTES: OnceLock<u64> = OnceLock::new();
+    MEMORY_BYTES.get_or_init(|| memory_bytes);
+
+    vivarium_storage::meter::watch_process(|| {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        if MEMORY_BYTES.get().is_some_and(|memory_bytes| has_used_up(&status, *memory_bytes)) {
+            return 100;
+        }
+        tight_data_limit().and_then(|limit| fill_percent(&status, limit)).unwrap_or(0)
+    });
+}
+
+/// Whether the resident memory that the system cannot reclaim leaves less than the margin.
+fn has_used_up(status: &str, memory_bytes: u64) -> bool {
+    let margin_bytes = (memory_bytes / MARGIN_PARTS).min(MARGIN_BYTES_MAX);
+    listed_bytes(status, "RssAnon:").is_some_and(|resident_bytes| resident_bytes + margin_bytes > memory_bytes)
 }
 
 /// Small free pages stay in the data segment for good, and can be used again. So that they cannot make an idle process
@@ -115,6 +134,16 @@ mod tests {
         let status = |resident_mib: u64| format!("RssAnon:\t{} kB\nVmData:\t  460800 kB\n", resident_mib << 10);
         assert_eq!(fill_percent(&status(300), 500 << 20), Some(90));
         assert_eq!(fill_percent(&status(100), 500 << 20), Some(40));
+    }
+
+    #[test]
+    fn the_margin_of_the_memory_is_a_tenth_and_at_most_128_mib() {
+        let is_full = |resident_mib: u64, memory_mib: u64| {
+            has_used_up(&format!("RssAnon:\t{} kB\n", resident_mib << 10), memory_mib << 20)
+        };
+        assert!(!is_full(460, 512) && is_full(461, 512));
+        assert!(!is_full(16_256, 16_384) && is_full(16_257, 16_384));
+        assert!(!has_used_up("", 512 << 20), "a system without /proc is never full");
     }
 
     #[test]

@@ -52,8 +52,8 @@ impl Resources {
         crate::allocator::fit(memory_bytes.min(budgets.total()));
         if let Some(threads) = crate::allocator::threads_max() {
             vivarium_storage::meter::limit_threads(threads);
-            vivarium_storage::meter::watch_process(crate::allocator::data_fill_percent);
         }
+        crate::allocator::watch_process(memory_bytes);
         let (answers_bytes, long_queries) = (budgets.answers, settings.http.long_queries_max);
         tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
         log_budgets(budgets, memory_bytes);

@@ -1,4 +1,4 @@
-//! How close the process is to the point at which an allocation fails.
+//! How close the process is to the point at which an allocation fails, or the system kills it.
 //!
 //! The budgets count what is in use. A limit on the data segment also counts stacks and the allocator's free pages, so
 //! a process can reach that limit within its budgets, and a failed allocation would end it.

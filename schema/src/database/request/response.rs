@@ -333,7 +333,7 @@ pub fn failure(abort: TransactionError) -> ApiError {
         Error::HoldsTooMuch => ApiError::new(
             Code::QueryTooComplex,
             "The node is short of memory: the operation holds more than twice what limits.memory_bytes_max allows, or \
-             the process is close to its `ulimit -d`. Ask for less at once, or try again later.",
+             the process has nearly used up its memory. Ask for less at once, or try again later.",
         ),
         Error::VersionGone { version, oldest } => ApiError::new(
             Code::InvalidCursor,
