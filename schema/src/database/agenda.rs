@@ -3,7 +3,7 @@
 //! Invariant: until a commit writes into its read set or the clock is set back, no task has work before that time. So
 //! each task of [`Database::spawn_tasks`] has its condition here.
 
-use super::expiry::Queue;
+use super::expiry::{Queue, restore_hold_end};
 use super::jobs::{self, ClockHold, QueueSummary};
 use super::{Database, JobStatus};
 use crate::horizon::Horizons;
@@ -63,7 +63,8 @@ impl Agenda {
         let has_pending_change = snapshot.peek_in(Space::Meta, &pending).await?.is_some();
         let mut agenda = Agenda { has_pending_change, clock, ..Agenda::default() };
         agenda.add(has_dead_links(snapshot, database).await?.then_some(AT_ONCE));
-        agenda.add_expiry(snapshot, database, &outline.queues, &mut reads).await?;
+        let hold_end = restore_hold_end(node, database, snapshot)?.filter(|end| now < *end);
+        agenda.add_expiry(snapshot, database, &outline.queues, hold_end, &mut reads).await?;
         let has_jobs = jobs::has_any(snapshot, database).await?;
         if has_jobs {
             agenda.add(match clock.and_then(Clock::jump).map(ClockHold::of) {
@@ -114,19 +115,21 @@ impl Agenda {
         snapshot: &mut Transaction,
         database: DatabaseId,
         queues: &[Queue],
+        hold_end: Option<i64>,
         reads: &mut ReadSet,
     ) -> Result<(), TransactionError> {
         let mut horizons = Horizons::read(snapshot, database).await?;
         for queue in queues {
             let mut next = queue.next_expiry(snapshot, database, i64::MIN).await?;
             self.first_expiry = self.first_expiry.into_iter().chain(next).min();
-            // After a jump of the clock, what is hidden waits for an admin.
+            // After a jump of the clock or a restore, what is hidden waits for an admin.
             if let Some(horizon) = horizons.get(queue.data())
-                && self.has_jumped()
+                && (self.has_jumped() || hold_end.is_some())
                 && horizons.hides(queue.data(), next)
             {
                 next = queue.next_expiry(snapshot, database, horizon).await?;
                 horizons.set(queue.data(), None);
+                self.add(hold_end);
             }
             // A planted bug: expired data does not open its database.
             self.add(next.filter(|_| !mutant("closed-database-misses-its-expiry")));

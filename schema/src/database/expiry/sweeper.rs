@@ -6,6 +6,7 @@ use super::deleted::DeletedRecords;
 use super::descent::{Descent, as_obstacle};
 use super::outage::Outage;
 use super::queue::{Item, Queue};
+use super::restore_hold::restore_hold_end;
 use crate::database::Database;
 use crate::database::background::Next;
 use crate::database::jobs;
@@ -62,7 +63,7 @@ struct Pass<'a> {
     committer: &'a Committer<'a>,
     cursor: &'a mut Cursor,
     horizon: Option<i64>,
-    /// The clock has jumped, so expired data is only hidden.
+    /// The clock has jumped, or the database was just restored, so expired data is only hidden.
     is_paused: bool,
     /// The view lacks shards, so expired data is only hidden, and the queue may hold more than it shows.
     is_partial: bool,
@@ -102,6 +103,7 @@ impl Sweeper {
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
         let has_jobs = schema.catalog.logic.module.is_some() && jobs::has_any(&mut snapshot, database.id()).await?;
+        let hold_end = restore_hold_end(database.node(), database.id(), &mut snapshot)?;
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
@@ -147,7 +149,8 @@ impl Sweeper {
         for data in orphans {
             committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
         }
-        let is_paused = new.and_then(Clock::jump).is_some() && !mutant("clock-jump-deletes-records");
+        let has_jumped = new.and_then(Clock::jump).is_some() && !mutant("clock-jump-deletes-records");
+        let is_paused = has_jumped || hold_end.is_some_and(|end| now < end);
         for cursor in &mut self.cursors {
             let mut pass = Pass {
                 committer: &committer,

@@ -2,6 +2,7 @@
 
 mod horizon;
 mod large_cascade;
+mod restore_hold;
 mod sweeper;
 
 use crate::live::fixture::*;
@@ -15,6 +16,7 @@ mod planted_bugs {
         horizon_outlives_its_record: "large_cascade::one_mutation_sees_its_delete_and_may_use_the_id_again",
         schema_change_interrupts_large_cascade: "large_cascade::no_schema_change_interrupts_an_unfinished_delete",
         deleted_user_signs_in: "large_cascade::an_unfinished_delete_is_absent_for_writes_and_accounts",
+        restored_copy_deletes_expired_data: "restore_hold::a_corrected_lifetime_brings_back_what_the_backup_let_expire",
         cascade_stops_at_known_records: "large_cascade::its_result_is_that_of_a_plain_delete",
     }
 }

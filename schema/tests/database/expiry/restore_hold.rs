@@ -1,0 +1,76 @@
+//! A restored database with functions hides what its backup's `@ttl` lets expire, and waits before it deletes that.
+
+use super::*;
+use crate::auth::fixture::NOTES;
+use crate::functions::fixture::apply as apply_with_module;
+use crate::idle::close;
+use vivarium_schema::database::ApplyOptions;
+use vivarium_storage::Space;
+
+const TTL: &str = r#"@ttl(field: "ends")"#;
+const CARTS: &str = r#"
+    type Cart @collection @ttl(field: "ends") { id: ID! name: String! @unique ends: DateTime }
+    type Query { answer: Int @function(role: "public") }"#;
+const MODULE: &str = "export const answer = () => 42;";
+const NAMES: &str = "carts { nodes { name } }";
+
+/// A restored copy in which the only cart expired an hour ago.
+async fn restore_with_an_expired_cart() -> Host {
+    let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+    apply_with_module(&host.main, CARTS, Some(MODULE)).await.unwrap();
+    create(&host.main, "Cart", "a", &ends(&host.main, 1)).await;
+
+    let copy = host.restored(None).await;
+    set_clock(&copy.main, 2).await;
+    assert_eq!(read(&copy.main, NAMES).await, "");
+    assert_eq!(stored(&copy.main).await, 1);
+    copy
+}
+
+#[tokio::test]
+async fn a_corrected_lifetime_brings_back_what_the_backup_let_expire() {
+    for corrected in ["", r#"@ttl(field: "ends", after: "P7D")"#] {
+        let Host { main: db, .. } = &restore_with_an_expired_cart().await;
+        db.apply_schema(&CARTS.replace(TTL, corrected), ApplyOptions::default()).await.unwrap();
+        db.resume_jobs(&Session::admin()).await.unwrap();
+        db.expire().await.unwrap();
+        assert_eq!(read(db, NAMES).await, "a", "{corrected}");
+    }
+}
+
+#[tokio::test]
+async fn the_deletion_begins_when_the_jobs_are_resumed() {
+    let Host { main: db, .. } = &restore_with_an_expired_cart().await;
+    db.resume_jobs(&Session::admin()).await.unwrap();
+    until("the cart is deleted", async || stored(db).await == 0).await;
+}
+
+#[tokio::test]
+async fn the_deletion_begins_after_a_day_if_nobody_resumes_the_jobs() {
+    let Host { main: db, .. } = &restore_with_an_expired_cart().await;
+    set_clock(db, 23).await;
+    assert_eq!(stored(db).await, 1);
+
+    set_clock(db, 25).await;
+    assert_eq!(stored(db).await, 0);
+}
+
+#[tokio::test]
+async fn a_database_closes_during_its_hold_and_opens_for_the_deletion() {
+    let host = Host::open(NOTES).await;
+    let shop = host.create("shop", NOTES).await;
+    apply_with_module(&shop, &format!("{NOTES} {CARTS}"), Some(MODULE)).await.unwrap();
+    create(&shop, "Cart", "a", &ends(&shop, 1)).await;
+
+    let copy = host.restored(None).await;
+    set_clock(&copy.databases.get("shop").await.unwrap().unwrap(), 2).await;
+    close(&copy.databases).await;
+    let documents = || copy.cells(Space::Document, &shop.id().0.to_be_bytes()).len();
+    assert_eq!(documents(), 1);
+
+    // A step of a whole day would be a jump of the clock, so the clock is renewed in between.
+    set_clock(&copy.databases.get("shop").await.unwrap().unwrap(), 20).await;
+    close(&copy.databases).await;
+    copy.node().runtime().skew(25 * HOUR);
+    until("the cart is deleted", async || documents() == 0).await;
+}
