@@ -5,17 +5,23 @@ use crate::tables::{Column, Content, Start, Table};
 use std::collections::BTreeSet;
 use vivarium_sql_engine::{self as engine, Binder, Expression, Marks, Query};
 
-/// Where one statement can read encrypted values.
+/// Where one statement can read encrypted values. It may put one into a setting, a sequence or the key of an advisory
+/// lock, and read it from there.
 struct EncryptedSources<'a> {
     schema: &'a Schema,
-    /// The statement may put an encrypted value into a setting, and read it from there.
     changes_settings: bool,
+    changes_sequences: bool,
+    takes_advisory_locks: bool,
 }
 
 impl<'a> EncryptedSources<'a> {
     fn new(schema: &'a Schema, binder: &Binder<'_>) -> EncryptedSources<'a> {
-        let changes_settings = binder.volatile_functions().any(|name| name == "set_config");
-        EncryptedSources { schema, changes_settings }
+        EncryptedSources {
+            schema,
+            changes_settings: binder.volatile_functions().any(|name| name == "set_config"),
+            changes_sequences: binder.volatile_functions().any(|name| name == "setval"),
+            takes_advisory_locks: binder.volatile_functions().any(|name| name.contains("advisory")),
+        }
     }
 }
 
@@ -23,13 +29,17 @@ impl Marks for EncryptedSources<'_> {
     fn has_column(&self, table: &engine::Table, position: usize) -> bool {
         match self.schema.tables.table_in(&table.schema, &table.name) {
             Some(table) => self.schema.is_encrypted(table, &table.columns[position]),
-            // Catalogs such as `pg_settings` show settings.
-            None => self.changes_settings,
+            // Catalogs show all of them.
+            None => self.changes_settings || self.changes_sequences || self.takes_advisory_locks,
         }
     }
 
     fn has_function(&self, name: &str) -> bool {
-        self.changes_settings && name == "current_setting"
+        match name {
+            "current_setting" => self.changes_settings,
+            "currval" | "lastval" | "nextval" => self.changes_sequences,
+            _ => false,
+        }
     }
 }
 

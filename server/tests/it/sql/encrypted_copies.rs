@@ -26,7 +26,7 @@ fn has_secret(path: &Path) -> bool {
 #[test]
 fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
     let server = start();
-    let mut session = server.session("");
+    let mut session = server.session("CREATE SEQUENCE numbers");
     for (at, (query, encrypted)) in [
         ("SELECT * FROM patients", "ssn address_street"),
         ("SELECT ward + 1 AS a, ssn || '!' AS b, 1 AS c FROM patients", "b"),
@@ -46,6 +46,9 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
              (SELECT setting FROM pg_settings WHERE name = 'application_name') AS b FROM patients",
             "a b",
         ),
+        ("SELECT currval('numbers') AS a, ward FROM patients WHERE setval('numbers', length(ssn)) > 0", "a"),
+        ("SELECT (SELECT count(objid) FROM pg_locks) AS a FROM patients WHERE pg_try_advisory_lock(length(ssn))", "a"),
+        ("SELECT nextval('numbers') AS a FROM patients WHERE pg_try_advisory_lock(ward)", ""),
         ("SELECT current_setting('TimeZone') AS a, ward FROM patients", ""),
         ("SELECT ward FROM patients ORDER BY ssn", ""),
         ("SELECT n, ward FROM patients, generate_series(1, 2) n", ""),
