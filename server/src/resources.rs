@@ -53,7 +53,7 @@ impl Resources {
         if let Some(threads) = crate::allocator::threads_max() {
             vivarium_storage::meter::limit_threads(threads);
         }
-        crate::allocator::watch_process(memory_bytes);
+        crate::allocator::watch_process(ceiling_bytes(memory_bytes, budgets.total(), self::memory_bytes()));
         let (answers_bytes, long_queries) = (budgets.answers, settings.http.long_queries_max);
         tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
         log_budgets(budgets, memory_bytes);
@@ -79,6 +79,15 @@ impl Resources {
             connections: connections.clamp(1, settings.http.connections_max),
         }
     }
+}
+
+/// The memory at which the process is full. Budgets that were set beyond the available memory overrule that setting,
+/// since full caches would otherwise keep the process full for good.
+fn ceiling_bytes(available_bytes: u64, budgeted_bytes: u64, detected_bytes: Option<u64>) -> u64 {
+    if budgeted_bytes <= available_bytes {
+        return available_bytes;
+    }
+    detected_bytes.unwrap_or(0).max(available_bytes)
 }
 
 /// Logs the budgets in MiB, and warns if they do not fit.
@@ -257,6 +266,13 @@ mod tests {
         let statistics = "cache 0\nhierarchical_memory_limit 536870912\nhierarchical_memsw_limit 1073741824\n";
         assert_eq!(cgroup_limit(statistics), Some(512 << 20));
         assert_eq!(cgroup_limit("cache 0\nrss 4096\n"), None);
+    }
+
+    #[test]
+    fn larger_budgets_overrule_the_setting_but_not_the_detected_memory() {
+        assert_eq!(ceiling_bytes(256, 240, Some(4_096)), 256);
+        assert_eq!(ceiling_bytes(256, 700, Some(4_096)), 4_096);
+        assert_eq!(ceiling_bytes(256, 700, Some(256)), 256);
     }
 
     #[test]

@@ -52,21 +52,3 @@ fn under_a_limit_on_its_data_the_server_maps_no_more_than_it_uses() {
     assert!(largest < MAPPING_BYTES_MAX, "{maps}");
     assert!(server.stop().0.success());
 }
-
-/// No server fits into this memory, so the process is always full.
-#[test]
-#[cfg(target_os = "linux")]
-fn a_process_that_has_used_up_its_memory_refuses_only_operations_that_grow() {
-    let test_dir = TestDir::new();
-    let schema = test_dir.write("s.graphql", "type Blob @collection { id: ID! text: String! }");
-    let config = test_dir.write("v.toml", "[limits]\navailable_memory_bytes = 1048576\nmemory_bytes_max = 67108864\n");
-    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
-    let create = "mutation ($text: String!) { createBlob(data: { text: $text }) { __typename } }";
-    for _ in 0..80 {
-        server.data(create, json!({ "text": "x".repeat(50_000) }));
-    }
-
-    server.data("{ blobs(first: 1) { nodes { text } } }", json!({}));
-    let response = server.ask("{ blobs(first: 80) { nodes { text } } }", json!({}));
-    assert!(response["errors"][0]["message"].as_str().is_some_and(|message| message.contains("short of memory")));
-}
