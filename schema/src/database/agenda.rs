@@ -3,8 +3,8 @@
 //! Invariant: until a commit writes into its read set or the clock is set back, no task has work before that time. So
 //! each task of [`Database::spawn_tasks`] has its condition here.
 
-use super::expiry::{Queue, restore_hold_end};
-use super::jobs::{self, ClockHold, QueueSummary};
+use super::expiry::Queue;
+use super::jobs::{self, ClockHold, Control, QueueSummary};
 use super::{Database, JobStatus};
 use crate::horizon::Horizons;
 use crate::stored_catalog::read_catalog;
@@ -63,7 +63,7 @@ impl Agenda {
         let has_pending_change = snapshot.peek_in(Space::Meta, &pending).await?.is_some();
         let mut agenda = Agenda { has_pending_change, clock, ..Agenda::default() };
         agenda.add(has_dead_links(snapshot, database).await?.then_some(AT_ONCE));
-        let hold_end = restore_hold_end(node, database, snapshot)?.filter(|end| now < *end);
+        let hold_end = Control::expiry_hold_end(node, database, snapshot)?.filter(|end| now < *end);
         agenda.add_expiry(snapshot, database, &outline.queues, hold_end, &mut reads).await?;
         let has_jobs = jobs::has_any(snapshot, database).await?;
         if has_jobs {

@@ -11,7 +11,6 @@ mod descent;
 mod lag;
 mod outage;
 mod queue;
-mod restore_hold;
 mod sweeper;
 
 use super::Database;
@@ -35,7 +34,6 @@ pub use clock::ClockJump;
 pub(crate) use clock::OnJump;
 pub(super) use clock::STEP_MICROS_MAX;
 pub(super) use queue::Queue;
-pub(super) use restore_hold::restore_hold_end;
 
 /// Expiries that are closer together than this share a commit.
 const PAUSE_MIN: Duration = Duration::from_millis(10);

@@ -6,10 +6,9 @@ use super::deleted::DeletedRecords;
 use super::descent::{Descent, as_obstacle};
 use super::outage::Outage;
 use super::queue::{Item, Queue};
-use super::restore_hold::restore_hold_end;
 use crate::database::Database;
 use crate::database::background::Next;
-use crate::database::jobs;
+use crate::database::jobs::{self, Control};
 use crate::horizon::Horizons;
 use crate::view::View;
 use crate::{TransactionError, commit, meta};
@@ -103,7 +102,7 @@ impl Sweeper {
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
         let has_jobs = schema.catalog.logic.module.is_some() && jobs::has_any(&mut snapshot, database.id()).await?;
-        let hold_end = restore_hold_end(database.node(), database.id(), &mut snapshot)?;
+        let hold_end = Control::expiry_hold_end(database.node(), database.id(), &mut snapshot)?;
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);

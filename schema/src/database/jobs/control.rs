@@ -1,6 +1,9 @@
 //! Whether a database's queue runs.
 //!
 //! The cell names the cluster in which it may. A restore makes a new cluster, so every copy begins paused.
+//!
+//! The pause of a restored database also holds back the deletion of expired data, so that an admin can first correct the
+//! backup's `@ttl`. That hold ends after a day by itself, because a database that has no jobs may never be resumed.
 
 use crate::Database;
 use crate::meta;
@@ -9,6 +12,8 @@ use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::key::InCopy;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, Key, MetaKind};
+
+const EXPIRY_HOLD_MICROS: i64 = 86_400_000_000;
 
 /// Why no job runs, and no request leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +31,9 @@ pub enum Pause {
 pub(in crate::database) struct Control {
     cluster: String,
     is_paused: bool,
+    /// When the database was made from an earlier state, inside this cluster. The end of the pause removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restored_micros: Option<u64>,
 }
 
 impl Control {
@@ -35,7 +43,7 @@ impl Control {
     }
 
     /// As [`Control::pause`], for a database that may be closed.
-    pub(in crate::database) fn pause_of(
+    pub(super) fn pause_of(
         (node, database): (&Node, DatabaseId),
         transaction: &mut Transaction,
     ) -> Result<Option<Pause>> {
@@ -45,6 +53,25 @@ impl Control {
             return Ok(Some(Pause::Restored));
         }
         Ok(control.is_paused.then_some(Pause::ByAdmin))
+    }
+
+    /// When expired data is deleted again, although the pause of a restore lasts. The time may have passed.
+    pub(in crate::database) fn expiry_hold_end(
+        node: &Node,
+        database: DatabaseId,
+        transaction: &mut Transaction,
+    ) -> Result<Option<i64>> {
+        let Some(control) = meta::get::<Control>(transaction, &key(database))? else { return Ok(None) };
+        if mutant("restored-copy-deletes-expired-data") {
+            return Ok(None);
+        }
+
+        let restored_micros = if control.cluster == node.status().cluster {
+            control.restored_micros
+        } else {
+            Some(transaction.lineage()?.since.0)
+        };
+        Ok(restored_micros.map(|micros| EXPIRY_HOLD_MICROS.saturating_add_unsigned(micros)))
     }
 
     /// Whether there is such a cell. It joins the read set.
@@ -60,12 +87,15 @@ impl Control {
         Ok(())
     }
 
+    /// Inside its own cluster, [`Pause::Restored`] is read back as [`Pause::ByAdmin`] with a hold on expiry.
     pub(in crate::database) fn write(
         (node, database): (&Node, DatabaseId),
         transaction: &mut Transaction,
         pause: Option<Pause>,
     ) {
-        meta::put(transaction, key(database), &Control { cluster: node.status().cluster, is_paused: pause.is_some() });
+        let restored_micros = (pause == Some(Pause::Restored)).then(|| node.runtime().now_micros());
+        let control = Control { cluster: node.status().cluster, is_paused: pause.is_some(), restored_micros };
+        meta::put(transaction, key(database), &control);
         transaction.exempt(key(database));
     }
 }

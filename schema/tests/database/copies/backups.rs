@@ -160,3 +160,22 @@ async fn a_copy_lacks_a_large_cascade_that_was_being_removed() {
     let counts = data(&past, "{ users { totalCount } notes { totalCount } }").await;
     assert_eq!(counts, serde_json::json!({ "users": { "totalCount": 1 }, "notes": { "totalCount": 1 } }));
 }
+
+#[tokio::test]
+async fn a_copy_from_a_backup_deletes_no_expired_record_until_it_is_resumed() {
+    let host = Host::open(
+        r#"type Cart @collection @ttl(field: "at", after: "PT1H") { id: ID! at: DateTime! @default(now: true) }"#,
+    )
+    .await;
+    mutate(&host.main, "createCart(data: {})").await;
+    let past = Backup::of(&host).await.restore(&host).await;
+
+    host.travel_to(Duration::from_secs(2 * 3_600));
+    past.expire().await.unwrap();
+    assert_eq!(data(&past, "{ carts { totalCount } }").await["carts"]["totalCount"], 0);
+    assert_eq!(past.verify().await.unwrap().documents, 1);
+
+    past.resume_jobs(&Session::admin()).await.unwrap();
+    past.expire().await.unwrap();
+    assert_eq!(past.verify().await.unwrap().documents, 0);
+}
