@@ -102,9 +102,7 @@ impl Sweeper {
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
         let has_jobs = schema.catalog.logic.module.is_some() && jobs::has_any(&mut snapshot, database.id()).await?;
-        let hold_end = Control::expiry_hold_end(database.node(), database.id(), &mut snapshot)?;
-        let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
-        self.read_heads(&mut view).await?;
+        self.read_heads(&mut View::new(database.node(), database.id(), &schema.catalog, &mut snapshot)).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
         let is_idle = self.cursors.iter().all(is_empty) && horizons.queues().next().is_none() && !has_jobs;
         let needs_clock = !is_idle || old.is_some();
@@ -121,6 +119,8 @@ impl Sweeper {
                 self.cursors.iter().filter_map(Cursor::oldest).chain(deletions).min().filter(|head| *head <= now);
             lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
         }
+        let hold_end = Control::expiry_hold_end(database.node(), database.id(), &mut snapshot)?;
+        let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         let committer = Committer { database, catalog_version: schema.version, now };
         // A deletion is due whatever the clock says, but it may need any shard.
         let mut pause =
