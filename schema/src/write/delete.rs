@@ -287,18 +287,16 @@ impl Loader {
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
     ) -> Result<bool, TransactionError> {
-        if matches!(self.bound, Bytes::EachCollection) {
-            return working_set.load_documents(collection, ids).await.map(|()| true);
-        }
+        let (bytes_max, may_overdraw) = match self.bound {
+            Bytes::EachCollection => return working_set.load_documents(collection, ids).await.map(|()| true),
+            Bytes::Together(bytes_max) => (bytes_max, false),
+            Bytes::Overdrawn => (usize::MAX, true),
+        };
 
         while !ids.is_empty() {
             self.bytes += working_set.load_first(collection, &mut ids).await?;
-            let counted = match self.bound {
-                Bytes::Together(bytes_max) if self.bytes > bytes_max => return Ok(false),
-                Bytes::Overdrawn => self.bytes / 3 * 2,
-                Bytes::Together(_) | Bytes::EachCollection => self.bytes,
-            };
-            if !working_set.view.hold_if_allowed(counted).await? {
+            let counted = if may_overdraw { self.bytes / 3 * 2 } else { self.bytes };
+            if self.bytes > bytes_max || !working_set.view.hold_if_allowed(counted).await? {
                 return Ok(false);
             }
         }
