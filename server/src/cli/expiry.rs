@@ -80,8 +80,10 @@ impl Status {
                 instant(&jump.to_micros)
             ),
             None if self.has_backlog => {
-                "Deletion is behind. Expired data and large cascades are already hidden.\nAfter a restore, it waits up to \
-                 a day for `vivarium jobs resume`.\nIf it stays behind otherwise, search the leader's log for `stays hidden` and `a background task keeps failing`."
+                "Deletion is behind. Expired data and large cascades are already hidden.\n\
+                 After a restore, it waits up to a day for `vivarium jobs resume`.\n\
+                 If it stays behind otherwise, search the leader's log for `stays hidden` \
+                 and `a background task keeps failing`."
                     .to_owned()
             }
             None => "Deletion is up to date.".to_owned(),
