@@ -70,6 +70,14 @@ def test_the_key_settles_an_unknown_outcome(db: Vivarium, last: Fault) -> None:
     assert tags(db) == 1
 
 
+def test_a_write_whose_response_was_erased_is_not_called_refused(db: Vivarium) -> None:
+    tag = db.graphql(CREATE, idempotency_key="first")["createTag"]["tag"]
+    db.graphql("mutation ($id: ID!) { eraseTags(ids: [$id]) { deletedIds } }", {"id": tag["id"]})
+    with pytest.raises(errors.OutcomeUnknownError, match="do not retry") as raised:
+        db.graphql(CREATE, idempotency_key="first")
+    assert (raised.value.idempotency_key, tags(db)) == (None, 0)
+
+
 def test_a_violation_resolves_an_earlier_attempt(db: Vivarium) -> None:
     db.collection("customers").create({"name": "Ann", "email": "ann@example.com"})
     with pytest.raises(errors.UniqueViolationError):

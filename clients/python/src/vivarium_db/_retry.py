@@ -92,6 +92,10 @@ class Retry:
         if isinstance(error, ResponseError) and error.details.get("outcome") == "PARTIAL":
             # An action has run to its end, so no attempt is in doubt.
             raise error
+        if isinstance(error, ResponseError) and error.details.get("outcome") == "COMMITTED":
+            # The erased response of an action may have been a failure, so this is not a success either.
+            message = "the write has run, and an erasure has removed its response: do not retry it"
+            raise OutcomeUnknownError(message) from error
         is_foreign = isinstance(error, NetworkError)
         if status is None or status >= 500 or is_foreign:
             self._session.avoid(node)

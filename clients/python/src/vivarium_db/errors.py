@@ -33,7 +33,7 @@ class SchemaError(VivariumError):
 
 
 class ResponseError(VivariumError):
-    """The server returned an error, and nothing was written."""
+    """The server returned an error. Nothing was written, unless an action has failed with the outcome `PARTIAL`."""
 
     def __init__(self, message: str, details: Mapping[str, Any] | None = None, status: int = 200) -> None:
         super().__init__(message)
