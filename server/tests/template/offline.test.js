@@ -110,7 +110,26 @@ test('a write that is refused later shows in every tab, also after a reload, unt
   await third.close();
 });
 
+test('a write that fails after it has done a part of its work is not called unsaved', async () => {
+  const extensions = { code: 'FUNCTION_FAILED', retryable: false, outcome: 'PARTIAL' };
+  const failure = JSON.stringify({ data: null, errors: [{ message: 'The second call has failed.', extensions }] });
+  site.intercept = async (body, forward) => {
+    const reply = await forward();
+    if (!body.includes('Half done')) return reply;
+    const headers = { ...reply.headers, 'content-length': String(failure.length) };
+    return { ...reply, headers, body: Buffer.from(failure) };
+  };
+  await add(page, 'Half done');
+  await page.getByText('Perhaps partly saved: Add “Half done”').waitFor();
+  await click(page, 'Dismiss');
+  await page.getByRole('alert').waitFor({ state: 'detached' });
+  await site.admin('mutation { deleteTasks(where: { text: { eq: "Half done" } }) { affectedCount } }');
+});
+
 test('a sign-out asks about a waiting write, and leaves nothing for the next user', async () => {
+  // A page that has just had an answer would send the write without asking the server first.
+  await page.reload();
+  await shows(page, ['After the refused one']);
   site.intercept = (body, forward) => (body.includes('__typename') ? Promise.reject(new Error('down')) : forward());
   await add(page, 'A secret');
   await page.getByText('1 change waits').waitFor();

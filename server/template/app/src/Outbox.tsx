@@ -1,6 +1,6 @@
 // The writes that are stored on this device: those that wait for the server, and those that have failed.
 
-import { OutcomeUnknownError, type StoredWrite } from '@vivarium-db/client';
+import { OutcomeUnknownError, type StoredWrite, VivariumError } from '@vivarium-db/client';
 import { useOutbox } from '@vivarium-db/client/react';
 import { db } from './db';
 
@@ -8,6 +8,13 @@ const VERBS: Record<string, string> = { addTask: 'Add', setDone: 'Update', delet
 
 function describe({ name, variables }: StoredWrite) {
   return `${VERBS[name] ?? name} ${variables.text ? `“${variables.text}”` : 'a task'}`;
+}
+
+function headingOf(error: Error) {
+  if (error instanceof OutcomeUnknownError) return 'Perhaps not saved';
+  // An action that fails after it has begun keeps what it has done so far.
+  const isPartial = error instanceof VivariumError && error.errors[0].extensions.outcome === 'PARTIAL';
+  return isPartial ? 'Perhaps partly saved' : 'Not saved';
 }
 
 export function Outbox() {
@@ -19,7 +26,7 @@ export function Outbox() {
         <div key={write.id} role="alert">
           <p>
             <strong>
-              {write.error instanceof OutcomeUnknownError ? 'Perhaps not saved' : 'Not saved'}: {describe(write)}
+              {headingOf(write.error)}: {describe(write)}
             </strong>
             {write.error instanceof OutcomeUnknownError ? 'Check the list before you try again.' : write.error.message}
           </p>
