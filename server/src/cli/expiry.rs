@@ -8,6 +8,9 @@ use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 
 const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } clocksDisagree hasBacklog deleted } }";
+const BACKLOG: &str = "Deletion is behind. Expired data and large cascades are already hidden.\n\
+    After a restore, it waits up to a day for `vivarium jobs resume`.\n\
+    If it stays behind otherwise, search the leader's log for `stays hidden` and `a background task keeps failing`.";
 
 /// Inspect and resume the deletion of expired data.
 #[derive(Subcommand)]
@@ -79,13 +82,7 @@ impl Status {
                 instant(&jump.from_micros),
                 instant(&jump.to_micros)
             ),
-            None if self.has_backlog => {
-                "Deletion is behind. Expired data and large cascades are already hidden.\n\
-                 After a restore, it waits up to a day for `vivarium jobs resume`.\n\
-                 If it stays behind otherwise, search the leader's log for `stays hidden` \
-                 and `a background task keeps failing`."
-                    .to_owned()
-            }
+            None if self.has_backlog => BACKLOG.to_owned(),
             None => "Deletion is up to date.".to_owned(),
         };
         format!("{state}\nDeleted by this node since its start: {}", self.deleted)
