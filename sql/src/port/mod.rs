@@ -113,15 +113,15 @@ impl Port {
         let _ = wire.flush(runtime::now() + FAREWELL_MAX);
     }
 
-    /// Tells a client that there is no thread for it. Does not wait.
-    pub fn refuse(&self, mut stream: TcpStream) {
-        let mut output = message::Output::default();
-        output.report(
-            Severity::Fatal,
-            &too_many(&format!("the limit is {} (sql.connections_max)", self.options.sessions_max)),
-        );
-        // As above.
-        let _ = stream.set_nonblocking(true).and_then(|()| stream.write(output.bytes()));
+    /// Tells a client that the port has all the connections that it allows. Does not wait.
+    pub fn refuse(&self, stream: TcpStream) {
+        turn_away(stream, &too_many(&format!("the limit is {} (sql.connections_max)", self.options.sessions_max)));
+    }
+
+    /// Tells a client that the system does not start a thread for it. Does not wait.
+    pub fn refuse_for_lack_of_thread(&self, stream: TcpStream) {
+        let error = Error::new(SqlState::OUT_OF_MEMORY, "the server cannot start a thread for a session");
+        turn_away(stream, &error.with_hint("Try again later, or raise the server's limits on memory and threads."));
     }
 
     /// Ends idle sessions now, and the others when their transaction ends.
@@ -162,6 +162,13 @@ impl Port {
     fn backends(&self) -> MutexGuard<'_, BTreeMap<u32, Arc<Backend>>> {
         lock(&self.backends)
     }
+}
+
+fn turn_away(mut stream: TcpStream, error: &Error) {
+    let mut output = message::Output::default();
+    output.report(Severity::Fatal, error);
+    // The connection closes whether or not the client reads the message.
+    let _ = stream.set_nonblocking(true).and_then(|()| stream.write(output.bytes()));
 }
 
 fn too_many(limit: &str) -> Error {

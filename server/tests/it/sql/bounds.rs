@@ -147,3 +147,27 @@ fn idle_sessions_do_not_use_up_a_limit_on_the_data_segment() {
         assert_eq!(session.rows(&nested), "1");
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_connection_waits_for_its_thread_and_is_told_if_none_starts() {
+    use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+    use std::time::{Duration, Instant};
+    let server = SqlServer::with("", "");
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.server.id())).unwrap();
+    let data = status.lines().find_map(|line| line.strip_prefix("VmData:")).unwrap();
+    let data_bytes = data.trim_end_matches("kB").trim().parse::<u64>().unwrap() << 10;
+    let pid = Pid::from_raw(server.server.id().cast_signed());
+    let usual = getrlimit(Resource::Data);
+    // Half a session's stack is free.
+    let tight = Rlimit { current: Some(data_bytes + (8 << 20)), ..usual };
+    prlimit(pid, Resource::Data, tight).unwrap();
+
+    let began = Instant::now();
+    assert_eq!(Client::connect(&server.address).answer().code(), "53200");
+    assert!(began.elapsed() >= Duration::from_secs(1));
+    assert_eq!(Client::connect(&server.address).answer().code(), "53200");
+
+    prlimit(pid, Resource::Data, usual).unwrap();
+    assert_eq!(server.session("").rows("SELECT 1"), "1");
+}
