@@ -1,7 +1,7 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag vivarium:0.5.0 .
 # With --target sim it makes the image of the simulator instead.
 # All stages are of one Debian release, because the programs link to its C library.
-FROM rust:1.95.0-bookworm AS build
+FROM rust:1.100.1-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
@@ -11,7 +11,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && python3 deploy/notices.py /out/doc \
     && mkdir /out/data
 
-FROM rust:1.95.0-bookworm AS build-sim
+FROM rust:1.100.1-bookworm AS build-sim
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \

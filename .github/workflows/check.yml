@@ -24,7 +24,7 @@ jobs:
     timeout-minutes: 120
     container:
       # Debian 12 has PostgreSQL 15. The privileged tests mount disks and create network namespaces.
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --privileged
     env:
       # The tests run git as root, in a checkout that another user may own.

@@ -32,7 +32,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
     # The binaries need a C library at least as new as this one.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     env:
       # The packaging runs git as root, in a checkout that another user may own.
       GIT_CONFIG_COUNT: 1
