@@ -14,6 +14,7 @@ mod address_book;
 mod clocks;
 mod conflict_check;
 mod disk_health;
+mod encoding;
 mod error;
 mod events;
 mod keyring;
@@ -70,6 +71,8 @@ pub use transaction::{
     ClusterSnapshot, CommitOptions, Consistency, Lineage, LockMark, RangeCursor, ReadLimit, RetryTicket, Savepoint,
     Subtransaction, TombstoneId, Transaction, tombstone_marker, tombstones,
 };
+#[cfg(not(madsim))]
+pub use transport::crypto_provider;
 pub use transport::{LinkDelay, PeerTls};
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};
 pub use watch::WatchProbe;

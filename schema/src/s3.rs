@@ -4,7 +4,7 @@
 
 use crate::hex;
 use crate::percent_encode::{percent_decode, percent_encode};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
 /// The longest time for which a URL can be signed: a week.

@@ -97,7 +97,7 @@ impl Reservation {
         let more = bytes - self.bytes;
         for (level, share) in self.budget.levels().enumerate() {
             let add = |taken: usize| taken.checked_add(more).filter(|sum| *sum <= share.limit.bytes_max);
-            if share.bytes.fetch_update(Relaxed, Relaxed, add).is_err() {
+            if share.bytes.try_update(Relaxed, Relaxed, add).is_err() {
                 for below in self.budget.levels().take(level) {
                     below.bytes.fetch_sub(more, Relaxed);
                 }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: generations are only appended, so that every sealed value in history keeps its key.
 
+use crate::encoding;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::cipher::{Fingerprint, Generation, WrappedKey};
@@ -72,11 +73,10 @@ impl StoredKeyring {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let bytes = match self.abandoned.is_empty() {
-            true => postcard::to_extend(self, vec![FORMAT]),
-            false => postcard::to_extend(&(self, &self.abandoned), vec![FORMAT]),
-        };
-        bytes.expect("bytes in memory can always be encoded")
+        match self.abandoned.is_empty() {
+            true => encoding::append(vec![FORMAT], self),
+            false => encoding::append(vec![FORMAT], &(self, &self.abandoned)),
+        }
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<StoredKeyring> {

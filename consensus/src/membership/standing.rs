@@ -72,6 +72,6 @@ pub(crate) async fn answer_standing(node: &Arc<RunningNode>, id: u64, deadline: 
         Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => node.address_book.member_table().is_removed(id),
         Err(error) => return Err(error),
     };
-    let bytes = postcard::to_extend(&(node.identity.epoch.0, is_removed), Vec::new());
+    let bytes = postcard::to_vec(&(node.identity.epoch.0, is_removed));
     Ok(Response::Bytes(bytes.expect("bytes in memory can always be encoded")))
 }

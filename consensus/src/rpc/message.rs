@@ -4,6 +4,7 @@
 
 use crate::conflict_check::{AccessMode, ContendedRange, Granted, LockClaim, LockRequest, ReadSet};
 use crate::disk_health::DiskState;
+use crate::encoding;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
 use crate::raft_loop::LogEnd;
 use crate::shard_rpc::ShardRequest;
@@ -196,8 +197,7 @@ pub(crate) fn encode_claiming_commit(
 
 fn encode(kind: RequestKind, tail: &[u8], wait: Duration) -> Vec<u8> {
     let head = RequestHeader { millis: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX), kind };
-    let head = postcard::to_extend(&head, vec![FORMAT]);
-    let mut bytes = head.expect("bytes in memory can always be encoded");
+    let mut bytes = encoding::append(vec![FORMAT], &head);
     bytes.extend_from_slice(tail);
     bytes
 }
@@ -315,7 +315,7 @@ impl Request {
 impl Response {
     /// Encodes it for the wire.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
+        encoding::append(vec![FORMAT], self)
     }
 
     /// Decodes the output of [`Response::encode`].

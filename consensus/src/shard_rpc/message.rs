@@ -91,7 +91,7 @@ impl ShardResponse {
 }
 
 fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(message).expect("bytes in memory can always be encoded")
+    postcard::to_vec(message).expect("bytes in memory can always be encoded")
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {

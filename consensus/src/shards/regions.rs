@@ -2,6 +2,7 @@
 //!
 //! Invariant: a region decides where data, votes and the leader are, and never what an answer is.
 
+use crate::encoding;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use vivarium_storage::{Error, MetaKind, Result, Snapshot, Space};
@@ -45,7 +46,7 @@ impl Regions {
     /// # Panics
     /// Never: strings and numbers can always be encoded.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
+        encoding::append(vec![FORMAT], self)
     }
 
     /// Decodes the output of [`Regions::encode`].

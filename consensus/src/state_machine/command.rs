@@ -5,6 +5,7 @@
 use super::idempotency::IdempotencyKey;
 use super::prepared_writes::{Decision, PreparedTransaction};
 use crate::conflict_check::deletion_mark;
+use crate::encoding;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -73,11 +74,10 @@ impl EncodedCommit {
             idempotency: idempotency.map(|(key, answer)| (Raw(&key.0), Raw(answer))),
         };
         // Sized exactly: growing would copy the values again, and the log's cache retains this allocation.
-        let size = postcard::serialize_with_flavor(&body, postcard::ser_flavors::Size::default());
+        let size = postcard::serialized_size(&body);
         let mut bytes = header(COMMIT, Version(0));
         bytes.reserve_exact(size.expect("bytes in memory can always be encoded"));
-        let encoded = postcard::to_extend(&body, bytes);
-        EncodedCommit(encoded.expect("bytes in memory can always be encoded"))
+        EncodedCommit(encoding::append(bytes, &body))
     }
 
     /// Validates a forwarded commit and extracts the keys that it writes, in one pass that copies no value.

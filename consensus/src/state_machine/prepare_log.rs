@@ -3,6 +3,7 @@
 //! Invariant: a part is found only once it is durable, so a replay after a crash finds every part that was applied.
 
 use super::prepared_writes::{PreparedTransaction, PreparedWrites};
+use crate::encoding;
 use crate::{Error, Result};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -63,7 +64,7 @@ impl PrepareLog {
     /// # Errors
     /// The log has failed or is closed.
     pub async fn store(&self, part: &PreparedWrites) -> Result<()> {
-        let payload = postcard::to_extend(part, vec![FORMAT]).expect("bytes in memory can always be encoded").into();
+        let payload = encoding::append(vec![FORMAT], part).into();
         self.stored_bytes.fetch_add(part.bytes() as u64, Ordering::Relaxed);
         let ((done, written), durable) = (oneshot::channel(), self.durable.clone());
         {

@@ -57,7 +57,7 @@ pub(super) enum TransferResponse {
 impl TransferRequest {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![VERSION];
-        bytes.extend(postcard::to_allocvec(self).expect("a request is encoded in memory"));
+        bytes.extend(postcard::to_vec(self).expect("a request is encoded in memory"));
         bytes
     }
 
@@ -80,7 +80,7 @@ impl TransferResponse {
             }
             TransferResponse::Status(status) => {
                 let mut bytes = vec![VERSION, STATUS];
-                bytes.extend(postcard::to_allocvec(&status).expect("an answer is encoded in memory"));
+                bytes.extend(postcard::to_vec(&status).expect("an answer is encoded in memory"));
                 bytes
             }
         }

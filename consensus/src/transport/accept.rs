@@ -118,7 +118,7 @@ impl InboundConnections {
 
 /// The accept loop.
 pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListener) {
-    for number in 1u64.. {
+    for number in 1..u64::MAX {
         let (stream, remote) = loop {
             match listener.accept().await {
                 Ok(inbound) => break inbound,

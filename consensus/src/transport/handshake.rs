@@ -9,7 +9,7 @@ use super::disconnect::{DisconnectReason, refusal};
 use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, RefusalReason};
 use super::tls::Tls;
 use super::{LinkDelay, Secret, UNASSIGNED};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

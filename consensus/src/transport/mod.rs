@@ -6,6 +6,8 @@
 mod accept;
 mod connection;
 mod control;
+#[cfg(not(madsim))]
+mod crypto;
 mod delay;
 mod dial;
 mod disconnect;
@@ -37,6 +39,9 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tls::Tls;
+
+#[cfg(not(madsim))]
+pub use crypto::crypto_provider;
 use tokio::net::TcpListener;
 use uuid::Uuid;
 use vivarium_storage::Epoch;

@@ -4,6 +4,7 @@
 
 use super::PeerTls;
 use super::connection::Duplex;
+use super::crypto::crypto_provider;
 use super::disconnect::DisconnectReason;
 use super::handshake::HANDSHAKE_MAX;
 use arc_swap::ArcSwap;
@@ -13,7 +14,6 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::client::danger::ServerCertVerifier;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -35,7 +35,7 @@ impl Configs {
     fn new(files: &PeerTls) -> Result<Configs, String> {
         let chain = certificates("certificate", &files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| format!("the private key: {error}"))?;
-        let (roots, provider) = (roots(files)?, Arc::new(ring::default_provider()));
+        let (roots, provider) = (roots(files)?, crypto_provider());
         let unusable = |error: TlsError| format!("the certificate and its key: {error}");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
@@ -70,7 +70,7 @@ impl Tls {
     /// until they end.
     pub fn replace(&self, files: &PeerTls, address: &str, now_micros: u64) -> Result<(), String> {
         let (configs, chain) = (Configs::new(files)?, certificates("certificate", &files.certificate)?);
-        let (roots, provider) = (roots(files)?, Arc::new(ring::default_provider()));
+        let (roots, provider) = (roots(files)?, crypto_provider());
         let of_servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
         let of_clients = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
         let unusable = |error| format!("the authority: {error}");

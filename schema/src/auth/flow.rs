@@ -9,7 +9,7 @@ use super::{Digest, Secret, invalid_proof};
 use crate::{ApiError, TransactionError, meta};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use vivarium_consensus::Transaction;

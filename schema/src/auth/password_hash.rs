@@ -59,11 +59,9 @@ fn check_bcrypt(hash: &str) -> Result<(), String> {
 /// The error is a sentence.
 fn check_argon2(hash: &str) -> Result<(), String> {
     let parsed = PasswordHash::new(hash).ok().filter(|parsed| {
-        argon2::Algorithm::try_from(parsed.algorithm).is_ok()
+        argon2::Algorithm::try_from(parsed.algorithm.as_str()).is_ok()
             && parsed.version.is_none_or(|version| argon2::Version::try_from(version).is_ok())
-            && parsed
-                .salt
-                .is_some_and(|salt| salt.decode_b64(&mut [0; 64]).is_ok_and(|salt| salt.len() >= argon2::MIN_SALT_LEN))
+            && parsed.salt.is_some_and(|salt| salt.len() >= argon2::MIN_SALT_LEN)
             && parsed.hash.is_some()
             && hash.len() <= ARGON2_BYTES_MAX
     });

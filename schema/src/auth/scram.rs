@@ -4,7 +4,7 @@
 
 use super::api_key::ApiKey;
 use super::{Digest, Secret, Token, TokenKind};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 

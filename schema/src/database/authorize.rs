@@ -12,7 +12,7 @@ use crate::plan::variables::UserIdText;
 use crate::query::Signature;
 use crate::view::{Policy, Record, Sharing, View};
 use crate::{Catalog, GlobalId, Session, TransactionError, auth};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use serde_json::json;
 use sha2::Sha256;
 use std::collections::BTreeSet;
@@ -246,7 +246,7 @@ impl Database {
         let roles = Roles::new(catalog, held);
         let arguments = Arguments::of(catalog, &roles.parameters(catalog), &principal, document);
         let fingerprint_with = |name: &str| {
-            let rights = postcard::to_stdvec(&(name, &roles, &arguments)).expect("plain inputs can be serialized");
+            let rights = postcard::to_vec(&(name, &roles, &arguments)).expect("plain inputs can be serialized");
             hash([rights.as_slice()].into_iter())
         };
         let api = schema.role_api(&roles);
@@ -437,7 +437,7 @@ impl Restriction {
 
     /// Covers only the caller's roles.
     fn roles_fingerprint(&self) -> Fingerprint {
-        let roles = postcard::to_stdvec(&self.roles).expect("plain inputs can be serialized");
+        let roles = postcard::to_vec(&self.roles).expect("plain inputs can be serialized");
         hash([b"roles".as_slice(), roles.as_slice()].into_iter())
     }
 }

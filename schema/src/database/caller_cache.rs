@@ -35,7 +35,7 @@ impl CallerCache {
 
     pub(super) fn get(&self, name: &str) -> Option<Arc<Restriction>> {
         let reset_if_full = |bytes: usize| (bytes > self.bytes_max).then_some(0);
-        if self.added_bytes.fetch_update(Relaxed, Relaxed, reset_if_full).is_ok() {
+        if self.added_bytes.try_update(Relaxed, Relaxed, reset_if_full).is_ok() {
             self.entries.clear();
         }
         self.entries.get(name)

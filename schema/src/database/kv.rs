@@ -125,7 +125,7 @@ impl Call<'_> {
         if let (Change::Put { .. }, Some(entry)) = (&write.change, &mut written.entry) {
             entry.value.clear();
         }
-        let answer = postcard::to_stdvec(&(self.fingerprint(write), written)).expect("plain data can be serialized");
+        let answer = postcard::to_vec(&(self.fingerprint(write), written)).expect("plain data can be serialized");
         attempt.store_answer(answer);
         Ok(None)
     }
@@ -142,7 +142,7 @@ impl Call<'_> {
     }
 
     fn fingerprint(&self, write: &Write) -> Fingerprint {
-        let write = postcard::to_stdvec(write).expect("plain data can be serialized");
+        let write = postcard::to_vec(write).expect("plain data can be serialized");
         hash([self.request.bucket.as_bytes(), &write].into_iter())
     }
 

@@ -185,5 +185,5 @@ fn count_answers(questions: &Questions) -> usize {
 }
 
 fn digest(value: &impl serde::Serialize) -> Hash {
-    Sha256::digest(postcard::to_stdvec(value).expect("plain inputs can be serialized")).into()
+    Sha256::digest(postcard::to_vec(value).expect("plain inputs can be serialized")).into()
 }

@@ -69,6 +69,7 @@ impl Schema {
                 self.refuse_numbered_nulls(table, &field);
                 Ok(())
             }
+            AlterColumnOperation::GenericOptions { .. } => Err(Error::unsupported("OPTIONS of a column")),
             AlterColumnOperation::DropDefault => {
                 self.refuse_identity(table, column)?;
                 drop_default(self.member(table, &field));

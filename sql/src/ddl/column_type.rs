@@ -56,7 +56,7 @@ impl Schema {
             && let Ok(name) = self.type_key(name)
         {
             if let Some(type_name) = self.enums.get(&name) {
-                let is_enum = *modifiers != [SHOWN_AS_TEXT];
+                let is_enum = !matches!(&modifiers[..], [ast::TypeModifier::String(mark)] if mark == SHOWN_AS_TEXT);
                 return Ok(FieldType { is_enum, ..FieldType::of_enum(type_name.clone()) });
             }
             if let Some(ty) = serial(split(&name).1) {
@@ -142,7 +142,7 @@ impl FieldType {
 pub(super) fn enum_column_type(ty: Type, tables: &Tables) -> Option<DataType> {
     let declared = tables.enum_of(ty)?;
     let name = [&declared.schema, &declared.name].map(|part| Ident::with_quote('"', part));
-    let modifiers = Vec::from_iter(ty.enum_id()?.is_text.then(|| SHOWN_AS_TEXT.to_owned()));
+    let modifiers = Vec::from_iter(ty.enum_id()?.is_text.then(|| ast::TypeModifier::String(SHOWN_AS_TEXT.to_owned())));
     let element = DataType::Custom(ast::ObjectName::from(Vec::from(name)), modifiers);
     if ty.element().is_none() {
         return Some(element);

@@ -7,7 +7,7 @@ use super::check::unnested;
 use super::default::constant;
 use super::schema::Schema;
 use crate::tables::IndexKind;
-use sqlparser::ast::{BinaryOperator, DataType, Expr, UnaryOperator};
+use sqlparser::ast::{BinaryOperator, DataType, Expr, InTarget, UnaryOperator};
 use std::ops::RangeInclusive;
 use vivarium_sql_engine::{Type, identifier};
 
@@ -39,10 +39,15 @@ impl Schema {
             {
                 left
             }
-            Expr::InList { expr, list, negated: false } if list.iter().all(is_constant) => expr,
+            Expr::In { expr, target: InTarget::List(list), negated: false, global: false }
+                if list.iter().all(is_constant) =>
+            {
+                expr
+            }
             _ => return None,
         };
-        let names_values = matches!(test, Expr::BinaryOp { .. } | Expr::AnyOp { .. } | Expr::InList { .. });
+        let names_values =
+            matches!(test, Expr::BinaryOp { .. } | Expr::AnyOp { .. } | Expr::In { target: InTarget::List(_), .. });
         let column = column_name(operand)?;
         let field = self.own_field(table, &column).ok()?;
         let member = self.table_definition(table).members.iter().find(|member| member.name == field)?;

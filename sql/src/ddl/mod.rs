@@ -255,10 +255,8 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
         return apply_command(schema, &command);
     }
     match statement {
-        Statement::CreateSequence { temporary: false, if_not_exists, name, data_type, sequence_options, owned_by } => {
-            schema
-                .create_sequence((name, *if_not_exists), data_type.as_ref(), sequence_options, owned_by.as_ref())
-                .map(|()| "CREATE SEQUENCE")
+        Statement::CreateSequence { temporary: false, if_not_exists, name, sequence_options } => {
+            schema.create_sequence(name, *if_not_exists, sequence_options).map(|()| "CREATE SEQUENCE")
         }
         Statement::CreateTable(create) => schema.create_table(create).map(|()| "CREATE TABLE"),
         Statement::AlterTable(alter) => schema.alter_table(alter).map(|()| "ALTER TABLE"),

@@ -80,7 +80,8 @@ impl Numbering {
             }
             // The parser's flag is set for `NO CYCLE`.
             SequenceOptions::Cycle(stops) => self.cycles = !stops,
-            SequenceOptions::IncrementBy(..) => {}
+            SequenceOptions::DataType(data_type) => self.set_type(data_type)?,
+            SequenceOptions::IncrementBy(..) | SequenceOptions::OwnedBy(_) => {}
         }
         Ok(())
     }

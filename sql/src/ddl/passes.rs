@@ -77,6 +77,7 @@ impl Pass {
                 Change::SetDataType { .. } => Pass::Type,
                 Change::SetNotNull => Pass::NotNull,
                 Change::SetDefault { .. } | Change::AddGenerated { .. } => Pass::Default,
+                Change::GenericOptions { .. } => Pass::Other,
             },
             Operation::AddConstraint { constraint, .. } => match constraint {
                 TableConstraint::PrimaryKey(_)

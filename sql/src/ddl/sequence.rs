@@ -10,7 +10,7 @@ use super::namespace::schema_argument;
 use super::numbering::{Numbering, identity_kind, integer, invalid};
 use super::schema::{Schema, has_dependents, texts};
 use crate::tables::{SCHEMA, SequenceKind, names};
-use sqlparser::ast::{DataType, Expr, Ident, ObjectName, SequenceOptions};
+use sqlparser::ast::{Expr, Ident, ObjectName, SequenceOptions};
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::parser::Parser;
 use vivarium_schema::Input;
@@ -101,10 +101,9 @@ impl Schema {
 
     pub(super) fn create_sequence(
         &mut self,
-        (name, if_not_exists): (&ObjectName, bool),
-        data_type: Option<&DataType>,
+        name: &ObjectName,
+        if_not_exists: bool,
         options: &[SequenceOptions],
-        owner: Option<&ObjectName>,
     ) -> Result<()> {
         let key = self.new_key(name)?;
         if if_not_exists && self.has_relation(&key) {
@@ -115,9 +114,11 @@ impl Schema {
         self.refuse_more_types()?;
         let mut numbering = Numbering::identity(None, Some(options))?.serial();
         numbering.name = Some(names::split(&key).1.to_owned());
-        data_type.map_or(Ok(()), |data_type| numbering.set_type(data_type))?;
         self.disown_sequence(names::split(&key).0, &numbering)?;
-        owner.map_or(Ok(()), |owner| self.owned_by(&key, Some(owner)))?;
+        let owned_by = options.iter().rfind(|option| matches!(option, SequenceOptions::OwnedBy(_)));
+        if let Some(SequenceOptions::OwnedBy(Some(owner))) = owned_by {
+            self.owned_by(&key, Some(owner))?;
+        }
         self.restarts = match self.sequence(&key)?.0 {
             Holder::Column(..) => Vec::new(),
             Holder::Nobody(_) => vec![Restart { sequence: Restarted::Unowned(path(&key)), position: Position::New }],

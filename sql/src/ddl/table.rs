@@ -295,7 +295,7 @@ impl Schema {
                 SqlOption::Comment(CommentDef::WithEq(text) | CommentDef::WithoutEq(text)) => {
                     self.item(table).describe(Some(text));
                 }
-                SqlOption::KeyValue { key, value } if key.value.eq_ignore_ascii_case("AUTO_INCREMENT") => {
+                SqlOption::KeyValue { key, value } if key.to_string().eq_ignore_ascii_case("AUTO_INCREMENT") => {
                     numbering = Numbering::starting(value)?;
                 }
                 _ => {}

@@ -31,17 +31,13 @@ enum Direction {
 
 impl Copy {
     pub fn bind(syntax: &ast::Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Copy> {
-        let ast::Statement::Copy { source, to, target, options, legacy_options, values } = syntax else {
+        let ast::Statement::Copy { source, to, target, options, legacy_options, payload: _ } = syntax else {
             unreachable!("the caller has matched it")
         };
         if !matches!(target, CopyTarget::Stdin | CopyTarget::Stdout) {
             return Err(
                 Error::unsupported("COPY with a file or a program of the server").with_hint("Use psql's \\copy.")
             );
-        }
-        // The parser takes whatever follows the statement for its data.
-        if values.iter().flatten().any(|value| !value.trim().is_empty()) {
-            return Err(Error::unsupported("a statement after COPY FROM STDIN in the same text"));
         }
         let format = |names: Vec<&str>| CopyFormat::of(options, legacy_options, &names);
         let query = match source {

@@ -268,7 +268,7 @@ impl Session<'_> {
                 let lines = explain(explained, &execution, *analyze)?.into_iter().map(|line| vec![Value::text(line)]);
                 StatementResult::done("EXPLAIN").with_rows(plan.columns().unwrap_or_default(), lines.collect())
             }
-            (Plan::Declare(query), ast::Statement::Declare { stmts }) => {
+            (Plan::Declare(query), ast::Statement::Declare { stmts, .. }) => {
                 let lifetime = if stmts[0].hold == Some(true) { Lifetime::Holdable } else { Lifetime::Transaction };
                 if lifetime == Lifetime::Transaction {
                     self.transaction.require_block("DECLARE CURSOR")?;

@@ -232,7 +232,7 @@ impl Plan {
                 let encrypted = source.schema.encrypted_outputs(&query, binder);
                 Plan::NewTable(query, encrypted)
             }
-            ast::Statement::Declare { stmts } => match &stmts[..] {
+            ast::Statement::Declare { stmts, .. } => match &stmts[..] {
                 [ast::Declare { for_query: Some(query), binary: None | Some(false), .. }] => {
                     Plan::Declare(binder.query(query)?)
                 }

@@ -107,9 +107,12 @@ fn bind_insert(
     scope: &Relation,
     binder: &mut Binder<'_>,
 ) -> Result<Insert> {
-    let is_foreign = insert.or.is_some() || insert.ignore || insert.replace_into;
+    let is_foreign = insert.or.is_some() || insert.ignore || insert.replace_into || insert.by_name;
     if is_foreign || !insert.assignments.is_empty() || insert.partitioned.is_some() || insert.output.is_some() {
         return Err(other_dialect());
+    }
+    if insert.overriding == Some(ast::InsertOverriding::User) {
+        return Err(Error::unsupported("OVERRIDING USER VALUE"));
     }
     let columns = positions(table, insert.columns.iter().map(column_name).collect::<Result<Vec<_>>>()?)?;
     let targets: Vec<Column> = columns.iter().map(|at| table.columns[*at].sql.clone()).collect();
@@ -143,8 +146,8 @@ fn bind_insert(
         Rows::Values(rows) => rows.iter().any(|row| row.get(place).is_some_and(Option::is_some)),
         Rows::Query(query) => place < query.columns.len(),
     };
-    // The parser sets this flag for `OVERRIDING SYSTEM VALUE`.
-    let mut given = columns.iter().enumerate().filter(|(place, _)| !insert.overwrite && is_given(*place));
+    let overrides = insert.overriding == Some(ast::InsertOverriding::System);
+    let mut given = columns.iter().enumerate().filter(|(place, _)| !overrides && is_given(*place));
     if let Some((_, at)) = given.find(|(_, at)| is_always_generated(table, **at)) {
         let message = format!("cannot insert a non-DEFAULT value into column \"{}\"", table.columns[*at].sql.name);
         return Err(always_generated(message).with_hint("Use OVERRIDING SYSTEM VALUE to override."));
@@ -184,9 +187,12 @@ fn conflict_key(
         (None, None) => {
             return Err(Error::syntax("ON CONFLICT DO UPDATE requires inference specification or constraint name"));
         }
-        (Some(ast::ConflictTarget::Columns(names)), None) => {
+        (Some(ast::ConflictTarget::Columns { columns: names, predicate: None }), None) => {
             let columns = positions(table, names)?;
             keys.find(|key| key.columns.len() == columns.len() && columns.iter().all(|at| key.columns.contains(at)))
+        }
+        (Some(ast::ConflictTarget::Columns { predicate: Some(_), .. }), None) => {
+            return Err(Error::unsupported("this WHERE in the target of ON CONFLICT"));
         }
         (Some(ast::ConflictTarget::OnConstraint(name)), None) => {
             let name = object_name(name)?;

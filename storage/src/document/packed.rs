@@ -114,7 +114,7 @@ impl Column {
             Values::Encoded(_) => Kind::Encoded,
         };
         let head = Head { kind, code_count: self.code_count() };
-        out.extend(postcard::to_extend(&head, Vec::new()).expect("bytes in memory can always be encoded"));
+        postcard::to_extend(&head, out).expect("bytes in memory can always be encoded");
         match head.code_bytes() {
             1 => out.extend(self.codes.iter().map(|code| *code as u8)),
             2 => out.extend(self.codes.iter().flat_map(|code| (*code as u16).to_le_bytes())),

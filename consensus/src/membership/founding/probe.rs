@@ -54,7 +54,7 @@ pub(super) enum ProbeResult {
 
 impl SeedState {
     fn into_response(self) -> Response {
-        Response::Bytes(postcard::to_extend(&self, Vec::new()).expect("bytes in memory can always be encoded"))
+        Response::Bytes(postcard::to_vec(&self).expect("bytes in memory can always be encoded"))
     }
 }
 

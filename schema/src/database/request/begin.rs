@@ -25,6 +25,7 @@ type Prepared = Result<Box<PreparedOperation>, Vec<ApiError>>;
 pub(in crate::database) type Begun = Result<(Box<PreparedOperation>, OpenTransaction), Vec<ApiError>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
+#[expect(clippy::result_large_err, reason = "a refusal is the response itself, and is returned once per request")]
 pub(in crate::database) async fn begin(
     database: &Database,
     request: &Request,

@@ -65,7 +65,7 @@ impl Cancellation {
     pub fn begin_commit(&self, has_key: bool) -> Result<(), ApiError> {
         let added = if has_key { COMMITTING | SUBMITTED_WITH_KEY } else { COMMITTING };
         let unless_cancelled = |state: u8| (state & CANCELLED == 0).then_some(state | added);
-        self.0.fetch_update(SeqCst, SeqCst, unless_cancelled).map(drop).map_err(|state| failure(state, true))
+        self.0.try_update(SeqCst, SeqCst, unless_cancelled).map(drop).map_err(|state| failure(state, true))
     }
 }
 

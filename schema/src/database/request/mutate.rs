@@ -250,7 +250,7 @@ impl<'a> Mutation<'a> {
             cost: extensions.cost.unwrap_or(0),
             warnings: answer.warnings.iter().chain(&extensions.warnings).cloned().collect(),
         };
-        let mut bytes = postcard::to_stdvec(&remembered).map_err(|error| unreadable(&error))?;
+        let mut bytes = postcard::to_vec(&remembered).map_err(|error| unreadable(&error))?;
         // Always, or an older release would take the list of quoted records for it.
         bytes.extend(fingerprint::of(self.request));
         #[cfg(madsim)]
@@ -302,7 +302,7 @@ fn stored<'o>(request: &Request, outcome: &'o CommitOutcome) -> Result<(StoredRe
 /// How the answer begins with which an action claims its key: as a response without data.
 pub(in crate::database) fn claim_of(request: &Request) -> Result<Vec<u8>, TransactionError> {
     let empty = StoredResponse { fingerprint: fingerprint::verbatim(request), ..StoredResponse::default() };
-    let mut bytes = postcard::to_stdvec(&empty).map_err(|error| unreadable(&error))?;
+    let mut bytes = postcard::to_vec(&empty).map_err(|error| unreadable(&error))?;
     bytes.extend(fingerprint::of(request));
     Ok(bytes)
 }
@@ -333,7 +333,7 @@ pub(in crate::database) fn check_not_erased(outcome: &CommitOutcome) -> Result<(
     Err(failure.with("version", outcome.version.to_string()))
 }
 
-pub(in crate::database) fn unreadable(error: &postcard::Error) -> TransactionError {
+pub(in crate::database) fn unreadable(error: &impl std::fmt::Display) -> TransactionError {
     ApiError::new(Code::InternalServerError, format!("a stored response cannot be used: {error}")).into()
 }
 

@@ -221,7 +221,7 @@ pub(super) async fn resume_point(
 }
 
 pub(super) fn put_resume_point(transaction: &mut Transaction, database: DatabaseId, resume_point: &ResumePoint) {
-    let bytes = postcard::to_allocvec(resume_point).expect("a place is numbers and bytes");
+    let bytes = postcard::to_vec(resume_point).expect("a place is numbers and bytes");
     transaction.put(Space::Meta, resume_point_key(database), bytes);
 }
 

@@ -2,7 +2,6 @@
 //!
 //! Invariant: a hash holds its slot until it is finished, even if its client has disconnected.
 
-use argon2::password_hash::SaltString;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, Version};
 use ring::rand::{SystemRandom, generate};
 use std::ops::RangeInclusive;
@@ -139,9 +138,9 @@ fn argon2id() -> Argon2<'static> {
 
 fn hash(password: &Secret) -> Secret {
     let salt: [u8; 16] = generate(&SystemRandom::new()).expect("the system provides random bytes").expose();
-    let salt = SaltString::encode_b64(&salt).expect("16 bytes are a valid salt");
-    let hash =
-        argon2id().hash_password(password.expose().as_bytes(), &salt).expect("request bodies are far below 4 GiB");
+    let hash = argon2id()
+        .hash_password_with_salt(password.expose().as_bytes(), &salt)
+        .expect("request bodies are far below 4 GiB");
     Secret::new(hash.to_string())
 }
 

@@ -54,7 +54,7 @@ impl PersistedQueries {
             let unknown = || HttpError::new(StatusCode::OK, Code::PersistedQueryNotFound, "PersistedQueryNotFound");
             return self.0.get(&key).map(|document| document.as_ref().to_owned()).ok_or_else(unknown);
         }
-        if format!("{:x}", Sha256::digest(&sent)) != hash {
+        if vivarium_storage::hex(&Sha256::digest(&sent)) != hash {
             return Err(HttpError::bad_request(
                 "sha256Hash is not the SHA-256 of the query, in lowercase hexadecimal.",
             ));

@@ -18,11 +18,12 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Timeout, sleep, timeout};
+use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ServerConfig, crypto};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
+use vivarium_consensus::crypto_provider;
 use vivarium_storage::runtime::BoxFuture;
 
 /// The interval of checks for changed files.
@@ -151,7 +152,7 @@ impl PemPair {
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "the key file holds no unencrypted PEM key")?;
         let end_point = certificate::end_point(&chain[0]);
         let expiry = certificate::expiry(&chain[0]);
-        let mut config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+        let mut config = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .with_no_client_auth()

@@ -54,7 +54,7 @@ pub fn instant(text: &str, options: &ReadOptions, order: DateOrder) -> Result<St
             return Err(InputError::ambiguous("time-zone", reason));
         }
     };
-    let instant = zone.to_ambiguous_zoned(local);
+    let instant = zone.to_ambiguous_zoned_datetime(local);
     let clocks = match instant.offset() {
         // A date without a time means the start of the day.
         _ if rest.is_empty() => None,

@@ -34,7 +34,11 @@ fn start_in(dir: TestDir, config: &str) -> App {
 }
 
 fn connect(app: &App, roots: &RootCertStore, protocol: &str) -> io::Result<Stream> {
-    let mut config = ClientConfig::builder().with_root_certificates(roots.clone()).with_no_client_auth();
+    let mut config = ClientConfig::builder_with_provider(vivarium_consensus::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots.clone())
+        .with_no_client_auth();
     config.alpn_protocols = vec![protocol.into()];
     let mut connection = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
     let mut socket = app.connect();

@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
+use vivarium_consensus::crypto_provider;
 
 pub struct MailServer {
     /// The host and the port.
@@ -35,7 +35,7 @@ impl MailServer {
         Authority::new().sign("127.0.0.1", &dir.path(""));
         let certificate = CertificateDer::from_pem_file(dir.path("certificate.pem")).unwrap();
         let key = PrivateKeyDer::from_pem_file(dir.path("key.pem")).unwrap();
-        let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let builder = ServerConfig::builder_with_provider(crypto_provider());
         let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let tls = Arc::new(builder.with_single_cert(vec![certificate], key).unwrap());
 

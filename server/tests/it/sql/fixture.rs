@@ -34,7 +34,11 @@ impl SqlServer {
         Authority::new().sign("localhost", &dir.path(""));
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(dir.path("authority.pem")).unwrap()).unwrap();
-        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let config = ClientConfig::builder_with_provider(vivarium_consensus::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         let (certificate, key, admin) = (dir.text("certificate.pem"), dir.text("key.pem"), dir.text("admin.key"));
         let arguments = ["--tls-certificate", &certificate, "--tls-key", &key, "--admin-key-file", &admin];
         let server = SqlServer::start_in(dir, "", "", &arguments);

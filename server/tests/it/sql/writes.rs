@@ -236,6 +236,19 @@ fn a_key_that_a_row_of_an_upsert_refers_to_must_outlast_the_statement() {
 }
 
 #[test]
+fn statements_after_a_copy_run_in_its_transaction() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE notes (n int PRIMARY KEY)");
+
+    let both = session.copy("COPY notes FROM STDIN;\nINSERT INTO notes VALUES (2)", &["1\n"]);
+    assert_eq!(both.texts(b'C'), ["COPY 1", "INSERT 0 1"]);
+
+    let failing = session.copy("COPY notes FROM STDIN; INSERT INTO notes VALUES (2)", &["3\n"]);
+    assert_eq!(failing.code(), "23505");
+    assert_eq!(session.rows("SELECT sum(n) FROM notes"), "3");
+}
+
+#[test]
 fn copy_reads_and_writes_text_and_csv_and_is_all_or_nothing() {
     let server = SqlServer::start();
     let mut session = server.session(&format!("CREATE TABLE notes (n int PRIMARY KEY, body text); {ACCOUNTS}"));

@@ -8,7 +8,7 @@ use crate::application::file::{Retry, Variables, Webhook};
 use crate::application::plan::WebhookFaultKind;
 use crate::client::Shared;
 use crate::trace;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use madsim::time::sleep;
 use serde_json::{Map, Value, json};
 use sha2::Sha256;

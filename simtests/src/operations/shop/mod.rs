@@ -18,7 +18,7 @@ use crate::check::shop::{Books, Order, SKUS, STOCK, TEXTS, ensure, violation};
 use crate::destinations;
 use crate::node::{NodeHandle, relabel_lines};
 use crate::plan::{Operation, Plan, ShopStep};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use madsim::time::sleep;
 use serde_json::{Value, json};
 use sha2::Sha256;
@@ -289,5 +289,5 @@ fn session(customer: &str) -> Session {
 
 fn sign(secret: &[u8], body: &str) -> String {
     let mac = Hmac::<Sha256>::new_from_slice(secret).expect("a key may have any length");
-    format!("{:x}", mac.chain_update(body).finalize().into_bytes())
+    vivarium_storage::hex(&mac.chain_update(body).finalize().into_bytes())
 }

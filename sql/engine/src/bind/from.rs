@@ -79,6 +79,7 @@ impl Binder<'_> {
             JoinConstraint::Using(columns) => {
                 shared = columns.iter().map(|name| Ok(object_name(name)?.join("."))).collect::<Result<_>>()?
             }
+            JoinConstraint::UsingAlias(..) => return Err(Error::unsupported("an alias after USING")),
             JoinConstraint::Natural => {
                 let scope = self.scope();
                 let columns =
@@ -151,9 +152,10 @@ impl Binder<'_> {
                 partitions,
                 json_path,
                 sample,
-                index_hints,
+                index_directives,
+                inheritance: None,
             } => {
-                let hinted = !(with_hints.is_empty() && partitions.is_empty() && index_hints.is_empty());
+                let hinted = !(with_hints.is_empty() && partitions.is_empty() && index_directives.is_empty());
                 refuse([
                     (sample.is_some(), "TABLESAMPLE"),
                     (hinted || version.is_some() || json_path.is_some(), "a hint after a table"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
+use sqlparser::ast::{self, BinaryOperator, Expr as Ast, InTarget, UnaryOperator};
 
 use super::{
     Binder, Bound, Typed,
@@ -44,8 +44,10 @@ impl Binder<'_> {
                 Ok(boolean(Op::And, [above, self.compare(value, Comparison::LessOrEqual, high)?.expr])
                     .negated_if(*negated))
             }
-            Ast::InList { expr, list, negated } => Ok(self.in_list(expr, list)?.negated_if(*negated)),
-            Ast::InSubquery { expr, subquery, negated } => {
+            Ast::In { expr, target: InTarget::List(list), negated, global: false } => {
+                Ok(self.in_list(expr, list)?.negated_if(*negated))
+            }
+            Ast::In { expr, target: InTarget::Subquery(subquery), negated, global: false } => {
                 Ok(self.against_rows(expr, "=", subquery, false)?.negated_if(*negated))
             }
             Ast::AnyOp { left, compare_op, right, .. } | Ast::AllOp { left, compare_op, right } => {

@@ -1,6 +1,8 @@
 //! PostgreSQL's dialect with a bound on the parser's work. The parser backtracks, which takes exponential time for some
 //! nestings, and it cannot be cancelled.
-//! This forwards all that `PostgreSqlDialect` overrides: compare the two when `sqlparser` is upgraded.
+//! This forwards what `PostgreSqlDialect` overrides: compare the two when `sqlparser` is upgraded. It leaves out the
+//! switches for syntax that the engine lacks, such as partitions, and those that refuse what earlier releases accept,
+//! such as a string as an alias. The data of a `COPY` comes in messages of its own, so the text after it is statements.
 
 use std::{any::TypeId, cell::Cell};
 
@@ -119,7 +121,8 @@ impl Dialect for BoundedDialect {
         supports_left_associative_joins_without_parens supports_notnull_operator supports_interval_options
         supports_insert_table_alias supports_create_table_like_parenthesized supports_select_wildcard_with_alias
         supports_comma_separated_trim supports_xml_expressions supports_aliased_function_args
-        supports_comment_optimizer_hint
+        supports_comment_optimizer_hint supports_cte_materialization supports_tilde_like_match_operator
+        supports_add_column_if_not_exists supports_comparison_in_between_low_bound
     }
 }
 

@@ -133,16 +133,16 @@ pub(super) fn identity_changes(parser: &mut Parser) -> Result<Vec<SequenceChange
 
 fn create(parser: &mut Parser) -> Result<Statement, ParserError> {
     let (if_not_exists, name) = (take(parser, "if not exists"), parser.parse_object_name(false)?);
-    let (mut data_type, mut sequence_options, mut owned_by) = (None, Vec::new(), None);
+    let mut sequence_options = Vec::new();
     while !is(Some(parser.peek_token_ref()), "restart") {
         match change(parser)? {
             Some(SequenceChange::Option(option)) => sequence_options.push(option),
-            Some(SequenceChange::As(given)) => data_type = Some(given),
-            Some(SequenceChange::OwnedBy(column)) => owned_by = column,
+            Some(SequenceChange::As(given)) => sequence_options.push(SequenceOptions::DataType(given)),
+            Some(SequenceChange::OwnedBy(column)) => sequence_options.push(SequenceOptions::OwnedBy(column)),
             _ => break,
         }
     }
-    Ok(Statement::CreateSequence { temporary: false, if_not_exists, name, data_type, sequence_options, owned_by })
+    Ok(Statement::CreateSequence { temporary: false, if_not_exists, name, sequence_options })
 }
 
 fn identity(parser: &mut Parser) -> Result<Option<(GeneratedAs, Vec<SequenceOptions>)>, ParserError> {

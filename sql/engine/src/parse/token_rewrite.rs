@@ -26,7 +26,6 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // For each inserted parenthesis, the number of remaining tokens at which it must be closed.
     let (mut closings, mut statement) = (Vec::new(), 0);
-    let mut insert = None;
     while let Some(mut token) = rest.next() {
         let is_foreign = is(Some(&token), FOREIGN);
         match (&mut token.token, out.last_mut()) {
@@ -46,9 +45,6 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         } else if is_block && is(out.last(), "begin then else") && is(Some(&token), STATEMENT_WORDS) {
             statement = out.len();
         }
-        if is(Some(&token), "into") && is(out.last(), "insert") {
-            insert = Some(out.len() - 1);
-        }
         let (previous, this, next, word) = (out.last(), Some(&token), rest.as_slice().first(), Token::make_keyword);
         let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
         let replacement = if let Some(replacement) = option(out.get(statement..).unwrap_or_default(), &token, next) {
@@ -64,15 +60,6 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             && ends_with_untyped_column(out.get(statement..).unwrap_or_default(), &token, rest.as_slice())
         {
             vec![Token::make_word("", Some('"')), token.token.clone()]
-        } else if is(this, "overriding")
-            && is(next, "system")
-            && is(rest.as_slice().get(1), "value")
-            && let Some(insert) = insert.take().filter(|insert| *insert >= statement)
-        {
-            // The tree has no place for the clause but the flag of another dialect's `INSERT OVERWRITE`.
-            out.insert(insert + 1, TokenWithSpan::new(word("OVERWRITE"), token.span));
-            rest.nth(1);
-            Vec::new()
         } else if is(this, "collate") && is_byte_order(next) && ends_with_text_type(&out) {
             rest.next();
             Vec::new()

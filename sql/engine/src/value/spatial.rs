@@ -1,5 +1,7 @@
 //! Positions and their text form. A point is an array of two floats, neither of them null.
 
+use sqlparser::ast::TypeModifier;
+
 use vivarium_pattern::half;
 
 use super::text::{float_text, parse_float};
@@ -67,10 +69,12 @@ pub(super) fn vector_text(components: &[f32]) -> String {
 }
 
 /// Reads the `n` of `vector(n)` or `halfvec(n)`.
-pub(crate) fn vector_modifier(ty: Type, modifiers: &[String]) -> Result<i32> {
+pub(crate) fn vector_modifier(ty: Type, modifiers: &[TypeModifier]) -> Result<i32> {
     let dimensions = match modifiers {
         [] => return Ok(NO_MODIFIER),
-        [dimensions] => dimensions.parse::<u16>().ok().filter(|it| (1..=DIMENSIONS_MAX).contains(&usize::from(*it))),
+        [TypeModifier::Number(dimensions, _) | TypeModifier::String(dimensions)] => {
+            dimensions.parse::<u16>().ok().filter(|it| (1..=DIMENSIONS_MAX).contains(&usize::from(*it)))
+        }
         _ => None,
     };
     let refusal = || Error::invalid_argument(format!("dimensions for type {ty} must be from 1 to {DIMENSIONS_MAX}"));

@@ -188,7 +188,7 @@ impl DataSource for Memory {
     }
 
     fn check(&self) -> Result<()> {
-        let left = self.checks.fetch_update(Relaxed, Relaxed, |checks| checks.checked_sub(1));
+        let left = self.checks.try_update(Relaxed, Relaxed, |checks| checks.checked_sub(1));
         left.map(drop).map_err(|_| Error::new(SqlState::QUERY_CANCELED, "cancelled"))
     }
 }

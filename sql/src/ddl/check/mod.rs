@@ -7,7 +7,7 @@ use super::schema::{CheckEntry, ReferenceEntry, Schema, texts};
 use crate::tables::condition::COMPARISONS;
 use crate::tables::deparse::parse_expression;
 use crate::tables::names;
-use sqlparser::ast::{Expr, Value, ValueWithSpan};
+use sqlparser::ast::{Expr, InTarget, Value, ValueWithSpan};
 use translator::Translator;
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
@@ -173,7 +173,7 @@ impl Schema {
                 (left, vec![&**right])
             }
             Expr::Between { expr, negated: false, low, high } => (expr, vec![&**low, &**high]),
-            Expr::InList { expr, list, .. } => (expr, list.iter().collect()),
+            Expr::In { expr, target: InTarget::List(list), .. } => (expr, list.iter().collect()),
             _ => return false,
         };
         let Expr::Identifier(column) = &**column else { return false };

@@ -4,7 +4,7 @@ use super::{object, unnested, unsupported};
 use crate::ddl::default::{Constant, call, constant};
 use crate::ddl::schema::{ReferenceEntry, Schema, Slot};
 use crate::tables::condition::{COMPARISONS, length_pattern};
-use sqlparser::ast::{BinaryOperator as Operator, Expr, UnaryOperator};
+use sqlparser::ast::{BinaryOperator as Operator, Expr, InTarget, UnaryOperator};
 use std::cmp::Ordering;
 use vivarium_schema::Input;
 use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier, translate_pattern};
@@ -58,7 +58,7 @@ impl Translator<'_> {
             Expr::IsNull(column) => self.test(column, "isNull", Input::Bool(true)),
             Expr::IsNotNull(column) => self.test(column, "isNull", Input::Bool(false)),
             column @ Expr::Identifier(_) => self.test(column, "eq", Input::Bool(true)),
-            Expr::InList { expr, list, negated } => {
+            Expr::In { expr, target: InTarget::List(list), negated, global: false } => {
                 let items = list.iter().map(constant).collect::<Option<_>>().map(Constant::List);
                 self.among(expr, if *negated { "notIn" } else { "in" }, items)
             }

@@ -13,7 +13,7 @@ use super::naming::camel_case;
 use super::schema::Schema;
 use crate::tables::names::literal;
 use crate::tables::value::MODIFIER_OFFSET;
-use sqlparser::ast::{self, BinaryOperator as Operator, Expr, UnaryOperator};
+use sqlparser::ast::{self, BinaryOperator as Operator, Expr, InTarget, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, Utc, Value, identifier};
@@ -149,7 +149,9 @@ impl Translator<'_> {
                 let above = self.binary(expr, &Operator::GtEq, low, depth)?;
                 negated(format!("({above} and {})", self.binary(expr, &Operator::LtEq, high, depth)?), *not)
             }
-            Expr::InList { expr, list, negated: not } => negated(self.among(expr, list, depth)?, *not),
+            Expr::In { expr, target: InTarget::List(list), negated: not, global: false } => {
+                negated(self.among(expr, list, depth)?, *not)
+            }
             Expr::AnyOp { left, compare_op: Operator::Eq, right, .. } => self.among(left, items(right)?, depth)?,
             Expr::AllOp { left, compare_op: Operator::NotEq, right } => {
                 negated(self.among(left, items(right)?, depth)?, true)

@@ -9,7 +9,9 @@ use super::declaration::enum_oid;
 use super::names::qualified;
 use super::{SCHEMA, Table};
 use node::{Form, Node};
-use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, SelectItem, SetExpr};
+use sqlparser::ast::{
+    self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, InTarget, SelectItem, SetExpr,
+};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::snake_case;
 use vivarium_sql_engine::{Column, Type, identifier, parse};
@@ -165,7 +167,7 @@ pub(crate) fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
         | Expr::Like { expr: left, pattern: right, .. }
         | Expr::ILike { expr: left, pattern: right, .. } => vec![&mut **left, &mut **right],
         Expr::Between { expr, low, high, .. } => vec![&mut **expr, &mut **low, &mut **high],
-        Expr::InList { expr, list, .. } => list.iter_mut().chain([&mut **expr]).collect(),
+        Expr::In { expr, target: InTarget::List(list), .. } => list.iter_mut().chain([&mut **expr]).collect(),
         Expr::Array(array) => array.elem.iter_mut().collect(),
         Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) => {
             let arguments = list.args.iter_mut().filter_map(|argument| match argument {

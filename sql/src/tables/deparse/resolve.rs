@@ -1,7 +1,9 @@
 //! Gives an expression the types and the implicit casts that PostgreSQL's operators and functions would give it.
 
 use super::node::{Form, Node};
-use sqlparser::ast::{self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
+use sqlparser::ast::{
+    self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, InTarget, UnaryOperator,
+};
 use vivarium_sql_engine::{Column, NO_MODIFIER, Type, Utc, Value, identifier, object_name};
 
 /// Bounds the recursion here and in the printer.
@@ -102,7 +104,7 @@ impl<'a> Resolver<'a> {
             Expr::ILike { negated, expr, pattern, escape_char: None, any: false } => {
                 return operator(self.node(expr)?, &format!("{}~~*", not(*negated)), self.node(pattern)?);
             }
-            Expr::InList { expr, list, negated } => {
+            Expr::In { expr, target: InTarget::List(list), negated, global: false } => {
                 let (symbol, word) = if *negated { ("<>", "ALL") } else { ("=", "ANY") };
                 return self.among(expr, list, (symbol, word));
             }

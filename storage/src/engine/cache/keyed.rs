@@ -15,8 +15,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const SHARDS: usize = 16;
 /// The overhead of an entry beyond its key and value.
 const ENTRY_BYTES: usize = 120;
-/// The estimated size of a value, used to size the cache's hash tables.
-const VALUE_BYTES: u64 = 512;
 /// The versions of last writes in a shard. Keys share them, so a write also keeps out a few reads of other keys.
 const SLOTS: usize = 256;
 
@@ -104,8 +102,7 @@ impl<V: Clone> KeyedCache<V> {
     pub fn new(bytes: u64, version: Version, size: fn(&V) -> usize) -> KeyedCache<V> {
         let bytes = bytes / SHARDS as u64;
         let shard = |_| {
-            let items = (bytes / VALUE_BYTES) as usize;
-            let entries = unsync::Cache::with(items, bytes, Weighter(size), KeyHash::default(), Default::default());
+            let entries = unsync::Cache::with(bytes, Weighter(size), KeyHash::default(), Default::default());
             Mutex::new(Shard { entries, written: [version; SLOTS] })
         };
         KeyedCache { shards: (0..SHARDS).map(shard).collect() }

@@ -111,6 +111,7 @@ impl Asked {
         }
     }
 
+    #[expect(clippy::result_large_err, reason = "a refusal is the response itself, and is returned once per request")]
     async fn prepare(self, timeout: Option<Duration>, until: Instant) -> Result<Action, Response> {
         let Asked { database, request, session } = &self;
         hold_input(request).await.map_err(|failure| self.refused(failure))?;

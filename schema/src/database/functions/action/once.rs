@@ -78,7 +78,7 @@ impl Action {
     /// The first claim of the key.
     async fn claim(&self, key: &IdempotencyKey, own: KeyClaim) -> Result<CommitOutcome, TransactionError> {
         let mut answer = mutate::claim_of(&self.asked.request)?;
-        answer.extend(postcard::to_stdvec(&own).map_err(|error| mutate::unreadable(&error))?);
+        answer.extend(postcard::to_vec(&own).map_err(|error| mutate::unreadable(&error))?);
         self.commit_under(key, &answer, |attempt| check_not_paused(attempt.database, &mut attempt.transaction)).await
     }
 

@@ -222,7 +222,10 @@ fn serve_keys(status: &'static str) -> (String, NamedTempFile) {
     let certificate = NamedTempFile::new().unwrap();
     std::fs::write(&certificate, identity.cert.pem()).unwrap();
     let key = rustls::pki_types::PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = rustls::ServerConfig::builder_with_provider(vivarium_consensus::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
     let config = Arc::new(config.with_single_cert(vec![identity.cert.der().clone()], key).unwrap());
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/keys", listener.local_addr().unwrap());

@@ -19,6 +19,7 @@ use tokio_rustls::rustls::{
     self, CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, RootCertStore,
     SignatureScheme, StreamOwned,
 };
+use vivarium_consensus::crypto_provider;
 use vivarium_http::certificate;
 
 /// libpq's `sslmode`, with its default.
@@ -35,7 +36,7 @@ pub fn start(
     parameters: &Parameters,
     mut socket: TcpStream,
 ) -> Result<StreamOwned<ClientConnection, TcpStream>, CliError> {
-    let provider = Arc::new(crypto::ring::default_provider());
+    let provider = crypto_provider();
     let verifier = Verifier::new(parameters, Arc::clone(&provider))?;
     let versions = match parameters.text("ssl_min_protocol_version") {
         Some(version) if version.eq_ignore_ascii_case("TLSv1.3") => vec![&rustls::version::TLS13],

@@ -77,7 +77,7 @@ impl Cluster {
         let bytes_max = 300 << self.below(8);
         let answer = |source: &Replica| source.store.snapshot().export_chunk(&request, bytes_max).unwrap();
         let chunk = answer(&self.nodes[1 - nth].replica).or_else(|_| answer(&self.reference)).unwrap();
-        let chunk = postcard::from_bytes(&postcard::to_stdvec(&chunk).unwrap()).unwrap();
+        let chunk = postcard::from_bytes(&postcard::to_vec(&chunk).unwrap()).unwrap();
         self.nodes[nth].chunks.insert(0, chunk);
         self.nodes[nth].chunks.truncate(3);
         (0..self.below(3)).for_each(|_| self.write());
