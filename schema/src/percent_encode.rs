@@ -20,7 +20,7 @@ pub fn percent_decode(text: &str) -> Vec<u8> {
         let digits = part.get(..2).filter(|digits| !digits.starts_with('+'));
         match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
             Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
-            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
+            None => bytes.extend("%".bytes().chain(part.bytes())),
         }
     }
     bytes

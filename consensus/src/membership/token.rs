@@ -34,7 +34,7 @@ impl Token {
 /// The secret of a new cluster.
 pub(super) fn random_secret(runtime: &Runtime) -> [u8; 32] {
     let mut secret = [0; 32];
-    for part in secret.chunks_exact_mut(8) {
+    for part in secret.as_chunks_mut::<8>().0 {
         part.copy_from_slice(&runtime.random().to_le_bytes());
     }
     secret

@@ -63,7 +63,8 @@ impl ClockSteps {
         let is_ahead = last.0 > now.0.saturating_add(CLOCK_TOLERANCE_MICROS);
         if let (Some(before), Some(_)) = (previous, step) {
             if let Some(from) = self.undo_departures(reading) {
-                self.open = Some(self.record(from, last.max(now))).filter(|_| is_ahead);
+                let step = self.record(from, last.max(now));
+                self.open = is_ahead.then_some(step);
                 return;
             }
             self.depart(Departure { before, last, earliest_micros: reading.micros, periods: Vec::new() });

@@ -69,7 +69,7 @@ enum Side {
 impl Credentials {
     fn nonce(&self) -> [u8; 32] {
         let mut nonce = [0; 32];
-        for part in nonce.chunks_exact_mut(8) {
+        for part in nonce.as_chunks_mut::<8>().0 {
             part.copy_from_slice(&self.runtime.random().to_le_bytes());
         }
         nonce

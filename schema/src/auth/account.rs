@@ -351,7 +351,7 @@ impl Account {
         let (token, Token { digest, .. }) = Token::successor(text, salt);
         let (replaced, now) = (session.token, runtime.now_micros());
         *session = UserSession { token: digest, issued_at: now, refreshes: session.refreshes + 1, ..*session };
-        let salt = Some(salt).filter(|_| replaced == Digest::of(text.expose().as_bytes()));
+        let salt = (replaced == Digest::of(text.expose().as_bytes())).then_some(salt);
         self.put_token(transaction, replaced, id, Some(now + REFRESH_GRACE), salt);
         self.put_token(transaction, digest, id, None, None);
         self.save(transaction);

@@ -303,10 +303,8 @@ impl Binder<'_> {
             return Err(at_most(format!("One operation changes at most {AFFECTED_MAX} records: write in steps.")));
         }
         let mut select = Select::new(collection, Window { count, ..Window::first(0) });
-        select.predicate = Some(Filter {
-            requires: Some(slot.operation).filter(|_| !mutant("bulk-write-matches-unwritable")),
-            ..filter
-        });
+        select.predicate =
+            Some(Filter { requires: (!mutant("bulk-write-matches-unwritable")).then_some(slot.operation), ..filter });
         select.outputs.next = true;
         self.plan(select, &slot.name, warnings)
     }

@@ -249,7 +249,7 @@ fn identify(input: &Input, out: &mut Vec<u8>) {
             let mut members = Vec::from_iter(members);
             members.sort_by(|(one, _), (other, _)| one.cmp(other));
             for (name, member) in members {
-                out.extend(name.bytes().chain([b':']));
+                out.extend(name.bytes().chain(*b":"));
                 identify(member, out);
             }
         }

@@ -63,7 +63,7 @@ impl Schema {
         let plus = Self::offset_from_now(expr, ty).filter(|_| is_time);
         let (argument, usual) = match (name.as_str(), ty) {
             _ if plus.is_some() => ("now", None),
-            _ if is_time && is_now(expr) => ("now", Some("now()").filter(|_| ty == Type::TimestampTz)),
+            _ if is_time && is_now(expr) => ("now", (ty == Type::TimestampTz).then_some("now()")),
             (
                 "gen_random_uuid" | "uuid_generate_v4" | "uuid",
                 Type::Uuid | Type::Text | Type::Varchar | Type::Bpchar,
@@ -350,8 +350,8 @@ pub(super) fn call(expr: &Expr) -> Option<(String, Vec<&Expr>)> {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
         _ => None,
     });
-    Some((object_name(&function.name).ok()?.pop()?, arguments.collect::<Option<_>>()?))
-        .filter(|_| function.over.is_none())
+    let name = object_name(&function.name).ok()?.pop()?;
+    function.over.is_none().then_some((name, arguments.collect::<Option<_>>()?))
 }
 
 /// An expression without the parentheses and casts around it.

@@ -132,7 +132,8 @@ async fn concurrent_transactions_are_strictly_serializable() {
     let conflicts: u64 = conflicts.into_iter().sum();
     assert!(conflicts > 20, "{conflicts} conflicts among twelve clients on {KEYS} keys");
     let mut reader = begin(&node).await;
-    let all = Scan { range: KeyRange { start: [b'k'].into(), end: [b'l'].into() }, reverse: false, limit: usize::MAX };
+    let all =
+        Scan { range: KeyRange { start: (*b"k").into(), end: (*b"l").into() }, reverse: false, limit: usize::MAX };
     let rows = reader.scan_many(ROWS, &[all]).await.unwrap().remove(0);
     let rows: Model = rows.into_iter().map(|(key, cell)| (key.to_vec(), cell.value.to_vec())).collect();
     assert_eq!(rows, model);

@@ -70,7 +70,7 @@ fn anchor(old: &str, new: &str) -> Option<(usize, usize)> {
 }
 
 fn common_start(one: &[u8], other: &[u8]) -> usize {
-    let chunks = one.chunks_exact(CHUNK_BYTES).zip(other.chunks_exact(CHUNK_BYTES));
+    let chunks = one.as_chunks::<CHUNK_BYTES>().0.iter().zip(other.as_chunks::<CHUNK_BYTES>().0);
     let whole = chunks.take_while(|(one, other)| one == other).count() * CHUNK_BYTES;
     whole + one[whole..].iter().zip(&other[whole..]).take_while(|(one, other)| one == other).count()
 }

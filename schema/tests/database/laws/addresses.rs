@@ -498,7 +498,7 @@ fn only_the_owner_gets_an_address_and_nobody_locks_them_out() {
         run(async {
             let methods = if seed.is_multiple_of(2) { METHODS[0] } else { METHODS[3] };
             let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
-            let module = Some(MODULE).filter(|_| mode != Mode::Plain);
+            let module = (mode != Mode::Plain).then_some(MODULE);
             crate::functions::fixture::apply(&host.main, &schema(mode, methods), module).await.unwrap();
             let mut world = World {
                 mode,

@@ -79,7 +79,7 @@ fn scores_are_those_of_the_oracle() {
                 let context = format!("seed {seed}, {caller:?}: {variables}");
                 assert_list(&found["posts"], &of(None), &context);
                 // Only the body has a `per`.
-                let per = Some(team).filter(|_| search["fields"][0] != "title");
+                let per = (search["fields"][0] != "title").then_some(team);
                 assert_list(&found["ofTeam"], &expected(&posts, caller, &search, Some(team), per), &context);
                 for (at, team) in TEAMS.into_iter().enumerate() {
                     assert_list(&found["teams"]["nodes"][at]["posts"], &of(Some(team)), &context);

@@ -107,6 +107,7 @@ impl Allowance {
 
 impl AdmittedSubscription {
     /// As [`Subscription::next`], and counts the errors that end the subscription.
+    #[expect(clippy::result_large_err, reason = "the end holds the last response, and is returned once")]
     pub async fn next(&mut self, service: &HttpService) -> Result<Message, SubscriptionEnd> {
         self.subscription.next().await.inspect_err(|end| service.counters().failed(&end.response.errors))
     }

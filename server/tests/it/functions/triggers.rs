@@ -46,7 +46,7 @@ fn sql_fires_triggers_on_the_net_change_of_its_transaction() {
     );
     sql.run("BEGIN; ALTER TABLE notes ADD stars int; INSERT INTO notes (text, stars) VALUES ('e', 1); COMMIT");
     let rude = sql.query("INSERT INTO notes (text) VALUES ('rude')");
-    assert_eq!([b'C', b'M', b'D'].map(|field| rude.report(b'E', field)), ["P0001", "Be polite.", "RUDE"]);
+    assert_eq!(b"CMD".map(|field| rude.report(b'E', field)), ["P0001", "Be polite.", "RUDE"]);
     sql.run("BEGIN; INSERT INTO notes (text) VALUES ('broken')");
     sql.fails("COMMIT", "38000");
     assert_eq!(sql.rows("SELECT count(*) FROM notes"), "3");

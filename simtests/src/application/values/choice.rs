@@ -146,7 +146,7 @@ impl Choice<'_> {
                 // `where` narrows relatives, and is refused by itself.
                 let narrows = usage == Usage::Other && member.name == "where";
                 let combines = matches!(member.name.as_str(), "and" | "or" | "not");
-                optional.extend(Some(&**member).filter(|_| !narrows && !combines));
+                optional.extend((!narrows && !combines).then_some(&**member));
             } else if let Some(field) = field.filter(|field| field.auto_increment.is_none()) {
                 let is_value = field.relation().is_none() && !field.defaults_to_caller();
                 let is_flat = depth < DEPTH_MAX || !matches!(field.kind, FieldKind::Embedded(_));

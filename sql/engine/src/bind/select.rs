@@ -37,7 +37,7 @@ struct Clauses {
 impl<'a> Binder<'a> {
     /// Returns the planner of a scope whose clauses have all been bound.
     pub(super) fn planner(&self, scope: &Scope) -> Planner<'a> {
-        let sizes = Some(self.source).filter(|_| scope.relations > 1 || self.frames.len() > 1);
+        let sizes = (scope.relations > 1 || self.frames.len() > 1).then_some(self.source);
         Planner {
             sizes,
             fields: scope.field_slots(),

@@ -56,7 +56,7 @@ fn append(mut rest: &[TokenWithSpan], out: &mut Vec<TokenWithSpan>) -> Result<()
         let is_fetch = is(Some(first), "fetch") && is(after.first(), "first next");
         let is_conflict = is(Some(first), "conflict") && is(out.last(), "on");
         out.push(first.clone());
-        let clause = Some(&after[usize::from(is_fetch)..]).filter(|_| is_fetch || is_conflict);
+        let clause = (is_fetch || is_conflict).then_some(&after[usize::from(is_fetch)..]);
         rest = match clause.and_then(parenthesized) {
             Some((count, after)) if is_fetch => {
                 out.pop();

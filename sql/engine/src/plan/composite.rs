@@ -46,5 +46,5 @@ pub(crate) fn equated(condition: &Expr) -> Option<(usize, &Expr)> {
     let (Op::Compare(Comparison::Equal), [left, right]) = (&condition.op, &condition.args[..]) else { return None };
     [(left, right), (right, left)]
         .into_iter()
-        .find_map(|(column, value)| Some((column.as_column()?, value)).filter(|_| value.is_fixed()))
+        .find_map(|(column, value)| value.is_fixed().then_some((column.as_column()?, value)))
 }

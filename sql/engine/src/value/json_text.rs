@@ -42,7 +42,7 @@ pub(crate) fn items(text: &str) -> Option<Vec<&str>> {
 /// Returns the keys, as they were written, and the values of an object, or `None` for any other value.
 pub(crate) fn members(text: &str) -> Option<Vec<(&str, &str)>> {
     let pieces = pieces(text.trim_ascii().strip_prefix('{')?.strip_suffix('}')?);
-    Some(pieces.chunks_exact(2).map(|member| (member[0], member[1])).collect())
+    Some(pieces.as_chunks::<2>().0.iter().map(|&[key, value]| (key, value)).collect())
 }
 
 /// Returns a value as `->>` does: a string without its quotes, and JSON's null as SQL's.

@@ -150,7 +150,13 @@ fn check(steps: &[Step]) {
                 for bounds in [&sorted, bounds] {
                     // Neighbours first, then with gaps between.
                     check_scan_many(&store, &model, *space, &bounds.windows(2).map(scan).collect::<Vec<_>>(), at);
-                    check_scan_many(&store, &model, *space, &bounds.chunks_exact(2).map(scan).collect::<Vec<_>>(), at);
+                    check_scan_many(
+                        &store,
+                        &model,
+                        *space,
+                        &bounds.as_chunks::<2>().0.iter().map(|pair| scan(pair)).collect::<Vec<_>>(),
+                        at,
+                    );
                 }
             }
             Step::Watermark { back } => {
