@@ -12,7 +12,7 @@ unset CARGO_PROFILE_DEV_CODEGEN_UNITS
 
 # Lists of COMMAND-OR-PATH:DEBIAN-PACKAGE.
 RUST=(cargo:rustup cc:gcc)
-NODE=(node:nodejs npm:npm)
+NODE=(node:nodejs)
 PYTHON=(python3:python3-venv)
 POSTGRES=("${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb:postgresql-15" psql:postgresql-client "${PYTHON[@]}")
 SQL_CLIENTS=("${POSTGRES[@]}" javac:default-jdk-headless "${JDBC_JAR:-/usr/share/java/postgresql.jar}:libpostgresql-jdbc-java")

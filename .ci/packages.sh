@@ -4,6 +4,11 @@
 # Not `command -v`, which also finds the shell's own `kill`.
 has() { if [[ $1 == /* ]]; then [ -e "$1" ]; else type -P "$1" > /dev/null; fi; }
 
+# Nothing installs Node.
+NODE_MAJOR_MIN=26
+NODE_WANTED="Node $NODE_MAJOR_MIN or later with npm (from https://nodejs.org; Debian's is too old)"
+has_node() { has npm && node --eval "process.exit(parseInt(process.versions.node) >= $NODE_MAJOR_MIN ? 0 : 1)" 2> /dev/null; }
+
 obtain() { # obtain COMMAND-OR-PATH PACKAGE: as root, installs the Debian package of what is missing
     has "$1" && return
     if [ "$(id -u)" = 0 ] && has apt-get; then
@@ -20,6 +25,11 @@ need() { # need COMMAND-OR-PATH PACKAGE
 
 missing() { # missing COMMAND-OR-PATH:PACKAGE...: prints those that are not there
     local pair found=""
-    for pair; do has "${pair%:*}" || found+=", ${pair%:*} (package ${pair##*:})"; done
+    for pair; do
+        case $pair in
+            node:*) has_node || found+=", $NODE_WANTED" ;;
+            *) has "${pair%:*}" || found+=", ${pair%:*} (package ${pair##*:})" ;;
+        esac
+    done
     echo "${found#, }"
 }

@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 20
+          node-version: 26
           package-manager-cache: false
       - run: SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) make ${{ matrix.target }}
       - name: The package installs, and its binary runs
