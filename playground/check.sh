@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The playground: types, lints, unit tests; that dist/ is what the sources build; and every flow in a real browser against
-# the real server. Needs Node 20, npm and Chromium (on PATH, or named by CHROMIUM).
+# the real server. Needs Node 26, npm and Chromium (on PATH, or named by CHROMIUM).
 # Builds the server unless VIVARIUM_BINARY names one by its absolute path.
 # While you work, `PLAYGROUND_DIST=dist npm run e2e` tries the page as it was built, without building the server.
 set -euo pipefail

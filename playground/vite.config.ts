@@ -49,13 +49,13 @@ export default defineConfig({
   server: {
     proxy: { '/graphql': proxy, '/schema.graphql': proxy, '^/(admin|auth|db|health)/': proxy, [MANUAL]: proxy },
   },
+  // One copy of graphql-js in the tests: the language service requires this one, and the classes of both are compared.
+  ssr: { resolve: { conditions: ['module-sync', 'node', 'development|production'] } },
   test: {
     include: ['test/unit/**/*.test.ts'],
     environment: 'node',
     // Loading graphql-js anew for each file took longer than all tests. The page's own modules are loaded anew.
     isolate: false,
     setupFiles: ['test/unit/afresh.ts'],
-    // One copy of graphql-js: the language service requires this one, and the classes of both are compared.
-    alias: [{ find: /^graphql$/, replacement: 'graphql/index.js' }],
   },
 });

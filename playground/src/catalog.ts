@@ -14,6 +14,7 @@ import {
   isListType,
   isNonNullType,
   isObjectType,
+  isRequiredInputField,
   isScalarType,
   parse,
 } from 'graphql';
@@ -106,7 +107,7 @@ export function inputOf(field: GraphQLInputField): Input {
     kind: connect ? 'relation' : isInputObjectType(named) ? 'value' : isEnumType(named) ? 'enum' : 'scalar',
     type: named.name,
     list: isList(field),
-    required: isNonNullType(field.type) && field.defaultValue === undefined,
+    required: isRequiredInputField(field),
     values: isEnumType(named) ? named.getValues().map(one => one.name) : [],
     keys: connect ? keysOf(connect) : [],
     many: connect !== undefined && isList(connect),

@@ -87,8 +87,7 @@ export const schemaHistory = async () =>
     .schemaHistory;
 
 export type Difference =
-  | { __typename: 'SchemaDiff'; changes: Change[] }
-  | { __typename: 'InvalidSchema'; errors: SchemaFault[] };
+  { __typename: 'SchemaDiff'; changes: Change[] } | { __typename: 'InvalidSchema'; errors: SchemaFault[] };
 
 /** What applying a schema would change. */
 export const diffSchema = async (sdl: string) =>

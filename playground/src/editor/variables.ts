@@ -210,7 +210,7 @@ function check(node: SyntaxNode, type: GraphQLInputType, text: Text, out: Diagno
   else if (nullable.name === 'Int' && /[.eE]/.test(text(node))) complain('Expected a whole number.');
 }
 
-type Known = Record<string, { type: GraphQLInputType; defaultValue?: unknown }>;
+type Known = Record<string, { type: GraphQLInputType; default?: unknown }>;
 
 function checkObject(node: SyntaxNode, fields: Known, owner: string, text: Text, out: Diagnostic[]): void {
   const present = new Set<string>();
@@ -224,7 +224,7 @@ function checkObject(node: SyntaxNode, fields: Known, owner: string, text: Text,
       check(property.lastChild, field.type, text, out);
   }
   const missing = Object.entries(fields).filter(
-    ([name, field]) => !present.has(name) && isNonNullType(field.type) && field.defaultValue === undefined,
+    ([name, field]) => !present.has(name) && isNonNullType(field.type) && field.default === undefined,
   );
   if (missing.length > 0) {
     const names = missing.map(([name]) => `"${name}"`).join(', ');
@@ -247,8 +247,7 @@ export function checkVariables(state: EditorState, wanted: Variables): Diagnosti
     return [{ from: top.from, to: top.to, severity: 'error', message: 'Variables must be a JSON object.' }];
   }
   const fields: Known = {};
-  for (const [name, { type, hasDefault }] of wanted)
-    fields[name] = { type, defaultValue: hasDefault ? true : undefined };
+  for (const [name, { type, hasDefault }] of wanted) fields[name] = { type, default: hasDefault ? true : undefined };
   checkObject(top, fields, 'The operation', text, out);
   return out;
 }

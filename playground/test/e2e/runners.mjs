@@ -56,8 +56,7 @@ export function compile(folder, programs) {
   for (const [name, code] of Object.entries(programs)) writeFileSync(join(project, `${name}.mts`), code);
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
   run(tsc, ['-p', project]);
-  const flags = 'WebSocket' in globalThis ? [] : ['--experimental-websocket'];
-  return name => [process.execPath, ...flags, join(project, `${name}.mjs`)];
+  return name => [process.execPath, join(project, `${name}.mjs`)];
 }
 
 /** A Python with the one dependency of this repository's client, which it finds in `PYTHONPATH`. */

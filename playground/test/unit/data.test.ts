@@ -177,7 +177,7 @@ test('a form says what a field holds that is not given, and only where it is not
   expect([...defaultsOf(`type A @collection { ${fields} }`, 'A').values()].slice(1)).toEqual([
     'default: a random UUID',
     'default: [1]',
-    'default: {n: 1}',
+    'default: { n: 1 }',
   ]);
 });
 

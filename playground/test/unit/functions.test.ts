@@ -96,6 +96,7 @@ test('the sample of a function is a valid operation with its required variables'
   const samples = ownRootsOf(api).map(sampleCall);
   for (const { query } of samples) expect(validate(api, parse(query))).toEqual([]);
   expect(samples[1]).toEqual({ query: 'query Count {\n  count\n}\n', variables: '' });
+  expect(samples[2]?.query).not.toContain('gift');
   expect(JSON.parse(samples[2]?.variables ?? '')).toEqual({ items: [{ sku: '', speed: 'SLOW', parts: [] }] });
 });
 

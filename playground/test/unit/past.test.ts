@@ -58,7 +58,7 @@ test('errors point into the text as the user wrote it', async () => {
 test('fields that an old schema lacks are left out, but never a filter or the collection', () => {
   const query = '{ notes(where: { tag: 1 }) { id place { floor } } }';
   const without = (name: string) => withoutInvalidFields(query, [invalidAt(query.indexOf(name) + 1)]);
-  expect(without('floor')?.replace(/\s+/g, ' ')).toBe('{ notes(where: {tag: 1}) { id } }');
+  expect(without('floor')?.replace(/\s+/g, ' ')).toBe('{ notes(where: { tag: 1 }) { id } }');
   expect(without('tag')).toBeUndefined();
   expect(without('notes')).toBeUndefined();
 });

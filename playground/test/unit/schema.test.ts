@@ -3,9 +3,9 @@
 import { CompletionContext } from '@codemirror/autocomplete';
 import { ensureSyntaxTree } from '@codemirror/language';
 import { EditorState } from '@codemirror/state';
-import { parse, validate } from 'graphql';
+import { assertInputObjectType, parse, validate } from 'graphql';
 import { expect, test, vi } from 'vitest';
-import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
+import { buildSchema, collectionsOf, inputOf, parseSdl } from '../../src/catalog';
 import { sampleOf } from '../../src/collection';
 import { withRename } from '../../src/pages/schema/rename';
 import sdl from './shop.api.graphql?raw';
@@ -62,6 +62,14 @@ test('names of variables and of their fields are completed, values too', () => {
   expect(completed('{ "where": { "name": { "st|')).toContain('startsWith');
   expect(completed('{ "where": { "and": [{ "|" }] } }')).toContain('email');
   expect(completed('{ "where": { "status": { "eq": | } } }')).toContain('ACTIVE');
+});
+
+test('an input field with a default is not required', () => {
+  const own = buildSchema(parseSdl('input Line { sku: String! count: Int! = 1 } type Query { price(of: Line): Int }'));
+  const wanted = variablesOf(own, 'query ($line: Line) { price(of: $line) }') ?? new Map();
+  expect(checkVariables(state('{ "line": {} }'), wanted).map(one => one.message)).toEqual(['"sku" is required.']);
+  const fields = Object.values(assertInputObjectType(own.getType('Line')).getFields());
+  expect(fields.map(field => inputOf(field).required)).toEqual([true, false]);
 });
 
 test('variables are checked against the types that the operation declares', () => {

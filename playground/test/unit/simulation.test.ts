@@ -94,6 +94,6 @@ describe('the editor', () => {
     const body = '{ customers(first: $n) { totalCount @export(as: "all") } }';
     expect(messages(`query A($n: Int! @draw(of: [1, 5])) @step(flow: "a") ${body}`)).toEqual([]);
     expect(messages(`query A($n: Int!) @setup ${body}`)).toEqual(['Directive "@setup" may not be used on QUERY.']);
-    expect(messages(`query A($n: Int!) @invariant ${body}`)).toEqual([expect.stringContaining('"expr"')]);
+    expect(messages(`query A($n: Int!) @invariant ${body}`)).toEqual([expect.stringContaining('"@invariant(expr:)"')]);
   });
 });

@@ -143,6 +143,6 @@ function apolloSubscription(request: AppRequest, variables: string): Snippet {
         '});',
       ],
     ),
-    notes: ['It needs the WebSocket of a browser or of Node 22.', ...notesOf(request)],
+    notes: ['It needs the WebSocket of a browser or of Node.', ...notesOf(request)],
   };
 }

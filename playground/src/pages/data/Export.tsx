@@ -119,7 +119,7 @@ async function idsOf(view: View, collection: Collection): Promise<Set<string>> {
   const sort = view.search ? { field: 'id', descending: false } : undefined;
   const query = pageQuery(collection, 'id', { ...view, sort }, PAGE);
   const ids = new Set<string>();
-  for (let after: string | null = null; ; ) {
+  for (let after: string | null = null; ;) {
     const data: Record<string, { nodes: { id: string }[]; pageInfo: { hasNextPage: boolean; endCursor: string } }> =
       await ask(query, { after });
     const page = data[collection.plural];

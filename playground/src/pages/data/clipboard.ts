@@ -38,7 +38,7 @@ const SEPARATOR = /\t|\r?\n|$/g;
 /** Spreadsheets quote only what needs it, so the quotes of `"123"` are part of the text. */
 export function readTable(text: string): Table {
   const table: Table = [[]];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const end = text[at] === '"' ? closingQuote(text, at) : undefined;
     const inner = end === undefined ? undefined : text.slice(at + 1, end);
     const isQuoted = inner !== undefined && /^$|["\t\r\n]/.test(inner);

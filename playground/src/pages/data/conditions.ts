@@ -113,7 +113,7 @@ export function filterOf(condition: Condition): string {
 /** A clause that is one operator on one path. */
 function leafOf({ name, value }: Clause): { path: string; operator: Operator; operand: ValueNode } | undefined {
   const path = [name];
-  for (let node = value; node.kind === Kind.OBJECT; ) {
+  for (let node = value; node.kind === Kind.OBJECT;) {
     const [field, ...others] = node.fields.filter(one => one.name.value !== 'ignoreCase');
     if (!field || others.length > 0) return undefined;
     node = field.value;

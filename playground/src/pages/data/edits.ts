@@ -378,7 +378,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
   let isWritten = false;
   let refusals: Refusal[] = [];
   try {
-    for (let merges = 0; edits.value.length > 0; ) {
+    for (let merges = 0; edits.value.length > 0;) {
       const list = nextTransaction();
       // After a lost answer, the server first has to say whether it has written them.
       const token = approve && (isUnknown.value ? NO_PREVIEW : await approve(list));

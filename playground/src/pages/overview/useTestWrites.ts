@@ -52,7 +52,7 @@ export function useTestWrites() {
       let own = EMPTY;
       let waitingSince: number | undefined;
       setTally(own);
-      for (const end = Date.now() + RUN_MS_MAX; isCurrent && !own.refusal && Date.now() < end; ) {
+      for (const end = Date.now() + RUN_MS_MAX; isCurrent && !own.refusal && Date.now() < end;) {
         waitingSince ??= performance.now();
         const stored = await increment(key).catch(error => {
           if (isRefusal(error)) own = { ...own, refusal: messageOf(error) };

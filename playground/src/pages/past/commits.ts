@@ -86,7 +86,7 @@ function errorOf(fault: GraphQLFault = { message: 'The change stream ended witho
 /** Reads from the oldest version that is kept, if that is later than `after`. Ends before `through` if there is too much. */
 export async function readPeriod(read: ReadMessage, after: number, through: number): Promise<Period> {
   const period: Period = { commits: [], after, through: after };
-  for (let messages = 0, restarts = 0; period.through < through && messages < MESSAGES_MAX; ) {
+  for (let messages = 0, restarts = 0; period.through < through && messages < MESSAGES_MAX;) {
     try {
       const message = await read(period.through);
       period.commits.push(...message.commits.filter(commit => commit.version <= through));

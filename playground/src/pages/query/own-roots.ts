@@ -67,7 +67,7 @@ const SELECTED_MAX = 8;
 
 /** Every argument without a default is a variable, and the required ones have a value. */
 export function sampleCall({ operation, field }: OwnRoot): Content {
-  const args = field.args.filter(one => one.defaultValue === undefined);
+  const args = field.args.filter(one => one.default === undefined);
   const listed = (parts: string[]) => (parts.length > 0 ? `(${parts.join(', ')})` : '');
   const type = getNamedType(field.type);
   const leaves = Object.values(isObjectType(type) ? type.getFields() : {})
