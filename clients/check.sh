@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # check.sh [--laws | --planted] [typescript | python]: lints, packages and tests the client libraries against real servers.
 # --laws runs only the laws, and --planted only their planted bugs, which are otherwise left out.
-# Needs Node 20 and npm, or Python 3.11 with venv. Builds the server unless VIVARIUM_BINARY names one.
+# Needs Node 26 and npm, or Python 3.11 with venv. Builds the server unless VIVARIUM_BINARY names one.
 # VIVARIUM_LAW_CASES sets the number of cases of each law, and VIVARIUM_LAW_SEED its first seed.
 set -euo pipefail
 tests=all

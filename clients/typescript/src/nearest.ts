@@ -11,7 +11,7 @@ export async function survey(session: Session): Promise<void> {
   const timesMs = await sharedTimesMs(session);
   const timed = session.nodes.map((node, nth) => ({ node, ms: timesMs[nth] ?? Number.POSITIVE_INFINITY }));
   const groups: string[][] = [];
-  for (let left = timed; left.length > 0; ) {
+  for (let left = timed; left.length > 0;) {
     const boundMs = Math.min(...left.map(({ ms }) => ms)) * NEAR_FACTOR + NEAR_MS;
     groups.push(left.filter(({ ms }) => ms <= boundMs).map(({ node }) => node));
     left = left.filter(({ ms }) => ms > boundMs);

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type Document, VivariumError } from '@vivarium-db/client';
-import { WebSocket } from 'ws';
 import { NO_SOCKET, NO_SUBSCRIPTION, startSmallServer } from '../../../server/tests/clients/src/full-node.js';
 import { until } from '../../../server/tests/clients/src/server.js';
-import { Create, direct } from './notes.js';
+import { Create, direct, WebSocket } from './notes.js';
 import { record } from './posts.js';
 
 const Notes: Document<{ notes: { totalCount: number } }> = 'subscription { notes { totalCount } }';

@@ -9,9 +9,8 @@ import { pathToFileURL } from 'node:url';
 import { type ApolloClient, gql, type TypedDocumentNode } from '@apollo/client';
 import type { Client as UrqlClient } from '@urql/core';
 import Relay from 'relay-runtime';
-import WebSocket from 'ws';
 import { until, vivarium } from '../../../server/tests/clients/src/server.js';
-import { direct, startServer } from './notes.js';
+import { direct, startServer, WebSocket } from './notes.js';
 import { FaultyProxy } from './proxy.js';
 
 const SHOP = '../../examples/shop';

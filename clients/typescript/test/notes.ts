@@ -10,7 +10,8 @@ export const Create: Document<{ createNote: { note: { id: string } } }, { text: 
 export const Count: Document<{ notes: { totalCount: number } }, { text: string }> =
   'query ($text: String!) { notes(where: { text: { eq: $text } }) { totalCount } }';
 
-// Node has one from version 22 on. A test of sockets passes its own.
+/** A client subscribes over HTTP, unless its test passes this. */
+export const { WebSocket } = globalThis;
 Reflect.deleteProperty(globalThis, 'WebSocket');
 
 let started = 0;

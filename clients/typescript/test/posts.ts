@@ -4,9 +4,8 @@ import { setMaxListeners } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { type Client, connect, type Document, type Options, type Store } from '@vivarium-db/client';
-import { WebSocket } from 'ws';
 import { type Server, until, vivarium } from '../../../server/tests/clients/src/server.js';
-import { startServer } from './notes.js';
+import { startServer, WebSocket } from './notes.js';
 
 export interface Post {
   id: string;

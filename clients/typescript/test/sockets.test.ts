@@ -4,6 +4,7 @@ import { ApolloClient, ApolloLink, gql, InMemoryCache } from '@apollo/client';
 import { subscriptionExchange, Client as Urql } from '@urql/core';
 import type { Client, Document, Options } from '@vivarium-db/client';
 import { Observable } from 'rxjs';
+// Unlike Node's own WebSocket, this one can drop its connection without a close frame.
 import { WebSocket } from 'ws';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { type Chat, newUser, Posts, record, Send, SharedStorage, startChat, texts } from './posts.js';

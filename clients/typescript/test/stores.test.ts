@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import type { Document, LiveState } from '@vivarium-db/client';
-import { WebSocket } from 'ws';
 import { until } from '../../../server/tests/clients/src/server.js';
+import { WebSocket } from './notes.js';
 import { Network, Paged, type Post, Posts, record, Send, startChat, texts } from './posts.js';
 
 const { server, open, metric, stored } = await startChat();

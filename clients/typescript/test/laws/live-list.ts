@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import type { Client, Document } from '@vivarium-db/client';
+// Unlike Node's own WebSocket, this one can drop its connection without a close frame.
 import { WebSocket } from 'ws';
 import { until } from '../../../../server/tests/clients/src/server.js';
 import type { Context, Law, Random } from './law.js';

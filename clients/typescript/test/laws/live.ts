@@ -48,7 +48,7 @@ async function checkCase({ random, client, proxy }: Context, db: Database, keys:
       });
     }
     if (connectionsLeft === 0 || random.percent(50)) {
-      for (const state = await truth(); !isDeepStrictEqual(relayed, state); ) relayed = await relay();
+      for (const state = await truth(); !isDeepStrictEqual(relayed, state);) relayed = await relay();
     }
     upstream.destroy();
     const end = connectionsLeft-- > 0 ? random.pick(['close', 'cut', 'expire', 'expire'] as const) : 'finish';
