@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Packs the server and the simulator, publishes the tarballs in a registry on loopback, and starts from an empty folder as
-# a user does. Needs Node 20, npm, git, python3, binutils and Chromium (on PATH, or named by CHROMIUM).
+# a user does. Needs Node 26, npm, git, python3, binutils and Chromium (on PATH, or named by CHROMIUM).
 # PACKAGES is a folder into which these two have been packed: then its tarballs are published.
 # SCREENSHOTS names a folder for a picture of the page.
 set -euo pipefail

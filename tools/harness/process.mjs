@@ -1,5 +1,5 @@
 // Starts servers and other commands for the tests in JavaScript and TypeScript, and ends them when the test process exits.
-// It needs only Node 20. `server/tests/template/run.sh` lints it and checks its types.
+// It needs only Node 26. `server/tests/template/run.sh` lints it and checks its types.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Follows a new app in a browser, from `vivarium init` outside the checkout to a page that works offline. The argument is the
-# server binary. Needs Node 20, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
+# server binary. Needs Node 26, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
 # SCREENSHOTS names a folder for pictures of the page. LONG_TESTS=1 kills the browser 200 times.
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath -e "${1:?usage: $0 BINARY}")

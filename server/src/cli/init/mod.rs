@@ -46,7 +46,7 @@ fn create_app(root: &Path) -> Result<String, CliError> {
     write_missing(&root.join(project::FOLDER), template::DATABASE)?;
     write_missing(root, template::APP)?;
     Ok(format!(
-        "The app is in {}. Start it, with Node 20.19 or later:\n\n{}    npm install\n    npm run dev\n\n\
+        "The app is in {}. Start it, with Node 26 or later:\n\n{}    npm install\n    npm run dev\n\n\
          You can use pnpm or yarn in place of npm.\n",
         root.display(),
         change_to(root)

@@ -39,7 +39,7 @@ impl PackageManager {
             ],
             // Yarn does not install the command of a linked package. Under Plug'n'Play, gql.tada's types need graphql.
             PackageManager::Yarn => [
-                "yarn add @vivarium-db/client@link:vivarium/client gql.tada graphql@16",
+                "yarn add @vivarium-db/client@link:vivarium/client gql.tada graphql",
                 "yarn add --dev @vivarium-db/cli@file:vivarium/cli/launcher esbuild",
                 "yarn vivarium dev -- yarn run dev",
             ],

@@ -139,7 +139,7 @@ test('the first deploy goes on after it was killed in each of its steps', async 
   mkdirSync(join(APP, 'public'));
   writeFileSync(join(APP, 'public', PUBLIC_FILE), 'public');
   const interrupted = new Set();
-  for (let last = ''; !last.startsWith('Check the nightly backup'); ) {
+  for (let last = ''; !last.startsWith('Check the nightly backup');) {
     const deploy = npmRun('deploy', [SECRET]);
     const newSteps = () => (deploy.output.match(/(?<=^==> ).*(?=\n)/gm) ?? []).filter(step => !interrupted.has(step));
     last = await untilDeployed('a new step', () => newSteps()[0] ?? (deploy.assertRuns() && ''));

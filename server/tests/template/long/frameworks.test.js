@@ -27,7 +27,7 @@ const FRAMEWORKS = [
     // Nuxt's generator downloads its template from GitHub. That template has these packages and scripts.
     create: `mkdir app && cd app && echo '{ "type": "module" }' > package.json
       npm pkg set scripts.dev='nuxt dev' scripts.build='nuxt build'
-      npm install nuxt@4.7.1 vue@3 vue-router@5`,
+      npm install nuxt@4.8.0 vue@3 vue-router@5`,
     build: 'npm run build',
     serve: 'node .output/server/index.mjs',
     hostOption: '--host',

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the app of `vivarium init` with each package manager, and adds Vivarium to new apps of Next.js, Nuxt and SvelteKit.
-# The arguments are the server binary, and optionally the test files. Needs npm, git, Chromium (on PATH, or named by
-# CHROMIUM), Node 24.15 for Nuxt, and `mailpit` for mail.test.js. SCREENSHOTS names a folder for pictures of the pages.
+# The arguments are the server binary, and optionally the test files. Needs Node 26, npm, git, Chromium (on PATH, or named by
+# CHROMIUM), and `mailpit` for mail.test.js. SCREENSHOTS names a folder for pictures of the pages.
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath -e "${1:?usage: $0 BINARY [TEST...]}")
 CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
