@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the types of the blog, the tracker and the checkout, and tests each on a real server with a client that cheats.
 # It also checks the types of the demo's shop, and tests modules that esbuild bundles.
-# Needs Node 20 and npm. Usage: examples/check.sh BINARY
+# Needs Node 26 and npm. Usage: examples/check.sh BINARY
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath "${1:?usage: examples/check.sh BINARY}")
 export VIVARIUM_BINARY

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints the chat, checks its types, and runs it in a browser against real servers. Needs Node 20, npm and Chromium (on
+# Lints the chat, checks its types, and runs it in a browser against real servers. Needs Node 26, npm and Chromium (on
 # PATH, or named by CHROMIUM). Builds the server unless VIVARIUM_BINARY names one by its absolute path.
 # LONG_TESTS=1 adds every way to sign in, a minute offline, planted bugs in the rules, Next.js and graphql-codegen.
 set -euo pipefail

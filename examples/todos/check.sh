@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks types, builds the app and runs it in a browser against real servers. Needs Node 20, npm and Chromium (on PATH, or
+# Checks types, builds the app and runs it in a browser against real servers. Needs Node 26, npm and Chromium (on PATH, or
 # named by CHROMIUM). Builds the server unless VIVARIUM_BINARY names one by its absolute path.
 set -euo pipefail
 cd "$(dirname "$0")"
