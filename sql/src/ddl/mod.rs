@@ -343,7 +343,7 @@ fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str>
 fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     use Statement as S;
     Some(match statement {
-        S::CreateView(_) | S::AlterView { .. } => ("a view", hint::VIEWS),
+        S::CreateView(_) | S::AlterView(_) | S::RefreshMaterializedView(_) => ("a view", hint::VIEWS),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
         S::DropExtension(_) => ("DROP EXTENSION", hint::EXTENSIONS),
         S::CreateFunction(_)
@@ -352,11 +352,18 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
         | S::CreateProcedure { .. }
         | S::DropProcedure { .. }
         | S::CreateTrigger(_)
+        | S::AlterTrigger(_)
         | S::DropTrigger(_) => ("a function or a trigger", hint::FUNCTIONS),
         S::CreateTextSearch(_) | S::AlterTextSearch(_) => ("PostgreSQL's text search", hint::TEXT_SEARCH),
-        S::CreatePolicy(_) | S::AlterPolicy(_) | S::DropPolicy(_) | S::Grant(_) | S::Revoke(_) => {
-            ("a grant or a policy", hint::RIGHTS)
-        }
+        S::CreatePolicy(_)
+        | S::AlterPolicy(_)
+        | S::DropPolicy(_)
+        | S::Grant(_)
+        | S::GrantRole(_)
+        | S::Revoke(_)
+        | S::RevokeRole(_)
+        | S::AlterDefaultPrivileges(_) => ("a grant or a policy", hint::RIGHTS),
+        S::CreateRule(_) | S::DropRule(_) => ("a rule", hint::FUNCTIONS),
         S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => ("a role", hint::USERS),
         _ => return None,
     })

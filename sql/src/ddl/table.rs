@@ -55,6 +55,9 @@ impl Schema {
     }
 
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
+        if alter.table_type == Some(ast::AlterTableType::Foreign) {
+            return Err(Error::unsupported("a foreign table"));
+        }
         let mut table = self.relation_key(&alter.name)?;
         // `pg_dump` names the owner of a sequence so.
         if matches!(alter.operations[..], [Operation::OwnerTo { .. }]) && self.has_sequence(&table) {

@@ -29,6 +29,12 @@ impl Write {
                     &insert.returning,
                 )
             }
+            Statement::Update(ast::Update { on_cluster, settings, .. })
+            | Statement::Delete(ast::Delete { on_cluster, settings, .. })
+                if on_cluster.is_some() || settings.is_some() =>
+            {
+                return Err(other_dialect());
+            }
             Statement::Update(update) => {
                 let (table, from) = target(schema, &update.table, binder)?;
                 let others = match &update.from {

@@ -17,7 +17,8 @@ use vivarium_storage::runtime::mutant;
 
 /// Whether an `ALTER TABLE` only disables or enables triggers.
 pub(crate) fn switches_triggers(alter: &AlterTable) -> bool {
-    matches!(alter.operations[..], [Operation::DisableTrigger { .. } | Operation::EnableTrigger { .. }])
+    alter.table_type.is_none()
+        && matches!(alter.operations[..], [Operation::DisableTrigger { .. } | Operation::EnableTrigger { .. }])
 }
 
 /// Runs such a statement.

@@ -123,6 +123,7 @@ impl Dialect for BoundedDialect {
         supports_comma_separated_trim supports_xml_expressions supports_aliased_function_args
         supports_comment_optimizer_hint supports_cte_materialization supports_tilde_like_match_operator
         supports_add_column_if_not_exists supports_comparison_in_between_low_bound
+        supports_named_fn_args_with_assignment_operator
     }
 }
 
