@@ -3,11 +3,13 @@
 use crate::systemd;
 use crate::terminal::{CliError, Exit};
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::fmt::Debug;
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
-use tracing::{Level, Metadata};
+use tracing::field::Field;
+use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::fmt::MakeWriter;
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 use vivarium_http::config::{LogFormat, LogSettings};
@@ -36,6 +38,25 @@ impl Filter {
     /// Replaces the filter that [`install`] was given.
     pub fn apply(self) {
         FILTER.get().expect("the log is installed").reload(self.0).expect("the subscriber is never dropped");
+    }
+}
+
+/// Drops a warning that lsm-tree logs for each table at each start, if the cache is small for the number of cores. It
+/// concerns filters in one block, and the store splits its filters into small ones.
+struct WithoutCacheAdvice;
+
+impl<S: Subscriber> Layer<S> for WithoutCacheAdvice {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        // The records of the crate `log` have this target, and their own in a field.
+        if event.metadata().target() != "log" {
+            return true;
+        }
+
+        let mut is_advice = false;
+        event.record(&mut |field: &Field, value: &dyn Debug| {
+            is_advice |= field.name() == "message" && format!("{value:?}").starts_with("Cache shard capacity is less");
+        });
+        !is_advice
     }
 }
 
@@ -105,7 +126,7 @@ pub fn install(settings: &LogSettings) -> Result<(), CliError> {
     let (filter, handle) = reload::Layer::new(filter);
     FILTER.get_or_init(|| handle);
     let has_colors = matches!(settings.format, LogFormat::Text) && io::stderr().is_terminal();
-    let subscriber = tracing_subscriber::registry().with(filter);
+    let subscriber = tracing_subscriber::registry().with(filter).with(WithoutCacheAdvice);
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(RedactedStderr { has_colors, level: Level::INFO })
         // These would go to standard error too, and panic if it is closed.

@@ -325,6 +325,17 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
+fn a_start_with_a_small_cache_logs_no_warning_of_the_store() {
+    let test_dir = TestDir::new();
+    let config = test_dir.write("config.toml", "[storage]\ncache_bytes = 1048576\n");
+    let arguments = ["--data", &test_dir.text("data"), "--config", &config];
+    Server::start(&arguments).stop();
+
+    let (_, log) = Server::start(&arguments).stop();
+    assert!(log.contains("INFO") && !log.contains("lsm_tree"), "{log}");
+}
+
+#[test]
 fn a_new_data_folder_is_private_and_a_start_warns_of_one_that_is_not() {
     const WARNING: &str = "other users of this machine can read the data folder";
     let test_dir = TestDir::new();
