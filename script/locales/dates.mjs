@@ -48,8 +48,8 @@ export function dateEntries(locale) {
     styles: table({ hourCycle: CYCLES, dateStyle: STYLES, timeStyle: STYLES }, patternOf),
   };
   const { hourCycle } = new Intl.DateTimeFormat(locale, clock).resolvedOptions();
-  const { weekInfo } = new Intl.Locale(locale);
-  return { ...tables, calendar: { hourCycle, usual, lists: lists.map((list) => JSON.parse(list)) }, week: weekInfo };
+  const week = new Intl.Locale(locale).getWeekInfo();
+  return { ...tables, calendar: { hourCycle, usual, lists: lists.map((list) => JSON.parse(list)) }, week };
 }
 
 /** `index` has a character for each combination, with the last option running fastest: 40 plus the number of its pattern. */

@@ -64,9 +64,9 @@ class Formatter {
     });
   }
 
-  /** As in V8, the text has a plain space where the parts have a narrow one, since much code parses it. @param {unknown} date */
+  /** @param {unknown} date */
   format(date) {
-    return joinParts(this.parts(date)).replaceAll("\u202f", " ");
+    return joinParts(this.parts(date));
   }
 
   /** @param {string} style @param {number} time @param {number} offset @returns {string} */
