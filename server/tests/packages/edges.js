@@ -32,6 +32,12 @@ const VALUES = [
   ['"a-c".localeCompare("ab", "th", { usage: "search" })', -1],
   ['new Intl.Collator("de-u-ca-roc-co-phonebk-kf-x1y").resolvedOptions().locale', "de-u-co-phonebk"],
   ['new TextDecoder().decode(new TextEncoder().encode("é€🌿".repeat(1e5))) === "é€🌿".repeat(1e5)', true],
+  [
+    "[1, 2].map((cut) => ((decoder, bytes) => decoder.decode(bytes.slice(0, cut), { stream: true }) + decoder.decode(bytes.slice(cut)))(new TextDecoder(), new TextEncoder().encode('\\ufeff\\ufeffa')))",
+    ["\ufeffa", "\ufeffa"],
+  ],
+  // The URL standard has accepted these since 2026, as Node does. The crate url does not yet.
+  ['["https://xn--/", "https://xn--8i7caa.example/"].map((url) => URL.canParse(url))', [false, false]],
   ["[new Set(crypto.getRandomValues(new Uint32Array(9)).subarray(6)).size, crypto.randomUUID() === crypto.randomUUID()]", [3, false]],
   ["[typeof fetch, typeof setTimeout, typeof Buffer, Object.keys(self)]", ["undefined", "undefined", "undefined", ["console"]]],
 ];

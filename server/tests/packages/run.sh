@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Packages of npm, the web's globals and Intl in functions of the real server, compared with Node. Needs Node 20 and npm.
+# Packages of npm, the web's globals and Intl in functions of the real server, compared with Node. Needs Node 26 and npm.
 # The argument is the server binary. LONG_TESTS=1 draws thirty times as many inputs.
 set -euo pipefail
 binary="$(realpath "$1")"

@@ -3,7 +3,7 @@
 const TEXT = [..."aZ09 +&=%?#/\\:@~'!*\t\"<é€🌿\ufeff", "\ud83c", "%41", "%c3%a9", "%ff", "%e2%82", "%2"];
 const BYTES = [0, 0x41, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbb, 0xbf, 0xc0, 0xc2, 0xe0, 0xe2, 0xed, 0xef, 0xf0, 0xf4, 0xf5, 0xff];
 const HASHES = ["SHA-1", "SHA-256", "sha-384", "SHA-512"];
-const HOSTS = ["example.com", "EXAMPLE.com.", "bücher.example", "faß.example", "例え.example", "xn--bcher-kva.example", "xn--", "0xc0.0.2.1", "192.0.2.256", "[2001:DB8:0::1]", "[1::2::3]", "a b", "a%41", ""];
+const HOSTS = ["example.com", "EXAMPLE.com.", "bücher.example", "faß.example", "例え.example", "xn--bcher-kva.example", "xn--a.ß", "0xc0.0.2.1", "192.0.2.256", "[2001:DB8:0::1]", "[1::2::3]", "a b", "a%41", ""];
 const PATH = [..."ab/./ é🌿\\%;=@:\t{`", "..", "%2e", "%20"];
 const URL_PARTS = ["href", "origin", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search", "hash"];
 
@@ -66,7 +66,9 @@ export function encoding({ below, text }) {
 
 export function decoding({ below, list, options, pick }) {
   const bytes = list(6, () => pick([[pick(BYTES)], [0xef, 0xbb, 0xbf], [0xf0, 0x9f, 0x8c, 0xbf], [0xc3, 0xa9]])).flat();
-  const [cut, chosen] = [below(bytes.length + 1), options(30, { fatal: [true], ignoreBOM: [true] })];
+  const [at, chosen] = [below(bytes.length + 1), options(30, { fatal: [true], ignoreBOM: [true] })];
+  // Against the standard, Node drops a second byte order mark if the first one is split. edges.js has that case.
+  const cut = at < 3 && !chosen.ignoreBOM && `${bytes}`.startsWith("239,187,191,239,187,191") ? 0 : at;
   const run = () => {
     const [decoder, all] = [new TextDecoder("utf8", chosen), new Uint8Array([0, ...bytes])];
     return [decoder.decode(all.subarray(1, cut + 1), { stream: true }) + decoder.decode(new DataView(all.buffer, cut + 1)), decoder.decode()];
