@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The published GraphQL-over-HTTP audits against the real server: all must pass. Then graphql-js has to accept the schemas
-# that are generated and the one that the server answers introspection with. Needs Node 20 and npm.
+# that are generated and the one that the server answers introspection with. Needs Node 26 and npm.
 # The optional argument is the server binary; by default it is built.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"

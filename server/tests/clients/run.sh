@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Published GraphQL and OpenAPI clients, an OpenID provider, and curl, against real server processes.
-# Needs Node 20, npm and curl.
+# Needs Node 26, npm and curl.
 # The optional argument is the server binary; by default it is built.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"

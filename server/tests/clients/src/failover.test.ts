@@ -5,7 +5,6 @@ import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { createClient as createSseClient } from 'graphql-sse';
 import { createClient as createWsClient } from 'graphql-ws';
-import WebSocket from 'ws';
 import { operations, type Results, type Variables } from './operations.js';
 import { freeAddress, Server, until, vivarium } from './server.js';
 
@@ -61,7 +60,6 @@ function subscribe(context: TestContext, home: number, transport: 'ws' | 'sse', 
     transport === 'ws'
       ? createWsClient({
           url: () => url().replace('http', 'ws'),
-          webSocketImpl: WebSocket,
           retryWait: resume,
           shouldRetry: () => true,
         })

@@ -3,13 +3,12 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { createClient } from 'graphql-ws';
-import WebSocket from 'ws';
 import { NO_SOCKET, NO_SUBSCRIPTION, startSmallServer } from './full-node.js';
 import { type Server, until } from './server.js';
 
 /** Follows the number of notes on a socket of its own. */
 async function follow(context: TestContext, server: Server) {
-  const client = createClient({ url: `${server.origin.replace('http', 'ws')}/graphql`, webSocketImpl: WebSocket });
+  const client = createClient({ url: `${server.origin.replace('http', 'ws')}/graphql` });
   const seen: { count?: number; closeCode?: number; failure?: unknown } = {};
   client.on('closed', event => Object.assign(seen, { closeCode: (event as { code: number }).code }));
   const leave = client.subscribe<{ notes: { totalCount: number } }>(

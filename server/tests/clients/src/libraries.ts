@@ -11,7 +11,6 @@ import { Client as UrqlClient, cacheExchange, fetchExchange, subscriptionExchang
 import { createClient as createSseClient } from 'graphql-sse';
 import { createClient as createWsClient } from 'graphql-ws';
 import Relay from 'relay-runtime';
-import WebSocket from 'ws';
 import { type Operation, operations, type Variables } from './operations.js';
 import { scratch } from './server.js';
 
@@ -29,9 +28,6 @@ export interface Endpoint {
   headers: { authorization: string };
 }
 
-// Apollo Client expects the global that Node has from version 22 on.
-Object.assign(globalThis, { WebSocket });
-
 /** A message of a stream can hold several states of one record, so it must bypass normalized caches. */
 const isStream = (operation: Operation) => operation === 'NotesChangesSubscription';
 const isMutation = (operation: Operation) => operation.endsWith('Mutation');
@@ -39,7 +35,6 @@ const isMutation = (operation: Operation) => operation.endsWith('Mutation');
 function socket({ url, headers }: Endpoint) {
   return createWsClient({
     url: url.replace('http', 'ws'),
-    webSocketImpl: WebSocket,
     connectionParams: headers,
     retryAttempts: 0,
   });

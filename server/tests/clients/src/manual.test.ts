@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, type TestContext, test } from 'node:test';
 import { type Client, type ClientOptions, createClient } from 'graphql-ws';
-import WebSocket from 'ws';
 import { Server, until, vivarium } from './server.js';
 
 const server = new Server('manual', ['--schema', 'schema.graphql']);
@@ -28,7 +27,7 @@ function declared<T>(page: string, name: string, scope: Record<string, unknown>)
 function manualClient(context: TestContext, currentToken: () => string): Client {
   const url = `${server.origin.replace('http', 'ws')}/graphql`;
   const client = declared<Client>('reference/http.md', 'client', {
-    createClient: (options: ClientOptions) => createClient({ ...options, url, webSocketImpl: WebSocket }),
+    createClient: (options: ClientOptions) => createClient({ ...options, url }),
     currentToken,
   });
   context.after(() => client.dispose());
