@@ -1,8 +1,9 @@
 // Kysely: its Migrator, which runs all pending migrations in one transaction under an advisory lock, and its query builder.
 
 import assert from "node:assert/strict";
-import { Kysely, Migrator, PostgresDialect, sql } from "kysely";
+import { Kysely, PostgresDialect, sql } from "kysely";
 import { jsonArrayFrom } from "kysely/helpers/postgres";
+import { Migrator } from "kysely/migration";
 import pg from "pg";
 import { answersInGraphql, step, url } from "../steps.js";
 
