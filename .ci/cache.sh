@@ -17,7 +17,7 @@ open_cache() {
     # Cargo judges our crates by the times of their files, so it could take those of another checkout for these.
     cargo clean --quiet --workspace --profile dev
     cargo clean --quiet --workspace --profile sim
-    if [ -d "$folder/debug/deps" ] && [ -d "$folder/sim/deps" ]; then
+    if [ -d "$folder/debug/build/fjall" ] && [ -d "$folder/sim/build/fjall" ]; then
         is_warm=yes
         cache_state="The cache in $folder was warm."
     else
