@@ -37,7 +37,7 @@ const CONSENSUS: &[&str] = &[
     "conflict_check shards raft options progress log_holds",
     "transport keyring events",
     "error",
-    "clocks disk_health",
+    "clocks disk_health encoding",
 ];
 
 /// The deprecated names, which forward to the modules above.

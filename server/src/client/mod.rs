@@ -427,7 +427,7 @@ impl Client {
             .header("accept", "application/graphql-response+json, application/json;q=0.9")
             .header("prefer", keep_alive::PREFERENCE);
         if let Some(key) = idempotency_key {
-            request = request.header("idempotency-key", key);
+            request = request.header("idempotency-key", key.as_bytes());
         }
         let mut response = request.send(body)?;
         let retry_after = response.headers().get("retry-after").and_then(|value| value.to_str().ok()?.parse().ok());

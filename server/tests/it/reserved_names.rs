@@ -37,3 +37,15 @@ fn json_cannot_nest_without_a_limit() {
     let as_value = server.post("/graphql", None, &json!({ "query": mutation, "variables": { "text": text } }));
     assert_eq!(data(&as_value)["createEntry"]["entry"]["text"], text);
 }
+
+#[test]
+fn a_value_of_a_bucket_may_have_a_reserved_name() {
+    let dir = TestDir::new();
+    let server = dir.serve();
+    let value = nested(1).to_string();
+    let put = |value: &[u8]| server.request("PUT", "/kv/b/k", &[("content-type", "application/json")], value);
+
+    assert_eq!(put(value.as_bytes()).status / 100, 2);
+    assert_eq!(put(b"\"\xff\"").code(), "BAD_USER_INPUT");
+    assert_eq!(server.get("/kv/b/k", None).text(), value);
+}

@@ -170,7 +170,7 @@ impl Destination {
         // This replaces the function's headers of the same names.
         headers.extend(self.credentials.headers.clone());
         let idempotency_key = call.request.idempotency_key().unwrap_or(&call.idempotency_key);
-        headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(idempotency_key)?);
+        headers.insert(IDEMPOTENCY_KEY, HeaderValue::from_bytes(idempotency_key.as_bytes())?);
         let seconds = call.now_micros / 1_000_000;
         if let Some(key) = &self.credentials.key {
             headers.insert(SIGNATURE, HeaderValue::try_from(signature(key, seconds, body))?);

@@ -43,8 +43,9 @@ mod tests {
     #[test]
     fn only_entries_that_proxies_appended_count() {
         let client = |proxy_hops, lines: &[&str]| {
-            let request =
-                lines.iter().fold(Request::builder(), |request, line| request.header("x-forwarded-for", *line));
+            let request = lines
+                .iter()
+                .fold(Request::builder(), |request, line| request.header("x-forwarded-for", line.as_bytes()));
             let settings = HttpSettings { behind_proxy: true, proxy_hops, ..HttpSettings::default() };
             of(&request.finish(), &settings, 64).to_string()
         };

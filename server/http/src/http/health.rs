@@ -44,7 +44,7 @@ pub async fn preferred(service: &HttpService) -> Response {
 /// Tells a client the node's region, and to use another node if this one leads a large cluster.
 pub fn advise_client(service: &HttpService, headers: &mut HeaderMap) {
     let node = service.state().node();
-    if let Some(region) = node.region().and_then(|region| HeaderValue::from_str(region).ok()) {
+    if let Some(region) = node.region().and_then(|region| HeaderValue::from_bytes(region.as_bytes()).ok()) {
         headers.insert(REGION, region);
     }
     if node.should_be_spared() {

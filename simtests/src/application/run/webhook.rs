@@ -93,7 +93,7 @@ pub(super) fn signed_request(webhook: &Webhook, variables: &Variables, sent: &Re
     let time = (Runtime::seeded(0).now_micros() / 1_000_000).to_string();
     let mac = Hmac::<Sha256>::new_from_slice(hook.secret.as_bytes()).expect("a key may have any length");
     let tag = mac.chain_update(signed.replace("$time", &time).replace("$body", &body)).finalize();
-    let signature = format!("{:x}", tag.into_bytes());
+    let signature = vivarium_storage::hex(&tag.into_bytes());
     let filled =
         |value: &str| value.replace("$signature", &signature).replace("$time", &time).replace("$secret", &hook.secret);
     HookRequest {

@@ -39,7 +39,7 @@ fn es256_key(point: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_key_of_p256_becomes_the_key_info_that_another_library_writes() {
-    let pair = rcgen::KeyPair::generate().unwrap();
+    let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let cose = es256_key(pair.public_key_raw());
     let extended = join(&[&cose, b"\xa2\x6bcredProtect\x02\x6bhmac-secret\xf5"]);
     for object in [object(WITH_CREDENTIAL, &cose), object(WITH_EXTENSIONS, &extended)] {

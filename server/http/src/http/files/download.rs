@@ -72,7 +72,7 @@ fn head(file: &File, request: &Request) -> ResponseBuilder {
     let ascii = file.name.replace(|each| !is_plain(each), "_");
     let encoded = percent_encode(file.name.as_bytes());
     let response = Response::builder()
-        .content_type(&file.media_type)
+        .header(header::CONTENT_TYPE, file.media_type.as_bytes())
         .header(header::CONTENT_DISPOSITION, format!("{disposition}; filename=\"{ascii}\"; filename*=UTF-8''{encoded}"))
         .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
         // The URL may have a token.

@@ -102,7 +102,7 @@ impl Answer {
     }
 
     pub fn with(mut self, name: header::HeaderName, text: &str) -> Answer {
-        self.headers.extend(HeaderValue::from_str(text).ok().map(|value| (name, value)));
+        self.headers.extend(HeaderValue::from_bytes(text.as_bytes()).ok().map(|value| (name, value)));
         self
     }
 

@@ -190,7 +190,7 @@ fn credentials(payload: &str) -> Result<HeaderMap, Close> {
         for (_, value) in top.iter().chain(&nested).filter(|(member, _)| member.eq_ignore_ascii_case(name.as_str())) {
             let malformed = || invalid(format!("\"{name}\" must be a string without control characters."));
             if let Some(text) = serde_json::from_str::<Option<String>>(value.get()).map_err(|_| malformed())? {
-                headers.append(&name, HeaderValue::from_str(text.trim()).map_err(|_| malformed())?);
+                headers.append(&name, HeaderValue::from_bytes(text.trim().as_bytes()).map_err(|_| malformed())?);
             }
         }
     }
