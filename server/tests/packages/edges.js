@@ -33,8 +33,8 @@ const VALUES = [
   ['new Intl.Collator("de-u-ca-roc-co-phonebk-kf-x1y").resolvedOptions().locale', "de-u-co-phonebk"],
   ['new TextDecoder().decode(new TextEncoder().encode("é€🌿".repeat(1e5))) === "é€🌿".repeat(1e5)', true],
   [
-    "[1, 2].map((cut) => ((decoder, bytes) => decoder.decode(bytes.slice(0, cut), { stream: true }) + decoder.decode(bytes.slice(cut)))(new TextDecoder(), new TextEncoder().encode('\\ufeff\\ufeffa')))",
-    ["\ufeffa", "\ufeffa"],
+    '["\\ufeff\\ufeffa", "é\\ufeffa"].map((text) => new TextEncoder().encode(text)).map((bytes) => ((decoder) => decoder.decode(bytes.slice(0, 1), { stream: true }) + decoder.decode(bytes.slice(1)))(new TextDecoder()))',
+    ["\ufeffa", "é\ufeffa"],
   ],
   // The URL standard has accepted these since 2026, as Node does. The crate url does not yet.
   ['["https://xn--/", "https://xn--8i7caa.example/"].map((url) => URL.canParse(url))', [false, false]],

@@ -67,8 +67,9 @@ export function encoding({ below, text }) {
 export function decoding({ below, list, options, pick }) {
   const bytes = list(6, () => pick([[pick(BYTES)], [0xef, 0xbb, 0xbf], [0xf0, 0x9f, 0x8c, 0xbf], [0xc3, 0xa9]])).flat();
   const [at, chosen] = [below(bytes.length + 1), options(30, { fatal: [true], ignoreBOM: [true] })];
-  // Against the standard, Node drops a second byte order mark if the first one is split. edges.js has that case.
-  const cut = at < 3 && !chosen.ignoreBOM && `${bytes}`.startsWith("239,187,191,239,187,191") ? 0 : at;
+  // Against the standard, Node drops a byte order mark that follows a split first character. edges.js has that case.
+  const isMarkNext = [1, 2, 3, 4].some((start) => start >= at && `${bytes.slice(start, start + 3)}` === "239,187,191");
+  const cut = bytes[0] >= 0xc2 && isMarkNext && !chosen.ignoreBOM ? 0 : at;
   const run = () => {
     const [decoder, all] = [new TextDecoder("utf8", chosen), new Uint8Array([0, ...bytes])];
     return [decoder.decode(all.subarray(1, cut + 1), { stream: true }) + decoder.decode(new DataView(all.buffer, cut + 1)), decoder.decode()];
