@@ -155,7 +155,7 @@ test('the build names the line of a wrong write, tsc that of a wrong function, a
   const line = read('src/Tasks.tsx').split('addTask(text:')[0].split('\n').length;
   const ofWrite = await refusal('src/Tasks.tsx', 'addTask(text:', 'addTask(title:', 'npm run build', 4);
   assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
-  const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 1);
+  const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 2);
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
   for (const command of ['npm run check', 'npm run build']) {
     const ofRule = await refusal(SCHEMA, 'where: { owner: { _is: "me" } }', 'role: "user"', command, 1);
