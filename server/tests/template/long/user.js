@@ -14,7 +14,7 @@ export const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
 export const TOOLS = fileURLToPath(new URL('node_modules', import.meta.url));
 
 /** The apps have no lock files, so this date pins the versions of their packages. Yarn 1 has no such setting. */
-const RELEASED_BEFORE = '2027-01-01T00:00:00Z';
+const RELEASED_BEFORE = '2027-01-05T00:00:00Z';
 const REGISTRY = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim().replace(/\/$/, '');
 
 /** @typedef {{ name: string, command: string, program?: string, frozenInstall: string }} Manager */
