@@ -11,10 +11,9 @@ need etcd etcd-server
 need wrk wrk
 need ss iproute2
 need valgrind valgrind
-need npm npm
+has_node || { echo "the benchmark needs $NODE_WANTED" >&2; exit 1; }
 for folder in postgraphile ../tests/packages; do (
     cd "$benches/$folder"
-    # With install scripts: that of the package `node` selects the binary for this machine.
-    [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error --no-audit --no-fund
+    [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
 ) done
 PYTHONPATH=$benches exec python3 -B -m suite "$@"

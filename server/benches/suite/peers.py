@@ -47,7 +47,7 @@ def start_postgraphile(cleanup: ExitStack, folder: Path, postgres: Postgres) -> 
     server = Server(folder)
     cleanup.callback(server.stop)
     server.spawn(
-        [MODULES / ".bin/node", MODULES / ".bin/postgraphile", "--config", POSTGRAPHILE / "graphile.config.mjs"],
+        ["node", MODULES / ".bin/postgraphile", "--config", POSTGRAPHILE / "graphile.config.mjs"],
         {
             "NODE_ENV": "production",
             "GRAPHILE_ENV": "production",
