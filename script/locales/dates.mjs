@@ -3,6 +3,8 @@
 // A pattern is text with fields: `{month}` has the form that is usual for the width that was asked for, and
 // `{month=2-digit}` has that form. The form `short:3` is the fourth list of names, and resolves to the width `short`.
 
+// Where the first week of a year has at least four days. The standard has dropped `minimalDays`, but functions may read it.
+const FOUR_DAY_REGIONS = ["AT", "CH", "DE", "ES", "FR", "GB", "IT", "NL", "PL", "PT", "SE"];
 const NUMERIC = [null, "numeric", "2-digit"];
 const NAMED = [null, "narrow", "short", "long"];
 const STYLES = [null, "full", "long", "medium", "short"];
@@ -48,7 +50,8 @@ export function dateEntries(locale) {
     styles: table({ hourCycle: CYCLES, dateStyle: STYLES, timeStyle: STYLES }, patternOf),
   };
   const { hourCycle } = new Intl.DateTimeFormat(locale, clock).resolvedOptions();
-  const week = new Intl.Locale(locale).getWeekInfo();
+  const minimalDays = FOUR_DAY_REGIONS.includes(new Intl.Locale(locale).maximize().region) ? 4 : 1;
+  const week = { ...new Intl.Locale(locale).getWeekInfo(), minimalDays };
   return { ...tables, calendar: { hourCycle, usual, lists: lists.map((list) => JSON.parse(list)) }, week };
 }
 

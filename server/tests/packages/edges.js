@@ -36,6 +36,7 @@ const VALUES = [
     '["\\ufeff\\ufeffa", "é\\ufeffa"].map((text) => new TextEncoder().encode(text)).map((bytes) => ((decoder) => decoder.decode(bytes.slice(0, 1), { stream: true }) + decoder.decode(bytes.slice(1)))(new TextDecoder()))',
     ["\ufeffa", "é\ufeffa"],
   ],
+  ['["en-US", "en-GB", "de", "pt", "pt-PT"].map((tag) => new Intl.Locale(tag).getWeekInfo().minimalDays)', [1, 4, 4, 1, 4]],
   // The URL standard has accepted these since 2026, as Node does. The crate url does not yet.
   ['["https://xn--/", "https://xn--8i7caa.example/"].map((url) => URL.canParse(url))', [false, false]],
   ["[new Set(crypto.getRandomValues(new Uint32Array(9)).subarray(6)).size, crypto.randomUUID() === crypto.randomUUID()]", [3, false]],
