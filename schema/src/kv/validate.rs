@@ -4,7 +4,7 @@ use crate::catalog::Scalar;
 use crate::catalog::limits::BUCKET_PAGE_MAX as PAGE_MAX;
 use crate::error::bad_argument;
 use crate::{ApiError, Code, Input, scalar};
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 use std::time::Duration;
 use vivarium_storage::Value;
 
@@ -66,11 +66,7 @@ pub(super) fn check_value(value: &[u8]) -> Result<(), ApiError> {
         let message = format!("A value has at most {VALUE_BYTES_MAX} bytes, not {}.", value.len());
         return Err(bad_argument("value", &message).with("limit", VALUE_BYTES_MAX));
     }
-    // Not `RawValue`, which refuses a member name that `serde_json` reserves. A value is kept as text, and may have it.
-    let text = str::from_utf8(value).map_err(|error| error.to_string());
-    if let Err(error) =
-        text.and_then(|text| serde_json::from_str::<IgnoredAny>(text).map_err(|error| error.to_string()))
-    {
+    if let Err(error) = serde_json::from_slice::<&RawValue>(value) {
         return Err(bad_argument("value", &format!("The value is not JSON: {error}. Put a text in double quotes.")));
     }
     if depth(value) > VALUE_DEPTH_MAX {

@@ -14,9 +14,8 @@ use crate::database::request::operation;
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::execute::ResponseData;
 use crate::plan::variables::UserIdText;
-use crate::{ApiError, Code, TransactionError, untrusted_json};
+use crate::{ApiError, Code, TransactionError};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use vivarium_consensus::Transaction;
@@ -87,7 +86,8 @@ impl Execution<'_> {
         if ask.len() > JSON_BYTES_MAX {
             return Err(too_large("runs an operation"));
         }
-        let ask: Ask<'_> = serde_json::from_str(ask).map_err(|error| unreadable(ask, &error))?;
+        let ask: Ask<'_> = serde_json::from_str(ask)
+            .map_err(|error| Refusal::Misuse(format!("the operation is not valid: {error}")))?;
         let refusal = |abort| classify(abort, ask.is_admin);
         let request = Request {
             query: ask.document,
@@ -188,17 +188,6 @@ impl Execution<'_> {
                 classify(forbidden.into(), is_admin)
             }
             prepared => Refusal::Misuse(chained(prepared.err().unwrap_or(failures)).message),
-        }
-    }
-}
-
-/// A reserved member name may come from a caller's data, so code can catch its refusal, as that of any wrong variable.
-fn unreadable(ask: &str, error: &serde_json::Error) -> Refusal {
-    match untrusted_json::from_str::<IgnoredAny>(ask) {
-        Ok(_) => Refusal::Misuse(format!("the operation is not valid: {error}")),
-        Err(reserved) => {
-            let failure = ApiError::new(Code::BadUserInput, format!("The variables cannot be read: {reserved}."));
-            Refusal::Failed(FailedOperation { failures: vec![failure], is_admin: false })
         }
     }
 }
