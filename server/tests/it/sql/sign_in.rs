@@ -4,7 +4,7 @@ use super::client::{Client, TLS_REQUEST};
 use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query, unknown_token};
 use crate::harness::{TestDir, fail};
-use ring::digest::{SHA256, digest};
+use ring::digest::{SHA384, digest};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use vivarium_schema::auth::TokenKind;
@@ -49,7 +49,7 @@ fn tls_has_the_certificate_of_http() {
 fn tls_may_begin_at_once_and_bind_the_sign_in() {
     let (server, mut config, token) = SqlServer::with_tls();
     let certificate = CertificateDer::from_pem_file(server.dir.path("certificate.pem")).unwrap();
-    let hash = digest(&SHA256, &certificate).as_ref().to_vec();
+    let hash = digest(&SHA384, &certificate).as_ref().to_vec();
     let without_alpn = Client::connect(&server.address).directly_encrypted(config.clone());
     assert_eq!(without_alpn.sign_in(&[("user", "admin")], &token).err().unwrap(), "08P01");
 

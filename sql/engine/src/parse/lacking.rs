@@ -75,7 +75,6 @@ const LACKING: &[(&str, &[&str], Option<&str>)] = &[
     ("", &["from join update", "(", "_", ")"], None),
     ("select", &[")", "as", "("], None),
     ("", &[")", ".", "*"], None),
-    ("", &["trim", "(", "from"], None),
     ("", &["for", "_", "from"], None),
     ("", &["current", "of"], None),
     ("", &["between", "symmetric asymmetric"], None),

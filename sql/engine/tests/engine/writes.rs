@@ -107,7 +107,7 @@ fn options_that_the_parser_lacks_are_read() {
         ("VACUUM ANALYZE t", "VACUUM t"),
         ("PREPARE x (int) AS TABLE t", "PREPARE x (int) AS SELECT * FROM t"),
         ("INSERT INTO t TABLE u UNION TABLE v", "INSERT INTO t SELECT * FROM u UNION SELECT * FROM v"),
-        ("CREATE SEQUENCE s START 2 INCREMENT 1 AS int", "CREATE SEQUENCE s AS int START WITH 2 INCREMENT BY 1"),
+        ("CREATE SEQUENCE s START 2 INCREMENT 1 AS int", "CREATE SEQUENCE s START WITH 2 INCREMENT BY 1 AS int"),
     ];
     for (written, meant) in same {
         assert_eq!(parse(written).unwrap(), parse(meant).unwrap());
