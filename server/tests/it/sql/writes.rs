@@ -246,6 +246,8 @@ fn statements_after_a_copy_run_in_its_transaction() {
     let failing = session.copy("COPY notes FROM STDIN; INSERT INTO notes VALUES (2)", &["3\n"]);
     assert_eq!(failing.code(), "23505");
     assert_eq!(session.rows("SELECT sum(n) FROM notes"), "3");
+
+    session.fails("CREATE TABLE other (n int);\nCOPY other FROM STDIN;\n1\n\\.\n", "42601");
 }
 
 #[test]

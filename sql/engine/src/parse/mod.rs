@@ -105,6 +105,10 @@ fn statements(parser: &mut Parser) -> Result<Vec<Statement>, ParserError> {
 fn definitions(dialect: &dyn Dialect, text: &str) -> Option<Vec<Statement>> {
     use Statement::*;
     let tokens = tokenize(dialect, text).ok().filter(|tokens| mentions(tokens, &[Keyword::TABLE, Keyword::INDEX]))?;
+    // Such a dialect takes the lines after `COPY FROM STDIN` for its data, so statements there would be lost.
+    if tokens.iter().any(|token| matches!(token.token, Token::CopyData { .. })) {
+        return None;
+    }
     let defines =
         |statement: &Statement| matches!(statement, CreateTable(_) | CreateIndex(_) | AlterTable(_) | Drop { .. });
     run(dialect, tokens, FOREIGN_RECURSION_MAX, statements).ok().filter(|read| read.iter().any(defines))
