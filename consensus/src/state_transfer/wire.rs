@@ -2,6 +2,7 @@
 //!
 //! The first byte is the protocol version. An unknown version or trailing bytes yield `Unknown`.
 
+use crate::encoding;
 use crate::raft::SnapshotMeta;
 use serde::{Deserialize, Serialize};
 
@@ -56,9 +57,7 @@ pub(super) enum TransferResponse {
 
 impl TransferRequest {
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![VERSION];
-        bytes.extend(postcard::to_vec(self).expect("a request is encoded in memory"));
-        bytes
+        encoding::append(vec![VERSION], self)
     }
 
     pub fn decode(bytes: &[u8]) -> Option<TransferRequest> {
@@ -78,11 +77,7 @@ impl TransferResponse {
                 bytes.extend(chunk);
                 bytes
             }
-            TransferResponse::Status(status) => {
-                let mut bytes = vec![VERSION, STATUS];
-                bytes.extend(postcard::to_vec(&status).expect("an answer is encoded in memory"));
-                bytes
-            }
+            TransferResponse::Status(status) => encoding::append(vec![VERSION, STATUS], &status),
         }
     }
 

@@ -22,6 +22,8 @@ mod tests;
 mod tls;
 
 pub(crate) use control::Channel;
+#[cfg(not(madsim))]
+pub use crypto::crypto_provider;
 pub use delay::LinkDelay;
 pub(crate) use handshake::Endpoint;
 pub(crate) use lane::Lane;
@@ -39,9 +41,6 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tls::Tls;
-
-#[cfg(not(madsim))]
-pub use crypto::crypto_provider;
 use tokio::net::TcpListener;
 use uuid::Uuid;
 use vivarium_storage::Epoch;

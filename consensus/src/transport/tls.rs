@@ -35,7 +35,8 @@ impl Configs {
     fn new(files: &PeerTls) -> Result<Configs, String> {
         let chain = certificates("certificate", &files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| format!("the private key: {error}"))?;
-        let (roots, provider) = (roots(files)?, crypto_provider());
+        let roots = roots(files)?;
+        let provider = crypto_provider();
         let unusable = |error: TlsError| format!("the certificate and its key: {error}");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
@@ -70,7 +71,8 @@ impl Tls {
     /// until they end.
     pub fn replace(&self, files: &PeerTls, address: &str, now_micros: u64) -> Result<(), String> {
         let (configs, chain) = (Configs::new(files)?, certificates("certificate", &files.certificate)?);
-        let (roots, provider) = (roots(files)?, crypto_provider());
+        let roots = roots(files)?;
+        let provider = crypto_provider();
         let of_servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
         let of_clients = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
         let unusable = |error| format!("the authority: {error}");

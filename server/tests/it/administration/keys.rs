@@ -176,7 +176,8 @@ fn a_token_in_place_of_a_path_or_name_is_neither_echoed_nor_logged() {
 
 #[test]
 fn an_authoritys_certificate_on_a_server_is_explained() {
-    let (dir, key) = (TestDir::new(), rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
+    let dir = TestDir::new();
+    let key = rcgen::KeyPair::generate().unwrap();
     let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let certificate = dir.write("certificate.pem", &params.self_signed(&key).unwrap().pem());

@@ -31,6 +31,10 @@ const LIES: [Lie; 7] = [
     |statement| statement.flags = 0b100,
 ];
 
+fn es256_key() -> rcgen::KeyPair {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()
+}
+
 /// The body that finishes a started flow, with the members of both ceremonies.
 fn respond(key: &rcgen::KeyPair, started: &Value, user: &Value, counter: u32, lie: Lie) -> Value {
     let options = &started["options"];
@@ -84,13 +88,7 @@ fn the_owner_gets_a_notice_of_a_new_passkey() {
     let app = App::start_in(dir, ALL_METHODS, &config);
     let session = enter(&app, &outside);
     let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
-    let body = respond(
-        &rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
-        &creation,
-        &creation["options"]["user"]["id"],
-        0,
-        |_| (),
-    );
+    let body = respond(&es256_key(), &creation, &creation["options"]["user"]["id"], 0, |_| ());
     assert_eq!(app.post("/auth/finish", Some(&session), &body).status, 200);
     let notice = json!({ "database": "main", "to": "ada@example.com", "kind": "PASSKEY_ADDED", "token": "" });
     assert_eq!(outside.mail(), notice);
@@ -101,7 +99,7 @@ fn a_passkey_is_made_from_its_attestation_object_and_has_a_name_and_a_last_use()
     let outside = Outside::start();
     let app = outside.app();
     let session = enter(&app, &outside);
-    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let key = es256_key();
     let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
     let user = &creation["options"]["user"]["id"];
     let add = |body: &Value| app.post("/auth/finish", Some(&session), body);
@@ -143,7 +141,7 @@ fn an_admin_lists_and_removes_the_identities_and_passkeys_of_a_user() {
     let outside = Outside::start();
     let app = outside.app();
     let session = enter(&app, &outside);
-    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let key = es256_key();
     let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
     let user = &creation["options"]["user"]["id"];
     // In base64url this id begins with a hyphen.
@@ -193,7 +191,7 @@ fn a_passkey_signs_in_only_at_its_site_with_its_key_and_once_for_a_challenge() {
     let start =
         |ceremony: &str, session: Option<&str>| app.post("/auth/start", session, &json!({ "passkey": ceremony }));
     let finish = |session: Option<&str>, body: &Value| app.post("/auth/finish", session, body);
-    let [key, other] = [(); 2].map(|()| rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
+    let [key, other] = [(); 2].map(|()| es256_key());
 
     unauthenticated(&start("CREATE", None));
     let creation = start("CREATE", Some(&session)).json();
@@ -235,7 +233,7 @@ fn a_database_from_a_backup_has_the_passkeys_and_identities_of_its_users() {
     let config = outside.config(&dir).replace("[auth", "[auth.databases.\"*\"");
     let app = App::start_in(dir, ALL_METHODS, &config);
     let session = enter(&app, &outside);
-    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let key = es256_key();
     let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();
     let user = &creation["options"]["user"]["id"];
     assert_eq!(app.post("/auth/finish", Some(&session), &respond(&key, &creation, user, 0, |_| ())).status, 200);
