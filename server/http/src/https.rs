@@ -9,9 +9,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-use ureq::Agent;
 use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Agent, Proxy};
 use vivarium_consensus::crypto_provider;
 
 /// Trusts the certificate authorities in the PEM file `ca_file`, or else those of the system.
@@ -30,7 +30,7 @@ pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, String> {
 /// decides whom it asks. The error is a message fragment.
 pub(crate) fn agent(ca_file: Option<&Path>, proxy: Option<&str>, timeout: Duration) -> Result<Agent, String> {
     // The error is dropped, since it may quote the proxy's password.
-    let proxy = proxy.map(ureq::Proxy::new).transpose();
+    let proxy = proxy.map(tunnelling_proxy).transpose();
     let config = Agent::config_builder()
         .tls_config(client_config(ca_file)?)
         .max_redirects(0)
@@ -39,6 +39,19 @@ pub(crate) fn agent(ca_file: Option<&Path>, proxy: Option<&str>, timeout: Durati
         .timeout_global(Some(timeout))
         .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")));
     Ok(config.build().into())
+}
+
+/// The proxy at a URL. It gets `CONNECT` also for a target without TLS, because some proxies forward nothing.
+fn tunnelling_proxy(url: &str) -> Result<Proxy, ureq::Error> {
+    let parsed = Proxy::new(url)?;
+    let mut builder = Proxy::builder(parsed.protocol()).host(parsed.host()).port(parsed.port()).force_tunnel(true);
+    if let Some(username) = parsed.username() {
+        builder = builder.username(username);
+    }
+    if let Some(password) = parsed.password() {
+        builder = builder.password(password);
+    }
+    builder.build()
 }
 
 /// As [`client_config`], for connections on tokio.

@@ -385,7 +385,8 @@ async fn keys_are_discovered_only_from_the_issuers_own_document() {
 
 #[tokio::test]
 async fn keys_are_downloaded_through_the_configured_proxy() {
-    let (issuer, proxy) = (serve_plain(|_, _| json!({ "keys": [] })), serve_plain(|_, _| json!({ "keys": [jwk(1)] })));
+    let issuer = serve_plain(|_, _| json!({ "keys": [] }));
+    let proxy = serve_plain(|_, line| json!({ "keys": Vec::from_iter(line.starts_with("CONNECT").then(|| jwk(1))) }));
     let verifier = Verifier::new(IssuerSettings { proxy: Some(proxy), ..settings(&issuer) }, Vec::new()).unwrap();
     assert_outcome(&verifier, &valid_token(1), "accepted").await;
 }
