@@ -55,7 +55,7 @@ impl Schema {
             return Ok(());
         }
         drop_default(member);
-        let (text, (name, arguments)) = (shown(expr, ty), call(expr).unwrap_or_default());
+        let (name, arguments) = call(expr).unwrap_or_default();
         // The writer's time is not that of midnight.
         let source = expr.to_string().to_lowercase();
         let is_of_date = ["current_date", "::date", " as date)"].iter().any(|part| source.contains(part));
@@ -70,7 +70,7 @@ impl Schema {
             ) => ("uuid", Some("gen_random_uuid()")),
             ("nextval", _) => return self.use_sequence(table, column, &arguments),
             _ => match constant(expr) {
-                Some(constant) => return self.declare_constant((table, column), &constant, Some(text)),
+                Some(constant) => return self.declare_constant((table, column), &constant, Some(shown(expr, ty))),
                 None if is_evaluable(expr, DEPTH_MAX) => ("", None),
                 None => {
                     let hint = "A default is made of constants, operators, now(), gen_random_uuid() and the like.";
@@ -78,6 +78,8 @@ impl Schema {
                 }
             },
         };
+
+        let text = shown(expr, ty);
         if argument.is_empty() || self.tables[table].foreign_key(column).is_some() {
             self.declare_for_sql((table, column), &field, text);
             return Ok(());

@@ -5,6 +5,7 @@ use super::constraint::{beside, deferral, deferral_argument};
 use super::index_method::{UNORDERED, gives_way, is_of_vectors, parameters};
 use super::namespace::own_name;
 use super::schema::{IndexEntry, ReferenceEntry, Schema, has_dependents, list, one_or_list, texts};
+use crate::tables::deparse::source_of;
 use crate::tables::{Deferral, IndexKind, names};
 use sqlparser::ast::{self, Expr, Ident, IndexColumn, IndexType, ObjectName};
 use vivarium_schema::Input;
@@ -126,7 +127,7 @@ impl Schema {
         directive.set("expressions", is_spelled.then(|| list(&parts.sources())));
         directive.set("options", has_options.then(|| one_or_list(&parts.options)));
         directive.set("include", (!index.include.is_empty()).then(|| list(&index.include)));
-        directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(expr.to_string())));
+        directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(source_of(expr))));
         if with.is_some() && self.has_older_members {
             self.notices.push("a member runs an older release: the search stays exact, and WITH is ignored".to_owned());
         } else {

@@ -34,7 +34,7 @@ impl IndexParts {
 
     /// The SQL of the elements.
     pub(super) fn sources(&self) -> Vec<String> {
-        self.elements.iter().map(|(expr, _)| expr.to_string()).collect()
+        self.elements.iter().map(|(expr, _)| deparse::source_of(expr)).collect()
     }
 
     fn leading_columns(&self) -> Vec<String> {

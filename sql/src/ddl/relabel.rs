@@ -6,7 +6,7 @@ use super::check::unnested;
 use super::default::call;
 use super::enum_type::label;
 use super::schema::{Schema, list, texts};
-use crate::tables::deparse::{operands_mut, parse_expression};
+use crate::tables::deparse::{operands_mut, parse_expression, source_of};
 use sqlparser::ast::{self, Expr};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
@@ -79,7 +79,7 @@ impl Relabeling<'_> {
     /// Renames the label beside each operand that `is_typed` accepts. `None` if there is none.
     fn renamed(&self, source: &str, is_typed: &dyn Fn(&Expr) -> bool) -> Option<String> {
         let mut whole = parse_expression(source)?;
-        let before = whole.to_string();
+        let before = source_of(&whole);
         let mut pending = vec![&mut whole];
         while let Some(expr) = pending.pop() {
             let mut operands = operands_mut(expr);
@@ -88,7 +88,7 @@ impl Relabeling<'_> {
             }
             pending.extend(operands);
         }
-        Some(whole.to_string()).filter(|after| *after != before)
+        Some(source_of(&whole)).filter(|after| *after != before)
     }
 
     fn is_of_enum(&self, expr: &Expr) -> bool {

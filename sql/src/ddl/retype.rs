@@ -8,7 +8,7 @@ use super::column_type::FieldType;
 use super::enum_type::label;
 use super::formula::read_names;
 use super::schema::{Schema, Slot, named_type, texts};
-use crate::tables::deparse::{operands_mut, parse_expression};
+use crate::tables::deparse::{operands_mut, parse_expression, source_of};
 use crate::tables::names;
 use crate::tables::value::{MODIFIER_OFFSET, type_check};
 use sqlparser::ast::{BinaryOperator, DataType, Expr, UnaryOperator};
@@ -220,7 +220,7 @@ impl Schema {
         for check in self.tables[table].checks.clone() {
             if check.columns.iter().any(|each| each == column)
                 && let Some(written) = self.condition_of(table, &check)
-                && let typed = self.with_types(table, column, written).to_string()
+                && let typed = source_of(&self.with_types(table, column, written))
                 && is_needed(&typed)
             {
                 self.set_condition(table, &check.name, typed);

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a partial index is chosen only if the statement's predicate has each of its conditions.
 
-use crate::tables::deparse::{self, columns_mut, parse_expression};
+use crate::tables::deparse::{self, columns_mut, parse_expression, source_of};
 use crate::tables::{Index, Table};
 use sqlparser::ast::{self, BinaryOperator, Expr, UnaryOperator};
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ impl Speller<'_> {
     /// Printing a printed text can move its casts once more, as in PostgreSQL.
     fn spell(&self, expr: &Expr) -> Option<String> {
         let print = |source: String| Some(deparse::of_table(&source, self.catalog, self.table)?.text.full);
-        print(expr.to_string()).and_then(print)
+        print(source_of(expr)).and_then(print)
     }
 
     /// The operands of its `AND`s; `None` for one that cannot be spelled.
@@ -89,7 +89,7 @@ fn truth(expr: &Expr) -> Option<bool> {
 
 /// A copy without the table's name before its columns.
 fn unqualified(expr: &Expr) -> Option<Expr> {
-    let mut own = parse_expression(&expr.to_string())?;
+    let mut own = parse_expression(&source_of(expr))?;
     for column in columns_mut(&mut own) {
         if let Expr::CompoundIdentifier(path) = column {
             *column = Expr::Identifier(path.pop()?);

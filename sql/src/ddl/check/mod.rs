@@ -5,7 +5,7 @@ mod translator;
 use super::default::DEPTH_MAX;
 use super::schema::{CheckEntry, ReferenceEntry, Schema, texts};
 use crate::tables::condition::COMPARISONS;
-use crate::tables::deparse::parse_expression;
+use crate::tables::deparse::{parse_expression, source_of};
 use crate::tables::names;
 use sqlparser::ast::{Expr, InTarget, Value, ValueWithSpan};
 use translator::Translator;
@@ -66,8 +66,8 @@ impl Schema {
         // Without a message, a length limit would be read back as the type `varchar`.
         let has_message = !is_derived || limits_length || has_formula;
         directive.set("message", has_message.then(|| Input::String(names::check_message(&name))));
-        directive.set("condition", (!is_plain || tests_keys).then(|| Input::String(expr.to_string())));
-        let mut check = CheckEntry { name, columns, field, filter, condition: expr.to_string(), twins: 0 };
+        directive.set("condition", (!is_plain || tests_keys).then(|| Input::String(source_of(&expr))));
+        let mut check = CheckEntry { name, columns, field, filter, condition: source_of(&expr), twins: 0 };
         let directives = self.check_directives(table, &check);
         check.twins = directives.iter().filter(|each| check.has_filter(each)).count();
         directives.push(directive);

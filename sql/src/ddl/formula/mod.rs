@@ -11,6 +11,7 @@ use super::check::unnested;
 use super::default::{DEPTH_MAX, call};
 use super::naming::camel_case;
 use super::schema::Schema;
+use crate::tables::deparse::source_of;
 use crate::tables::names::literal;
 use crate::tables::value::MODIFIER_OFFSET;
 use sqlparser::ast::{self, BinaryOperator as Operator, Expr, InTarget, UnaryOperator};
@@ -66,7 +67,7 @@ impl Schema {
             member.expect("the probe has the field").directives.push(computed.clone());
         });
         probed.map_err(|detail| for_generated_column(unsupported().with_detail(detail)))?;
-        self.member(table, &field).directives.push(computed.with("sql", Input::String(expr.to_string())));
+        self.member(table, &field).directives.push(computed.with("sql", Input::String(source_of(expr))));
         self.slot(table, column).is_empty = false;
         Ok(())
     }

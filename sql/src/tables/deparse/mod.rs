@@ -104,7 +104,7 @@ pub(crate) fn of_table(source: &str, catalog: &Catalog, table: &Table) -> Option
 
 /// The default of a column of this type; as it was written if it cannot be printed exactly.
 pub(crate) fn of_default(expr: &Expr, ty: Type) -> String {
-    let Some(root) = resolve::Resolver::new(&[]).node(expr) else { return expr.to_string() };
+    let Some(root) = resolve::Resolver::new(&[]).node(expr) else { return source_of(expr) };
     // The cast to the column's type is not shown, but a literal takes that type.
     let root = if root.ty == Type::Unknown { resolve::coerce(root, ty) } else { root };
     node::Printer { type_name: &Type::with_modifier, is_pretty: false }.text(&root)
@@ -119,7 +119,7 @@ pub(crate) fn with_column_renamed(source: &str, old: &str, new: &str) -> Option<
             (*column, is_changed) = (Expr::Identifier(Ident::with_quote('"', new)), true);
         }
     }
-    is_changed.then(|| expr.to_string())
+    is_changed.then(|| source_of(&expr))
 }
 
 /// The references to columns in an expression that [`deparse`] knows.
@@ -133,6 +133,23 @@ pub(crate) fn columns_mut(expr: &mut Expr) -> Vec<&mut Expr> {
         }
     }
     columns
+}
+
+/// The text that the schema keeps for an expression. [`parse_expression`] reads the same expression from it.
+pub(crate) fn source_of(expr: &Expr) -> String {
+    // The parser prints a quote singly if it stands beside another or after a backslash, but never changes a doubled one.
+    let mut escaped = expr.clone();
+    let mut pending = vec![&mut escaped];
+    while let Some(next) = pending.pop() {
+        match next {
+            Expr::Value(ast::ValueWithSpan { value: ast::Value::SingleQuotedString(text), .. }) => {
+                *text = text.replace('\'', "''");
+            }
+            Expr::Identifier(name) if name.quote_style == Some('"') => name.value = name.value.replace('"', "\"\""),
+            _ => pending.extend(operands_mut(next)),
+        }
+    }
+    escaped.to_string()
 }
 
 /// The expression that a text of the schema holds.
