@@ -198,7 +198,8 @@ fn describe_jobs(contents: &Contents) {
     if !contents.with_functions.is_empty() {
         output::print_info(&format!(
             "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. With @account(mail:),\n\
-             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served:\n{}",
+             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served.\n\
+             Resuming also deletes expired records, so correct a wrong @ttl first:\n{}",
             String::from_iter(contents.with_functions.iter().map(command))
         ));
     }

@@ -99,7 +99,8 @@ impl DatabaseRestore {
         output::print_info(&format!(
             "Restored {} as of {} into the new database {name}. Its endpoint is /db/{name}/graphql.\n\
              It has the passwords and blocks of that moment, and no API key or session.\n\
-             Its queue {queue} paused until `vivarium jobs resume --database {name}`.",
+             Its queue {queue} paused until `vivarium jobs resume --database {name}`.\n\
+             Resuming also deletes expired records, so correct a wrong @ttl first.",
             state.origin.source,
             recovery_point::timestamp(backup.version)
         ));

@@ -83,6 +83,12 @@ pub(crate) async fn seal(
     Ok(transaction.seal_collections(copy, sealing::sealed_collections(catalog))?)
 }
 
+/// Whether `source` was restored, and still keeps its expired data.
+pub(crate) fn holds_expiry(node: &Node, source: DatabaseId, transaction: &mut Transaction) -> Result<bool, Error> {
+    let hold_end = Control::expiry_hold_end(node, source, transaction)?;
+    Ok(hold_end.is_some_and(|end| node.runtime().now_micros().cast_signed() < end))
+}
+
 /// Gives a copy its first catalog, and a queue that has only its schedules.
 pub(crate) async fn install(
     (node, copy): (&Node, DatabaseId),

@@ -65,7 +65,9 @@ impl Copier<'_> {
         origin.state = CopyState::Whole(job.version);
         // A new tenant has nothing of its source to send a second time. A closed copy is no tenant yet.
         let is_new_tenant = job.is_schema_only && !origin.is_closed;
-        let cause = if job.is_chosen || job.upload.is_some() { Pause::Restored } else { Pause::ByAdmin };
+        let is_restored =
+            job.is_chosen || job.upload.is_some() || copied::holds_expiry(self.node, job.source, &mut transaction)?;
+        let cause = if is_restored { Pause::Restored } else { Pause::ByAdmin };
         let pause = (!is_new_tenant).then_some(cause);
         let of = if job.upload.is_some() { "a backup of " } else { "" };
         let detail = &format!("{} from {of}{} at version {}", info.name, origin.source, job.version);

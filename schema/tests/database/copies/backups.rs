@@ -175,6 +175,11 @@ async fn a_copy_from_a_backup_deletes_no_expired_record_until_it_is_resumed() {
     assert_eq!(data(&past, "{ carts { totalCount } }").await["carts"]["totalCount"], 0);
     assert_eq!(past.verify().await.unwrap().documents, 1);
 
+    start(&host.databases, "trial", of("past")).await.unwrap();
+    let trial = finish(&host.databases, "trial").await;
+    trial.expire().await.unwrap();
+    assert_eq!(trial.verify().await.unwrap().documents, 1, "a copy of that copy waits too");
+
     past.resume_jobs(&Session::admin()).await.unwrap();
     past.expire().await.unwrap();
     assert_eq!(past.verify().await.unwrap().documents, 0);
