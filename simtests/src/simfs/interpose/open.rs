@@ -6,7 +6,6 @@ use super::registry::{at_path, observe};
 use crate::simfs::faults::{CallOutcome, Kind};
 use crate::simfs::model::Op;
 use libc::{c_char, c_int, c_long, mode_t};
-use std::ffi::VaList;
 
 /// Forgets a descriptor that no longer refers to a recorded file.
 fn forget(fd: c_int) {
@@ -15,10 +14,8 @@ fn forget(fd: c_int) {
 
 /// # Safety
 /// As open(2).
-unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mut rest: VaList) -> c_int {
-    let has_mode = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
-    // SAFETY: a caller passes a mode with these flags.
-    let mode = if has_mode { unsafe { rest.next_arg::<mode_t>() } } else { 0 };
+#[rustversion::attr(before(1.100), expect(dead_code, reason = "only the variadic functions call it"))]
+unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
     // SAFETY: the caller's contract.
     let name = unsafe { text(path) };
     let watched = at_path(dirfd, name, |recorder, place, files| {
@@ -66,36 +63,54 @@ unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mut rest: VaL
     })
 }
 
-/// # Safety
-/// As open(2).
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn open(path: *const c_char, flags: c_int, rest: ...) -> c_int {
-    // SAFETY: the caller's contract.
-    unsafe { open_at(libc::AT_FDCWD, path, flags, rest) }
-}
+// `.ci/platforms` checks the tests for ARM with an older compiler, which cannot define a variadic function.
+#[rustversion::since(1.100)]
+mod variadic {
+    use super::open_at;
+    use libc::{c_char, c_int, mode_t};
+    use std::ffi::VaList;
 
-/// # Safety
-/// As open(2).
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, rest: ...) -> c_int {
-    // SAFETY: the caller's contract.
-    unsafe { open_at(libc::AT_FDCWD, path, flags | libc::O_LARGEFILE, rest) }
-}
+    /// # Safety
+    /// As openat(2).
+    unsafe fn open_with(dirfd: c_int, path: *const c_char, flags: c_int, mut rest: VaList) -> c_int {
+        let has_mode = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
+        // SAFETY: a caller passes a mode with these flags.
+        let mode = if has_mode { unsafe { rest.next_arg::<mode_t>() } } else { 0 };
+        // SAFETY: the caller's contract.
+        unsafe { open_at(dirfd, path, flags, mode) }
+    }
 
-/// # Safety
-/// As openat(2).
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn openat(dirfd: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
-    // SAFETY: the caller's contract.
-    unsafe { open_at(dirfd, path, flags, rest) }
-}
+    /// # Safety
+    /// As open(2).
+    #[unsafe(no_mangle)]
+    pub unsafe extern "C" fn open(path: *const c_char, flags: c_int, rest: ...) -> c_int {
+        // SAFETY: the caller's contract.
+        unsafe { open_with(libc::AT_FDCWD, path, flags, rest) }
+    }
 
-/// # Safety
-/// As openat(2).
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn openat64(dirfd: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
-    // SAFETY: the caller's contract.
-    unsafe { open_at(dirfd, path, flags | libc::O_LARGEFILE, rest) }
+    /// # Safety
+    /// As open(2).
+    #[unsafe(no_mangle)]
+    pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, rest: ...) -> c_int {
+        // SAFETY: the caller's contract.
+        unsafe { open_with(libc::AT_FDCWD, path, flags | libc::O_LARGEFILE, rest) }
+    }
+
+    /// # Safety
+    /// As openat(2).
+    #[unsafe(no_mangle)]
+    pub unsafe extern "C" fn openat(dirfd: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
+        // SAFETY: the caller's contract.
+        unsafe { open_with(dirfd, path, flags, rest) }
+    }
+
+    /// # Safety
+    /// As openat(2).
+    #[unsafe(no_mangle)]
+    pub unsafe extern "C" fn openat64(dirfd: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
+        // SAFETY: the caller's contract.
+        unsafe { open_with(dirfd, path, flags | libc::O_LARGEFILE, rest) }
+    }
 }
 
 /// # Safety
