@@ -66,8 +66,9 @@ impl Schema {
         // Without a message, a length limit would be read back as the type `varchar`.
         let has_message = !is_derived || limits_length || has_formula;
         directive.set("message", has_message.then(|| Input::String(names::check_message(&name))));
-        directive.set("condition", (!is_plain || tests_keys).then(|| Input::String(source_of(&expr))));
-        let mut check = CheckEntry { name, columns, field, filter, condition: source_of(&expr), twins: 0 };
+        let condition = source_of(&expr);
+        directive.set("condition", (!is_plain || tests_keys).then(|| Input::String(condition.clone())));
+        let mut check = CheckEntry { name, columns, field, filter, condition, twins: 0 };
         let directives = self.check_directives(table, &check);
         check.twins = directives.iter().filter(|each| check.has_filter(each)).count();
         directives.push(directive);
