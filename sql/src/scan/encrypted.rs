@@ -57,6 +57,11 @@ impl Schema {
         expression.may_derive_from(&EncryptedSources::new(self, binder), positions)
     }
 
+    /// Whether a number that the statement draws from a sequence may derive from encrypted values.
+    pub fn may_draw_encrypted(&self, binder: &Binder<'_>) -> bool {
+        EncryptedSources::new(self, binder).changes_sequences
+    }
+
     /// Whether `binder` has met a table with encrypted columns.
     pub fn reads_encrypted(&self, binder: &Binder<'_>) -> bool {
         let has_encrypted = |table: &Table| table.columns.iter().any(|column| self.is_encrypted(table, column));

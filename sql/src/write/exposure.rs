@@ -3,7 +3,7 @@
 use super::Action;
 use super::insert::{Insert, OnConflict, Rows};
 use crate::scan::Schema;
-use crate::tables::Table;
+use crate::tables::{Filled, Table};
 use std::collections::BTreeSet;
 use vivarium_sql_engine::Binder;
 
@@ -39,6 +39,9 @@ fn filled_by_insert(insert: &Insert, schema: &Schema, table: &Table, binder: &Bi
         Rows::Values(_) => BTreeSet::new(),
     };
     let mut filled = BTreeSet::from_iter(places.into_iter().map(|place| insert.columns[place]));
+    if schema.reads_encrypted(binder) {
+        filled.extend(filled_by_defaults(insert, schema, table, binder));
+    }
 
     // The expressions of `DO UPDATE` see the existing row, and then `excluded`.
     if let Some(OnConflict::Update(_, upsert)) = &insert.conflict {
@@ -48,6 +51,22 @@ fn filled_by_insert(insert: &Insert, schema: &Schema, table: &Table, binder: &Bi
         filled.extend(upsert.assignments.columns_where(|value| schema.may_be_encrypted(value, binder, &read)));
     }
     filled
+}
+
+/// The columns that a row omits, and whose default reads a sequence or a setting that the statement may have changed.
+fn filled_by_defaults(insert: &Insert, schema: &Schema, table: &Table, binder: &Binder<'_>) -> BTreeSet<usize> {
+    let mut columns = BTreeSet::new();
+    for (at, default) in &insert.defaults {
+        if schema.may_be_encrypted(default, binder, &BTreeSet::new()) {
+            columns.insert(*at);
+        }
+    }
+    if schema.may_draw_encrypted(binder) {
+        columns.extend((0..table.columns.len()).filter(|at| matches!(table.columns[*at].filled, Filled::Numbered(_))));
+    }
+
+    columns.retain(|at| insert.omits(*at));
+    columns
 }
 
 fn encrypted_columns(schema: &Schema, table: &Table) -> impl Iterator<Item = usize> {

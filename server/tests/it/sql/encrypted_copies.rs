@@ -108,6 +108,8 @@ fn every_write_warns_of_the_plain_columns_that_it_fills_from_encrypted_ones() {
     let server = start();
     let mut session =
         server.session("CREATE TABLE plain (ward int PRIMARY KEY, ssn text); INSERT INTO plain VALUES (1)");
+    session.run("CREATE SEQUENCE numbers");
+    session.run("CREATE TABLE counted (n bigint, own serial, shared bigint DEFAULT nextval('numbers'))");
     for (statement, exposed) in [
         ("UPDATE plain SET ssn = p.ssn, ward = p.ward FROM patients p", "ssn"),
         ("UPDATE plain SET ssn = (SELECT p.ssn FROM patients p WHERE p.ward = plain.ward)", "ssn"),
@@ -124,6 +126,14 @@ fn every_write_warns_of_the_plain_columns_that_it_fills_from_encrypted_ones() {
         ),
         ("INSERT INTO plain VALUES (1) ON CONFLICT (ward) DO UPDATE SET ssn = (SELECT ssn FROM patients)", "ssn"),
         ("INSERT INTO plain VALUES (1, 'x') ON CONFLICT (ward) DO UPDATE SET ssn = excluded.ssn", ""),
+        ("INSERT INTO counted SELECT 1 FROM patients WHERE setval('counted_own_seq', length(ssn)) > 0", "own shared"),
+        ("INSERT INTO counted SELECT 1, 2 FROM patients WHERE setval('numbers', length(ssn)) > 0", "shared"),
+        (
+            "INSERT INTO counted VALUES ((SELECT setval('counted_own_seq', length(ssn)) FROM patients), DEFAULT, 3)",
+            "n own",
+        ),
+        ("INSERT INTO counted SELECT ward FROM patients", ""),
+        ("INSERT INTO counted SELECT setval('numbers', 7)", ""),
     ] {
         let answer = session.query(statement);
         let notices = answer.texts(b'N');
