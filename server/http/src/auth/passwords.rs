@@ -2,6 +2,7 @@
 //!
 //! Invariant: a hash holds its slot until it is finished, even if its client has disconnected.
 
+use argon2::password_hash::Error as HashError;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, Version};
 use ring::rand::{SystemRandom, generate};
 use std::ops::RangeInclusive;
@@ -50,33 +51,35 @@ impl PasswordPool {
     /// Hashes a new password.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` for its length; `UNAVAILABLE` when the queue is full.
+    /// `BAD_USER_INPUT` for its length; `UNAVAILABLE` when the queue or the memory is full.
     pub async fn hash(&self, class: Class, password: Secret) -> Result<Secret, ApiError> {
         check_length(&password)?;
-        self.run(class, move || hash(&password)).await
+        self.run(class, move || hash(&password)).await?
     }
 
     /// Whether a password matches. Without a stored hash it returns false, in the same amount of time.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the queue is full.
+    /// `UNAVAILABLE` when the queue or the memory is full.
     pub async fn verify(&self, class: Class, password: Secret, stored: Option<Secret>) -> Result<bool, ApiError> {
-        self.run(class, move || match stored.and_then(|stored| compare(&password, &stored)) {
-            Some(is_match) => is_match,
-            None => {
-                std::hint::black_box(hash(&password));
-                false
+        self.run(class, move || {
+            if let Some(stored) = stored
+                && let Some(is_match) = compare(&password, &stored)?
+            {
+                return Ok(is_match);
             }
+            std::hint::black_box(hash(&password)?);
+            Ok(false)
         })
-        .await
+        .await?
     }
 
     /// Hashes a password that has matched an imported hash. It may have any length that its system has allowed.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the queue is full.
+    /// `UNAVAILABLE` when the queue or the memory is full.
     pub async fn rehash(&self, class: Class, password: Secret) -> Result<Secret, ApiError> {
-        self.run(class, move || hash(&password)).await
+        self.run(class, move || hash(&password)).await?
     }
 
     async fn run<T: Send + 'static>(
@@ -103,9 +106,10 @@ impl PasswordPool {
 /// Hashes a new password on this thread.
 ///
 /// # Errors
-/// `BAD_USER_INPUT` for its length.
+/// `BAD_USER_INPUT` for its length; `UNAVAILABLE` when the memory is full.
 pub fn hash_password(password: &Secret) -> Result<Secret, ApiError> {
-    check_length(password).map(|()| hash(password))
+    check_length(password)?;
+    hash(password)
 }
 
 fn check_length(password: &Secret) -> Result<(), ApiError> {
@@ -118,30 +122,37 @@ fn check_length(password: &Secret) -> Result<(), ApiError> {
 
 /// Whether a password matches; `None` for a malformed hash, and for the empty password, whose hash some systems store for
 /// the users who have no password.
-fn compare(password: &Secret, stored: &Secret) -> Option<bool> {
+fn compare(password: &Secret, stored: &Secret) -> Result<Option<bool>, ApiError> {
     if password.expose().is_empty() {
-        return None;
+        return Ok(None);
     }
     if is_bcrypt(stored) {
-        return bcrypt::verify(password.expose(), stored.expose()).ok();
+        return Ok(bcrypt::verify(password.expose(), stored.expose()).ok());
     }
 
-    let mut stored = PasswordHash::new(stored.expose()).ok()?;
+    let Ok(mut stored) = PasswordHash::new(stored.expose()) else { return Ok(None) };
     // A hash without a version is of version 16, but the library would assume its newest.
     stored.version.get_or_insert(Version::V0x10.into());
-    Some(argon2id().verify_password(password.expose().as_bytes(), &stored).is_ok())
+    match argon2id().verify_password(password.expose().as_bytes(), &stored) {
+        Err(HashError::OutOfMemory) => Err(out_of_memory()),
+        outcome => Ok(Some(outcome.is_ok())),
+    }
 }
 
 fn argon2id() -> Argon2<'static> {
     Params::new(MEMORY_KIB, ITERATIONS, 1, None).expect("the parameters are valid").into()
 }
 
-fn hash(password: &Secret) -> Secret {
+fn hash(password: &Secret) -> Result<Secret, ApiError> {
     let salt: [u8; 16] = generate(&SystemRandom::new()).expect("the system provides random bytes").expose();
-    let hash = argon2id()
-        .hash_password_with_salt(password.expose().as_bytes(), &salt)
-        .expect("request bodies are far below 4 GiB");
-    Secret::new(hash.to_string())
+    match argon2id().hash_password_with_salt(password.expose().as_bytes(), &salt) {
+        Err(HashError::OutOfMemory) => Err(out_of_memory()),
+        outcome => Ok(Secret::new(outcome.expect("request bodies are far below 4 GiB").to_string())),
+    }
+}
+
+fn out_of_memory() -> ApiError {
+    ApiError::new(Code::Unavailable, "There is too little free memory to hash a password. Try again later.")
 }
 
 #[cfg(test)]
@@ -152,13 +163,13 @@ mod tests {
 
     #[test]
     fn hashes_are_salted_argon2id() {
-        let [one, other] = [(); 2].map(|()| hash(&Secret::new("password".to_owned())).expose().to_owned());
+        let [one, other] = [(); 2].map(|()| hash(&Secret::new("password".to_owned())).unwrap().expose().to_owned());
         assert!(one.starts_with("$argon2id$v=19$m=19456,t=2,p=1$") && one != other, "{one}");
     }
 
     #[test]
     fn only_complete_argon2_hashes_of_bounded_cost_are_imported() {
-        let own = hash(&Secret::new("password".to_owned())).expose().to_owned();
+        let own = hash(&Secret::new("password".to_owned())).unwrap().expose().to_owned();
         let accepts = |text: String| check_password_hash(&Secret::new(text)).is_ok();
         assert!(accepts(own.clone()) && accepts(own.replace("argon2id", "argon2i")));
         for (from, to) in
@@ -175,7 +186,7 @@ mod tests {
         let given = "$2a$04$IWzI0yJ6oxh1um7XkCDgyOzwUchJxjlU/VWf1C4ITRxKpKv.4YqC6";
         for prefix in ["$2a$", "$2b$", "$2y$"] {
             let stored = Secret::new(given.replace("$2a$", prefix));
-            let matches = |password: &str| compare(&Secret::new(password.to_owned()), &stored).unwrap();
+            let matches = |password: &str| compare(&Secret::new(password.to_owned()), &stored).unwrap().unwrap();
             assert!(check_password_hash(&stored).is_ok() && matches("sixsix") && !matches("sixsiy"), "{prefix}");
         }
         let accepts = |text: String| check_password_hash(&Secret::new(text)).is_ok();
@@ -191,8 +202,8 @@ mod tests {
         let of_bcrypt = Secret::new("$2a$10$tYhjWBSbWW4BxeOwe5L.Qu.yhSTaloRV2PdYqricKfmuPr560U84K".to_owned());
         assert!(bcrypt::verify("", of_bcrypt.expose()).unwrap());
 
-        for stored in [of_bcrypt, hash(&empty)] {
-            assert_ne!(compare(&empty, &stored), Some(true));
+        for stored in [of_bcrypt, hash(&empty).unwrap()] {
+            assert_ne!(compare(&empty, &stored).unwrap(), Some(true));
         }
     }
 
@@ -200,7 +211,7 @@ mod tests {
     fn an_argon2_hash_without_a_version_is_of_version_16() {
         // From argon2-cffi.
         let stored = "$argon2i$m=1024,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$46ZaRU8sOeJ33WyvfMuG+OuAQTJizXuASkYKTlggBOc";
-        assert_eq!(compare(&Secret::new("password1".to_owned()), &Secret::new(stored.to_owned())), Some(true));
+        assert_eq!(compare(&Secret::new("password1".to_owned()), &Secret::new(stored.to_owned())).unwrap(), Some(true));
     }
 
     #[tokio::test]
