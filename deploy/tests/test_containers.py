@@ -166,6 +166,7 @@ class ImageTest(ContainerTest):
         context = (DEPLOY / "Dockerfile.dockerignore").read_text().splitlines()
         for manifest in DEPLOY.parent.glob("*/Cargo.toml"):
             self.assertIn(f"!{manifest.parent.name}", context)
+        self.assertIn("!.cargo/config.toml", context)
 
 
 class ComposeTest(ContainerTest):

@@ -55,11 +55,21 @@ static BEFORE_MAIN: extern "C" fn() = map_only_what_is_used;
 /// Each thread takes a page of up to 4 MiB for each size of object, of which it may touch little. That costs nothing,
 /// except under `ulimit -d`, which counts all that is writable.
 extern "C" fn map_only_what_is_used() {
-    if tight_data_limit().is_some() {
-        mi_option_set(ARENA_EAGER_COMMIT, 0);
-        mi_option_set(PAGE_COMMIT_ON_DEMAND, 1);
+    if tight_data_limit().is_none() {
+        return;
+    }
+
+    mi_option_set(ARENA_EAGER_COMMIT, 0);
+    mi_option_set(PAGE_COMMIT_ON_DEMAND, 1);
+    if reuses_addresses() {
         mi_option_set(ARENA_MAX_OBJECT_SIZE, SMALL_PAGE_KIB);
     }
+}
+
+/// Whether mimalloc was compiled as `.cargo/config.toml` says, which `cargo install --git` does not read. Otherwise it
+/// loses 32 KiB for each page that it maps outside an arena.
+fn reuses_addresses() -> bool {
+    option_env!("MIMALLOC_DEFINES").is_some_and(|defines| defines.contains("MI_NO_ALIGNED_HINT"))
 }
 
 fn tight_data_limit() -> Option<u64> {

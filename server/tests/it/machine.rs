@@ -32,23 +32,3 @@ fn idle_connections_leave_the_store_its_files() {
     drop(idle);
     assert!(server.stop().0.success());
 }
-
-/// Such a limit counts what is writable, whether it is used or not.
-#[test]
-#[cfg(target_os = "linux")]
-fn under_a_limit_on_its_data_the_server_maps_no_more_than_it_uses() {
-    use crate::harness::without_settings;
-    const MAPPING_BYTES_MAX: u64 = 32 << 20;
-    let test_dir = TestDir::new();
-    let mut program = without_settings(std::process::Command::new("sh"));
-    program.args(["-c", "ulimit -d 2097152; echo $$ > \"$0\"; exec \"$@\"", &test_dir.text("pid")]);
-    program.arg(vivarium().get_program()).args(["serve", "--data", &test_dir.text("data")]);
-    let server = Server::launch(program, None).unwrap();
-    let pid = std::fs::read_to_string(test_dir.path("pid")).unwrap();
-    let maps = std::fs::read_to_string(format!("/proc/{}/maps", pid.trim())).unwrap();
-    let writable = maps.lines().filter_map(|line| line.split_once(" rw-p ")?.0.split_once('-'));
-    let address = |text| u64::from_str_radix(text, 16).unwrap();
-    let largest = writable.map(|(start, end)| address(end) - address(start)).max().unwrap();
-    assert!(largest < MAPPING_BYTES_MAX, "{maps}");
-    assert!(server.stop().0.success());
-}

@@ -14,6 +14,8 @@ mod cluster;
 mod column_files;
 mod compaction;
 mod crash;
+#[cfg(target_os = "linux")]
+mod data_limit;
 mod derived;
 mod dev;
 mod docs;
