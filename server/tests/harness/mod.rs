@@ -58,8 +58,17 @@ pub fn vivarium() -> Command {
 
 /// Wraps a program and its arguments in a shell that limits its open files.
 pub fn with_file_limit(command: &Command, files: impl std::fmt::Display) -> Command {
+    with_ulimit(command, &format!("-n {files}"))
+}
+
+/// Wraps a program and its arguments in a shell that limits its data segment.
+pub fn with_data_limit(command: &Command, bytes: u64) -> Command {
+    with_ulimit(command, &format!("-d {}", bytes >> 10))
+}
+
+fn with_ulimit(command: &Command, limit: &str) -> Command {
     let mut shell = without_settings(Command::new("sh"));
-    shell.args(["-c", &format!("ulimit -n {files}; exec \"$0\" \"$@\"")]);
+    shell.args(["-c", &format!("ulimit {limit}; exec \"$0\" \"$@\"")]);
     shell.arg(command.get_program()).args(command.get_args());
     shell
 }
@@ -203,6 +212,13 @@ impl Server {
     /// The id of its process.
     pub fn id(&self) -> u32 {
         self.child.id()
+    }
+
+    /// The size of its data segment, which `ulimit -d` limits. Only Linux reports it.
+    pub fn data_bytes(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).unwrap();
+        let size = status.lines().find_map(|line| line.strip_prefix("VmData:")).unwrap();
+        size.trim_end_matches("kB").trim().parse::<u64>().unwrap() << 10
     }
 
     /// Sends a signal by its name.

@@ -1,25 +1,16 @@
 //! A server under `ulimit -d`. That limit counts what is writable, whether it is used or not.
 
 use crate::app::{PASSWORD, SCHEMA, login, sign_up};
-use crate::harness::{Server, TestDir, vivarium, without_settings};
+use crate::harness::{Server, TestDir, vivarium, with_data_limit};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::json;
-use std::process::Command;
 
 const LIMIT_BYTES: u64 = 2 << 30;
 
 fn start(test_dir: &TestDir) -> Server {
-    let mut program = without_settings(Command::new("sh"));
-    program.args(["-c", &format!("ulimit -d {}; exec \"$0\" \"$@\"", LIMIT_BYTES >> 10)]);
-    program.arg(vivarium().get_program()).args(["serve", "--data", &test_dir.text("data")]);
-    program.args(["--schema", &test_dir.write("s.graphql", SCHEMA)]);
+    let mut program = with_data_limit(&vivarium(), LIMIT_BYTES);
+    program.args(["serve", "--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", SCHEMA)]);
     Server::launch(program, None).unwrap()
-}
-
-fn data_bytes(server: &Server) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.id())).unwrap();
-    let size = status.lines().find_map(|line| line.strip_prefix("VmData:")).unwrap();
-    size.trim_end_matches("kB").trim().parse::<u64>().unwrap() << 10
 }
 
 fn set_limit(server: &Server, bytes: u64) {
@@ -50,9 +41,9 @@ fn large_requests_leave_nothing_behind() {
     let ask = |times| (0..times).for_each(|_| drop(server.data("{ __typename }", variables.clone())));
 
     ask(20);
-    let before = data_bytes(&server);
+    let before = server.data_bytes();
     ask(400);
-    let after = data_bytes(&server);
+    let after = server.data_bytes();
     assert!(after < before + GROWTH_BYTES_MAX, "the data segment has grown from {before} to {after} bytes");
 }
 
@@ -64,7 +55,7 @@ fn a_password_is_not_called_wrong_for_lack_of_memory() {
     let status = |route, email| server.post(route, None, &login(email, PASSWORD)).status;
 
     // A hash needs 19 MiB.
-    set_limit(&server, data_bytes(&server) + (14 << 20));
+    set_limit(&server, server.data_bytes() + (14 << 20));
     assert_eq!(status("/auth/sign-in", "ada@example.com"), 503);
     assert_eq!(status("/auth/sign-in", "nobody@example.com"), 503);
     assert_eq!(status("/auth/sign-up", "bob@example.com"), 503);

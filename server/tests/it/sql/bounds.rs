@@ -132,10 +132,9 @@ fn connections_that_never_sign_in_are_bounded_too() {
 #[test]
 #[cfg(target_os = "linux")]
 fn idle_sessions_do_not_use_up_a_limit_on_the_data_segment() {
-    use crate::harness::{Server, TestDir, vivarium, without_settings};
+    use crate::harness::{Server, TestDir, vivarium, with_data_limit};
     let dir = TestDir::new();
-    let mut program = without_settings(std::process::Command::new("sh"));
-    program.args(["-c", "ulimit -d 524288; exec \"$0\" \"$@\""]).arg(vivarium().get_program());
+    let mut program = with_data_limit(&vivarium(), 512 << 20);
     program.args(["serve", "--data", &dir.text("data"), "--sql-listen", "127.0.0.1:0", "--log", "json"]);
     let server = Server::launch(program, None).unwrap();
     let server = SqlServer { address: super::fixture::sql_address(&server), server, dir };
@@ -154,9 +153,7 @@ fn a_connection_waits_for_its_thread_and_is_told_if_none_starts() {
     use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
     use std::time::{Duration, Instant};
     let server = SqlServer::with("", "");
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.server.id())).unwrap();
-    let data = status.lines().find_map(|line| line.strip_prefix("VmData:")).unwrap();
-    let data_bytes = data.trim_end_matches("kB").trim().parse::<u64>().unwrap() << 10;
+    let data_bytes = server.server.data_bytes();
     let pid = Pid::from_raw(server.server.id().cast_signed());
     let usual = getrlimit(Resource::Data);
     // Half a session's stack is free.
