@@ -124,9 +124,11 @@ async fn serve(
     }
     let mut reloading: JoinSet<()> = tls.iter().cloned().map(Tls::watch).collect();
     reloading.spawn(services.auth.clone().keep_fresh());
-    let socket = listen(settings.listen, "--listen").await?;
+    // A package manager passes the options of its script to the app's command, and not to `vivarium dev`.
+    let option = if settings.is_project { "the environment variable VIVARIUM_LISTEN=" } else { "--listen " };
+    let socket = listen(settings.listen, option).await?;
     let sql = match settings.sql.address()? {
-        Some(address) => Some(SqlListener::new(listen(address, "--sql-listen").await?, &settings, tls.clone())),
+        Some(address) => Some(SqlListener::new(listen(address, "--sql-listen ").await?, &settings, tls.clone())),
         None => None,
     };
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
@@ -375,7 +377,7 @@ async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliErr
     vivarium_http::bind(address).await.map_err(|BindError { in_use, source }| {
         let message = if in_use {
             format!(
-                "Port {} on {} is in use. Stop the program that uses it, or choose another port with {option} {}:0, \
+                "Port {} on {} is in use. Stop the program that uses it, or choose another port with {option}{}:0, \
                  which picks a free one.",
                 address.port(),
                 address.ip(),

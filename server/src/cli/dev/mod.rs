@@ -27,7 +27,8 @@ const PARENT_VARIABLE: &str = "VIVARIUM_PARENT";
 /// Develop an app: serve the folder vivarium/, and run the app's own command beside it.
 #[derive(Args, Clone)]
 pub struct Dev {
-    /// The address for HTTP clients, on this machine; port 0 selects a free port [default: 127.0.0.1:4000]
+    /// The address for HTTP clients, on this machine; port 0 selects a free port, if possible the same as last time
+    /// [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS")]
     listen: Option<String>,
     /// Delete the development data first, and load the seed data again

@@ -9,7 +9,7 @@ use crate::schema_file::SchemaPaths;
 use crate::serve;
 use crate::terminal::{CliError, output};
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use vivarium_http::admin_key;
 
 /// Serves until the supervisor closes standard input.
@@ -17,7 +17,7 @@ use vivarium_http::admin_key;
 /// # Errors
 /// As `serve`, and when the seed fails or the types cannot be written.
 pub fn run(dev: &Dev) -> Result<(), CliError> {
-    let settings = dev.settings()?;
+    let mut settings = dev.settings()?;
     let schema = SchemaPaths::of(&settings).map(|paths| paths.read()).transpose()?;
     let state = State::open()?;
     let is_reset = dev.reset;
@@ -30,7 +30,16 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
     }
     vivarium_schema::database::log_response_warnings();
     let roles = BTreeSet::from_iter(dev.types_as.iter().cloned());
+
+    let wants_free_port = settings.listen.port() == 0;
+    if wants_free_port {
+        settings.listen = previous_or_free(settings.listen);
+    }
+
     let after_start = move |address: SocketAddr, database| {
+        if wants_free_port {
+            state::save_port(address.port())?;
+        }
         let client = admin_client(address)?;
         if let Some(seed) = seed {
             seed.run(&client)?;
@@ -46,6 +55,22 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
     let served = serve::run(settings, schema, Some(Box::new(after_start)));
     state.settle()?;
     served
+}
+
+/// Prefers the port that the previous start selected, because a browser keeps its session and its unsent writes under the
+/// server's URL. `free` has the port 0.
+fn previous_or_free(free: SocketAddr) -> SocketAddr {
+    let Some(port) = state::saved_port() else { return free };
+    let previous = SocketAddr::new(free.ip(), port);
+    if TcpListener::bind(previous).is_ok() {
+        return previous;
+    }
+
+    output::print_info(&format!(
+        "The previous port, {port}, is in use, so the server gets another one. A browser keeps its session and its \
+         unsent writes for each port. To get them back, free that port, and set VIVARIUM_LISTEN={previous}."
+    ));
+    free
 }
 
 /// Puts the key into the data folder, where the command line looks for it, unless `key rotate` has put a newer one.

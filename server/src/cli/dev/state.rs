@@ -17,6 +17,8 @@ const IGNORE: &str = ".gitignore";
 const IGNORE_TEXT: &str = "# Made by `vivarium dev`, which keeps its data and its admin key here.\n*\n";
 /// Exists once the data needs no seed.
 const SEEDED: &str = "seeded";
+/// Holds the port that the system last selected for the server.
+const PORT: &str = "port";
 /// The data folder as it was before a seed that is not committed.
 const BEFORE_SEED: &str = "before-seed";
 /// That copy while it is made.
@@ -46,6 +48,19 @@ pub fn key_file() -> PathBuf {
 /// Whether the data needs no seed.
 pub fn is_seeded() -> bool {
     path(SEEDED).exists()
+}
+
+/// The port that [`save_port`] has saved, if any.
+pub fn saved_port() -> Option<u16> {
+    fs::read_to_string(path(PORT)).ok()?.parse().ok()
+}
+
+/// Saves the port that the system has selected, for the next start.
+///
+/// # Errors
+/// When the folder cannot be written.
+pub fn save_port(port: u16) -> Result<(), CliError> {
+    fs::write(path(PORT), port.to_string()).map_err(failure)
 }
 
 /// Makes the seed final.

@@ -135,13 +135,28 @@ fn a_folder_is_deployed_and_compared() {
 }
 
 #[test]
+fn a_free_port_is_reused_while_it_is_free() {
+    let project = Project::new(SCHEMA);
+    let start = || project.run(0, &["dev", "--", "true"]);
+    start();
+    let previous = format!("127.0.0.1:{}", project.read(".dev/port"));
+    let announcement = format!("listening on http://{previous}\n");
+    let printed = start();
+    assert!(printed.contains(&announcement), "{printed}");
+
+    let _taken = std::net::TcpListener::bind(&previous).unwrap();
+    let printed = start();
+    assert!(!printed.contains(&announcement) && printed.contains(&format!("VIVARIUM_LISTEN={previous}.")), "{printed}");
+}
+
+#[test]
 fn a_failed_start_names_the_way_out() {
     let project = Project::new(SCHEMA);
     project.save("seed/Note.jsonl", r#"{ "text": "a", "price": "1" }"#);
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let printed = project.run(6, &["dev", "--listen", &address, "--", "touch", "started"]);
-    assert!(printed.contains("is in use") && printed.contains("--listen"), "{printed}");
+    assert!(printed.contains("is in use") && printed.contains("VIVARIUM_LISTEN=127.0.0.1:0"), "{printed}");
     assert!(!project.dir.path("started").exists());
     assert!(project.run(2, &["dev", "--listen", "0.0.0.0:0"]).contains("this machine only"));
 
