@@ -21,6 +21,9 @@ use std::collections::BTreeSet;
 
 /// The directive of gql.tada, which removes it before the document is sent.
 const UNMASK: &str = "@_unmask";
+/// Follows the problem of an operation that only an admin can run.
+const MISSING_RULE: &str =
+    ". The schema has this name, but no @access rule allows it for the app's role. Add a rule to the schema";
 
 /// What the check of an app has found.
 pub struct AppReport {
@@ -184,7 +187,12 @@ impl<'d, 's> Joined<'d, 's> {
     fn error(&self, checker: SourceChecker<'_>, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
         let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
         let problems = parse_document(schema, &text).err().unwrap_or_default();
-        let invalid = problems.into_iter().find(|problem| self.counts(problem));
+        let mut invalid = problems.into_iter().find(|problem| self.counts(problem));
+        if let Some(problem) = &mut invalid
+            && self.needs_rule(checker, &text)
+        {
+            problem.text.push_str(MISSING_RULE);
+        }
         let mut problem = invalid.or_else(|| checker.refusal(schema, &text))?;
         for part in &self.parts {
             let length = part.literal.value.len();
@@ -194,6 +202,17 @@ impl<'d, 's> Joined<'d, 's> {
             problem.offset -= length + 1;
         }
         unreachable!("an error is within its text")
+    }
+
+    /// Whether `text`, which is not valid for the app's roles, is valid for an admin.
+    fn needs_rule(&self, checker: SourceChecker<'_>, text: &str) -> bool {
+        if !checker.api.is_restricted {
+            return false;
+        }
+
+        let admin_schema = api::compile(&api::generate(checker.whole));
+        let problems = parse_document(&admin_schema, text).err().unwrap_or_default();
+        !problems.iter().any(|problem| self.counts(problem))
     }
 
     /// A fragment may be for other documents. A directive that begins with `_`, such as gql.tada's `@_unmask`, is for the

@@ -62,6 +62,8 @@ fn the_check_names_each_invalid_document_once() {
     expected.extend([2, 4, 5, 6, 7, 8].map(|line| format!("src/build/forms.ts:{line}")));
     assert_eq!(lines, expected, "{printed}");
     assert!(printed.contains("src/Row.tsx:2:3") && printed.contains("7 errors for role=user"), "{printed}");
+    let hinted = Vec::from_iter(printed.lines().filter(|line| line.contains("no @access rule allows it")));
+    assert!(hinted.len() == 1 && hinted[0].contains("`secrets`"), "{printed}");
 
     project.save("functions.js", "");
     project.run(0, &["schema", "check", "src/a.ts"]);
