@@ -19,6 +19,10 @@ const OPTIONS: [&str; 9] = [
     "--color=false",
 ];
 
+/// Without its install script, esbuild runs through a launcher in Node. After esbuild's errors, that launcher prints a
+/// stack trace, which begins with this text.
+const LAUNCHER_TRACE: &str = "\nnode:child_process:";
+
 /// Bundles a file with all that it imports.
 pub(crate) fn bundle(path: &Path) -> Result<Bundle, Error> {
     let unreadable = |error| Error::Unreadable(path.to_owned(), error);
@@ -40,7 +44,8 @@ pub(crate) fn bundle(path: &Path) -> Result<Bundle, Error> {
         _ => failure(format!("{} does not start: {error}.", program.display())),
     })?;
     if !ended.status.success() {
-        let errors = String::from_utf8_lossy(&ended.stderr);
+        let printed = String::from_utf8_lossy(&ended.stderr);
+        let errors = printed.split_once(LAUNCHER_TRACE).map_or(&*printed, |(errors, _)| errors);
         return Err(failure(format!("esbuild has failed ({}).\n\n{}", ended.status, errors.trim_end())));
     }
     let bundle = map_file::embed(&read_text(&code)?, &code, &folder);
