@@ -17,6 +17,16 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 #[derive(PartialEq)]
 pub struct AppSources(Vec<SourceFile>);
 
+/// The result of a check of the app's documents.
+pub struct Checked {
+    /// How many there are.
+    pub documents: usize,
+    /// The text that shows each error, with its file and line.
+    pub errors: Option<String>,
+    /// One line for each list without a size.
+    pub notes: Vec<String>,
+}
+
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SourceFile {
     path: PathBuf,
@@ -52,11 +62,8 @@ impl AppSources {
         AppSources(files)
     }
 
-    /// Checks the documents against the API of `checker`, which is that of `roles`. Returns how many there are.
-    ///
-    /// # Errors
-    /// The text that shows each invalid one, with its file and line.
-    pub fn check(&self, checker: SourceChecker<'_>, roles: &str) -> Result<usize, String> {
+    /// Checks the documents against the API of `checker`, which is that of `roles`.
+    pub fn check(&self, checker: SourceChecker<'_>, roles: &str) -> Checked {
         let read = |file: &SourceFile| {
             let bytes = std::fs::read(&file.path).ok()?;
             let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
@@ -68,10 +75,15 @@ impl AppSources {
         for ((file, text), errors) in sources.iter().zip(&report.errors) {
             listed += &diagnostic::list(file, text, &Vec::from_iter(errors.iter().map(Diagnostic::from)));
         }
-        match report.errors.iter().map(Vec::len).sum::<usize>() {
-            0 => Ok(report.documents),
-            count => Err(format!("{listed}The app's operations have {} for role={roles}.", counted(count, "error"))),
+        let count = report.errors.iter().map(Vec::len).sum::<usize>();
+        let errors = (count > 0)
+            .then(|| format!("{listed}The app's operations have {} for role={roles}.", counted(count, "error")));
+
+        let mut notes = Vec::new();
+        for ((file, _), found) in sources.iter().zip(&report.notes) {
+            notes.extend(found.iter().map(|note| format!("{file}:{}:{}: {}", note.line, note.column, note.message)));
         }
+        Checked { documents: report.documents, errors, notes }
     }
 }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use vivarium_module::{Bundle, Error};
 use vivarium_schema::database::ModuleSource;
 use vivarium_schema::javascript::{Place, SourceMap};
+use vivarium_schema::plan::{SourceChecker, passes_user_id_as_text};
 use vivarium_schema::sdl::SchemaError;
 
 /// A module that was read from a file, with what that imports.
@@ -79,6 +80,27 @@ impl ModuleFile {
     /// The files that it was made of. Empty if it is simply the text of one.
     pub fn inputs(&self) -> &[PathBuf] {
         &self.bundle.inputs
+    }
+
+    /// One line for each thing in it that is valid, but that its author should look at.
+    pub fn notes(&self, checker: SourceChecker<'_>) -> Vec<String> {
+        let text = &self.bundle.text;
+        let map = SourceMap::inline(text);
+        let line_of = |note: SchemaError| {
+            let own = || Place { file: self.module().name, line: note.line, column: note.column };
+            let Place { file, line, column } =
+                map.as_ref().map_or_else(own, |map| map.locate(text, note.line, note.column));
+            format!("{}:{line}:{column}: {}", self.path.with_file_name(file).display(), note.message)
+        };
+        let mut notes = Vec::from_iter(checker.module_notes(text).into_iter().map(line_of));
+
+        if passes_user_id_as_text(text) {
+            notes.push(format!(
+                "{}: In the variables of a function's operation, \"$user.id\" is not the caller's id. Pass tx.user.id.",
+                self.path.display()
+            ));
+        }
+        notes
     }
 
     /// Its errors, each against the file that it comes from.

@@ -84,6 +84,7 @@ impl Resolver<'_> {
         weights: &Weights,
         start: usize,
     ) -> Result<(), TransactionError> {
+        self.bound.check_whole(plan.slot, pages.iter().map(|merged| merged.rows.len()))?;
         if plan.outputs.records {
             self.bound.count(weights.cost(start, pages.iter().map(|merged| merged.rows.len())))?;
         }

@@ -31,6 +31,10 @@ impl Resolver<'_> {
         parents: &Weights,
     ) -> Result<AggregateLevel, TransactionError> {
         let AggregateRows { of, aggregated, totals } = rows;
+        self.bound.check_whole(node.slot, aggregated.iter().map(Vec::len))?;
+        for (nth, slot) in node.nodes_slots.iter().enumerate() {
+            self.bound.check_whole(*slot, aggregated.iter().flatten().map(|row| row.nodes[nth].len()))?;
+        }
         self.reader.record_step(node, aggregated.iter().map(Vec::len).sum(), None);
         let weights = parents.below(aggregated.len(), of.iter().copied().enumerate());
         let relations = self.aggregate_relations(node, &aggregated, &weights).await?;

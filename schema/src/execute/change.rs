@@ -3,7 +3,7 @@
 //! Each changed record is read just before the commit and at it. Filters, rules and selections see the whole database as of
 //! the same version as the record.
 
-use super::change_links::{RelationWrites, Relinked};
+use super::change_links::{LinkHistory, RelationWrites, Relinked};
 use super::json::{JsonWriter, Null, Written};
 use super::level::{Child, Resolver};
 use super::weights::Weights;
@@ -24,7 +24,6 @@ use vivarium_storage::{DocumentId, FieldId, Version};
 pub(crate) struct HistoryLevel {
     /// Newest first. Each has one change.
     commits: Vec<CommitLevel>,
-    warnings: Vec<String>,
 }
 
 /// What a commit did to one collection.
@@ -44,7 +43,6 @@ struct CommitLevel {
     before: State,
     after: State,
     relinked: Relinked,
-    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -93,7 +91,6 @@ pub(crate) async fn write_changes(
     let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
     resolver.bound.reset_count();
     let level = resolver.commit(plan, writes, purpose).await?;
-    level.warnings.iter().for_each(|warning| out.answer.warn(warning.clone()));
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
@@ -120,7 +117,7 @@ impl Resolver<'_> {
     pub(super) async fn history(&mut self, plan: &ChangePlan) -> Result<HistoryLevel, TransactionError> {
         let (bound, mut level) = (self.bound.history(plan.slot), HistoryLevel::default());
         let Some(id) = self.reader.view.resolve(plan.collection, &bound.key).await? else { return Ok(level) };
-        let linked = Box::pin(self.link_history(plan, id, &mut level.warnings)).await?;
+        let LinkHistory { commits: linked, too_large } = Box::pin(self.link_history(plan, id)).await?;
         let mut through = bound.before.map_or(self.reader.view.version(), preceding);
         while level.commits.len() < bound.first {
             let wanted = bound.first - level.commits.len();
@@ -142,22 +139,10 @@ impl Resolver<'_> {
             let Some(oldest) = oldest else { break };
             through = preceding(oldest);
         }
-        if level.commits.iter().any(|commit| commit.leaves_links_unnamed(plan)) {
-            level.warnings.push(
-                "A commit changed both fields and links of the record, and changedFields names only the fields: select \
-                 changedLinks too."
-                    .to_owned(),
-            );
-        }
-        if level.commits.is_empty() {
-            // The record may be hidden.
-            level.warnings.clear();
-        } else if bound.has_default_size && level.commits.len() == bound.first {
-            level.warnings.push(format!(
-                "\"{}\" ends after {} changes, and there may be older ones: page with first and before.",
-                self.reader.view.collection(plan.collection).history_field(),
-                bound.first
-            ));
+        self.bound.check_whole(plan.slot, [level.commits.len()])?;
+        // Without a visible change, the record may be hidden.
+        if let Some(error) = too_large.filter(|_| !level.commits.is_empty()) {
+            return Err(error.into());
         }
         Ok(level)
     }
@@ -170,7 +155,7 @@ impl Resolver<'_> {
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (writes.commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let (relinked, warnings) = Box::pin(self.relinked(plan, writes.links, version, purpose)).await?;
+        let relinked = Box::pin(self.relinked(plan, writes.links, version, purpose)).await?;
         let writes = writes.records(&relinked);
         let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
@@ -216,7 +201,7 @@ impl Resolver<'_> {
         let differing = differing_fields(plan, &changes, [&before, &after]);
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose, changes.len()).await?;
         self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose, changes.len()).await?;
-        Ok(CommitLevel { version, changes, before, after, relinked, warnings })
+        Ok(CommitLevel { version, changes, before, after, relinked })
     }
 
     /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.
@@ -315,17 +300,6 @@ impl CommitWrites<'_> {
 }
 
 impl CommitLevel {
-    /// Whether the plan selects only `changedFields` for a record whose fields and links have both changed.
-    fn leaves_links_unnamed(&self, plan: &ChangePlan) -> bool {
-        let states = [&self.before, &self.after];
-        let has_both = |change: &Change| {
-            !self.changed_links(plan, change).is_empty()
-                && !differing_fields(plan, std::slice::from_ref(change), states).is_empty()
-        };
-        !plan.fields.iter().any(|field| matches!(field.kind, ChangeField::ChangedLinks))
-            && self.changes.iter().any(has_both)
-    }
-
     /// The names of the relations in which the two states of a record differ, as JSON.
     fn changed_links<'p>(&self, plan: &'p ChangePlan, change: &Change) -> Vec<&'p [u8]> {
         let fields = self.relinked.get(&change.id).filter(|_| change.before.is_some() && change.after.is_some());
@@ -351,7 +325,6 @@ impl State {
 
 impl JsonWriter<'_> {
     pub(super) fn history(&mut self, plan: &ChangePlan, level: &HistoryLevel) -> Written {
-        level.warnings.iter().for_each(|warning| self.answer.warn(warning.clone()));
         let was_past = std::mem::replace(&mut self.is_past, true);
         let written = self.list(level.commits.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]));
         self.is_past = was_past;
@@ -370,9 +343,8 @@ impl JsonWriter<'_> {
             }
             ChangeField::ChangedFields(fields) => {
                 let changed = fields.iter().filter(|(field, _)| change.alters(*field, [before, after]));
-                let names = Vec::from_iter(changed.map(|(_, name)| &**name));
-                let names = if names.is_empty() { level.changed_links(plan, change) } else { names };
-                out.list(names.into_iter(), |out, name| out.raw(name))
+                let names = changed.map(|(_, name)| &**name).chain(level.changed_links(plan, change));
+                out.list(names, |out, name| out.raw(name))
             }
             ChangeField::ChangedLinks => {
                 out.list(level.changed_links(plan, change).into_iter(), |out, name| out.raw(name))

@@ -24,49 +24,60 @@ pub(crate) struct RelationWrites {
 /// The changed relations of each record.
 pub(super) type Relinked = BTreeMap<DocumentId, Vec<FieldId>>;
 
+/// The past of the links of one record.
+#[derive(Default)]
+pub(super) struct LinkHistory {
+    /// The commits that may have changed them.
+    pub(super) commits: BTreeMap<Version, Vec<RelationWrites>>,
+    /// The error for a relation that has too many links to follow.
+    pub(super) too_large: Option<ApiError>,
+}
+
 impl Resolver<'_> {
     /// The commits that may have changed the links of a record.
     pub(super) async fn link_history(
         &mut self,
         plan: &ChangePlan,
         id: DocumentId,
-        warnings: &mut Vec<String>,
-    ) -> Result<BTreeMap<Version, Vec<RelationWrites>>, TransactionError> {
+    ) -> Result<LinkHistory, TransactionError> {
         let view = &mut self.reader.view;
-        let (collection, mut commits) = (view.collection(plan.collection), BTreeMap::<_, Vec<_>>::new());
+        let collection = view.collection(plan.collection);
+        let mut history = LinkHistory::default();
         for field in plan.links.iter().filter_map(|(field, _)| collection.field(*field)) {
             let Some(indexes) = LinkIndexes::shown(view.policy(), collection, field) else { continue };
             let Some(page) = view.link_history(indexes, id).await? else {
                 // The number of links may count hidden records, so only a caller who sees some is told.
                 if !view.relatives(indexes.forward, &[id], 1).await?.concat().is_empty() {
-                    warnings.push(format!(
-                        "The history leaves out the changes of {}.{}, which has more than {FOLLOWED_LINKS_MAX} links: \
-                         read the histories of the linked records.",
+                    let message = format!(
+                        "The history cannot report the changes of {}.{}, which has more than {FOLLOWED_LINKS_MAX} links. \
+                         Remove changedFields, changedLinks and {1} from its selection, and read the histories of the \
+                         linked records.",
                         collection.name, field.name
-                    ));
+                    );
+                    history.too_large =
+                        Some(ApiError::new(Code::QueryTooComplex, message).with("limit", FOLLOWED_LINKS_MAX));
                 }
                 continue;
             };
             for (version, writes) in page.commits {
-                commits.entry(version).or_default().push(RelationWrites { field: field.id, indexes, writes });
+                history.commits.entry(version).or_default().push(RelationWrites { field: field.id, indexes, writes });
             }
         }
-        Ok(commits)
+        Ok(history)
     }
 
-    /// The records whose links the commit `version` changed, and the warnings for those that cannot be found.
+    /// The records whose links the commit `version` changed.
     ///
     /// # Errors
-    /// `INVALID_CURSOR` in place of a warning, for a stream that selects those links.
+    /// `INVALID_CURSOR` for a stream, if not all of them can be found.
     pub(super) async fn relinked(
         &mut self,
         plan: &ChangePlan,
         relations: &[RelationWrites],
         version: Version,
         purpose: Purpose<'_>,
-    ) -> Result<(Relinked, Vec<String>), TransactionError> {
+    ) -> Result<Relinked, TransactionError> {
         let mut relinked = Relinked::new();
-        let mut warnings = Vec::new();
         let reports_updates = matches!(purpose, Purpose::Stream { kinds, .. } if kinds.contains(&ChangeKind::Updated));
         for RelationWrites { field, indexes, writes } in relations {
             let view = &mut self.reader.view;
@@ -94,19 +105,16 @@ impl Resolver<'_> {
             if changes.lacks_holders && reports_updates {
                 let collection = self.reader.view.collection(indexes.inverse.target);
                 let name = &collection.field(*field).expect("a plan is used with its own catalog").name;
-                let loss = format!(
-                    "The commit {version} removed too many links of {}.{name} to report every record",
+                let message = format!(
+                    "The commit {version} removed too many links of {}.{name} to report every record. Query the data \
+                     again, and stream from that query's version.",
                     collection.name
                 );
-                if plan.selected_links.contains(field) {
-                    let message = format!("{loss}. Query the data again, and stream from that query's version.");
-                    let oldest = format!("{:016}", version.0);
-                    return Err(ApiError::new(Code::InvalidCursor, message).with("oldest", oldest).into());
-                }
-                warnings.push(format!("{loss}: if you keep a copy of them, read it again."));
+                let oldest = format!("{:016}", version.0);
+                return Err(ApiError::new(Code::InvalidCursor, message).with("oldest", oldest).into());
             }
         }
-        Ok((relinked, warnings))
+        Ok(relinked)
     }
 
     /// Whether the commit `version` has erased one of the targets.

@@ -60,7 +60,8 @@ impl Resolver<'_> {
         unread.start..unread.start + unread.len().min(self.bound.pages_at_once(page))
     }
 
-    /// Counts the records, aggregates and groups of a selection, whose first parent is at `start` in `weights`.
+    /// Counts the records, aggregates and groups of a selection, whose first parent is at `start` in `weights`. An
+    /// operation with a list without a size is always counted, so this also checks that such a list is whole.
     pub(super) fn count_selection(
         &self,
         plan: &ConnectionPlan,
@@ -68,6 +69,7 @@ impl Resolver<'_> {
         weights: &Weights,
         start: usize,
     ) -> Result<(), TransactionError> {
+        self.bound.check_whole(plan.slot, selection.pages.pages.iter().map(|page| page.count))?;
         let of_row = |row: &AggregateRow| 1 + row.nodes.iter().map(Vec::len).sum::<usize>();
         let of_parent = |parent: usize| {
             let records = if !plan.outputs.records {

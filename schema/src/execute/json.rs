@@ -10,7 +10,7 @@ use super::roots::RootLevel;
 use crate::plan::bound::Bound;
 use crate::plan::tree::*;
 use crate::query::read::sort::SortKeys;
-use crate::query::{Cursor, Order, Outputs, Page};
+use crate::query::{Cursor, Order, Page};
 use crate::view::Record;
 use crate::{ApiError, Code, GlobalId, PathItem, TransactionError, filter, scalar};
 use vivarium_storage::document::FieldTable;
@@ -323,7 +323,6 @@ impl JsonWriter<'_> {
     /// Writes the page of the parent at `parent`.
     fn connection(&mut self, plan: &ConnectionPlan, level: &ConnectionLevel, parent: usize) -> Written {
         let page = level.pages[parent];
-        self.warn_of_full_page(plan.slot, plan.outputs, page)?;
         self.object(&plan.fields, |out, _, field| match &field.kind {
             ConnectionField::Typename(name) => out.raw(name),
             ConnectionField::Nodes { view } => out.list(page.start..page.start + page.count, |out, at| {
@@ -355,7 +354,7 @@ impl JsonWriter<'_> {
                 out.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
             ConnectionField::Groups { aggregate, fields } => {
-                out.groups((&plan.aggregates[*aggregate], &field.key), fields, &level.aggregates[*aggregate], parent)
+                out.groups(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
             ConnectionField::GroupCount { aggregate } => out.group_count(&level.aggregates[*aggregate], parent),
         })
@@ -366,7 +365,6 @@ impl JsonWriter<'_> {
         let lists = &self.bound.abstract_type(plan.slot).lists;
         let order = &lists[0].order;
         let page = level.pages[parent];
-        self.warn_of_full_page(plan.slot, plan.outputs, page)?;
         let all = page.start..page.start + page.count;
         let node = |out: &mut Self, view: usize, at: usize| {
             let (member, place) = level.order[at];
@@ -398,17 +396,6 @@ impl JsonWriter<'_> {
                 unreachable!("a family's records are not folded")
             }
         })
-    }
-
-    /// A full page counts as cut unless its total says otherwise. A search for one more record could read the whole
-    /// collection, and so exceed a limit that the page does not.
-    fn warn_of_full_page(&mut self, slot: usize, outputs: Outputs, page: Page) -> Written {
-        if let Some(pitfall) = self.bound.pitfalls.of_page(slot, page.count)
-            && (!outputs.total || page.total > page.count as u64)
-        {
-            self.warn(pitfall.to_string())?;
-        }
-        Ok(())
     }
 
     fn page_info(&mut self, fields: &[Selected<PageInfoField>], order: &Order, keys: &SortKeys, page: Page) -> Written {

@@ -25,23 +25,16 @@ impl JsonWriter<'_> {
         self.aggregated(plan, fields, row)
     }
 
-    /// Writes the groups of the parent at `parent`, for the field with the response key `name`.
+    /// Writes the groups of the parent at `parent`.
     pub(super) fn groups(
         &mut self,
-        (plan, name): (&AggregateNode, &str),
+        plan: &AggregateNode,
         fields: &[Selected<GroupField>],
         level: &AggregateLevel,
         parent: usize,
     ) -> Written {
         self.quoted = Quoted::Any;
         let rows = level.aggregated[level.of[parent]].iter();
-        let page = self.bound.aggregate(plan.slot).groups.as_ref().expect("groups have a page");
-        if page.has_default_size && level.totals[level.of[parent]] > page.offset + page.first {
-            self.warn(format!(
-                "\"{name}\" ends after {} groups, and there are more: page with first and offset. groupCount has their number.",
-                page.first
-            ))?;
-        }
         self.list(rows, |out, row| {
             out.object(fields, |out, _, field| match &field.kind {
                 GroupField::Typename(name) => out.raw(name),

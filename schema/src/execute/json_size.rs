@@ -1,7 +1,7 @@
-//! Counts the bytes of a response while it is written: its data, its errors and its warnings.
+//! Counts the bytes of a response while it is written: its data and its errors.
 //!
 //! Invariant: the size is checked before each field and each element of a list, so no kind of field can forget the
-//! check, and a response exceeds its limit by at most one value. Errors and warnings count before they are kept.
+//! check, and a response exceeds its limit by at most one value. Errors count before they are kept.
 
 use super::json::{JsonWriter, Null, Written};
 use crate::plan::Limits;
@@ -22,7 +22,7 @@ const ERROR_COPIES: usize = 4;
 pub(crate) struct ResponseSize<'a> {
     limits: &'a Limits,
     is_live: bool,
-    /// The JSON of the errors and warnings so far.
+    /// The JSON of the errors so far.
     message_bytes: usize,
     /// The size of the response when the meter was last charged.
     charged_bytes: usize,
@@ -31,10 +31,9 @@ pub(crate) struct ResponseSize<'a> {
 }
 
 impl<'a> ResponseSize<'a> {
-    /// The size of a response that has only these warnings so far.
-    pub(crate) fn new(limits: &'a Limits, warnings: &[String]) -> ResponseSize<'a> {
-        let message_bytes = warnings.iter().map(String::len).sum();
-        let mut size = ResponseSize { limits, is_live: false, message_bytes, charged_bytes: 0, unchecked_end: 0 };
+    /// The size of an empty response.
+    pub(crate) fn new(limits: &'a Limits) -> ResponseSize<'a> {
+        let mut size = ResponseSize { limits, is_live: false, message_bytes: 0, charged_bytes: 0, unchecked_end: 0 };
         size.set_unchecked_end();
         size
     }
@@ -100,15 +99,6 @@ impl JsonWriter<'_> {
         self.count_message((self.answer.failures.len() - from) * item_bytes)?;
         for failure in &mut self.answer.failures[from..] {
             failure.path.insert(0, item.clone());
-        }
-        Ok(())
-    }
-
-    /// Adds a warning, unless the response has the same one.
-    pub(super) fn warn(&mut self, warning: String) -> Written {
-        if !self.answer.warnings.contains(&warning) {
-            self.count_message(warning.len())?;
-            self.answer.warnings.push(warning);
         }
         Ok(())
     }

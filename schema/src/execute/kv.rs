@@ -8,7 +8,7 @@ use crate::kv::{self, Entry, Operation, Outcome};
 use crate::plan::kv::{BoundKv, KvField, KvPlan};
 use crate::plan::tree::Selected;
 use crate::view::UNCOMMITTED;
-use crate::{TransactionError, scalar};
+use crate::{ApiError, Code, TransactionError, scalar};
 use vivarium_storage::ValueRef;
 
 impl Resolver<'_> {
@@ -26,6 +26,14 @@ impl Resolver<'_> {
             }
             Operation::List(list) => {
                 let page = kv::list(&mut self.reader.view, bucket, list).await?;
+                if plan.is_unpaged && page.has_more {
+                    if page.entries.len() < list.first {
+                        let message = "The values of the entries are too large for one page. Select hasMore, and continue \
+                                       with after.";
+                        return Err(ApiError::new(Code::PageTooLarge, message).into());
+                    }
+                    self.bound.check_whole(plan.slot, [page.entries.len() + 1])?;
+                }
                 self.bound.count(page.entries.len() as f64)?;
                 self.reader.memory.keep_bytes(bytes(&page.entries))?;
                 Ok(Outcome::Page(page))
@@ -50,12 +58,6 @@ impl JsonWriter<'_> {
     pub(super) fn kv(&mut self, plan: &KvPlan, outcome: &Outcome) -> Written {
         if let Outcome::Entry(entry) = outcome {
             return self.kv_entry(&plan.fields, entry.as_ref());
-        }
-        if let Outcome::Page(page) = outcome
-            && page.has_more
-            && let Some(pitfall) = self.bound.pitfalls.of_page(plan.slot, page.entries.len())
-        {
-            self.answer.warn(pitfall.to_string());
         }
         self.object(&plan.fields, |out, _, field| match (&field.kind, outcome) {
             (KvField::Typename(name), _) => out.raw(name),

@@ -2,7 +2,7 @@
 
 use super::build::{Builder, unplanned};
 use super::collect::CollectedField;
-use super::selection::{json_string, page_info_use, selected};
+use super::selection::{json_string, selected, shown};
 use super::template::Template;
 use super::tree::*;
 use crate::catalog::{AbstractType, Collection};
@@ -84,7 +84,7 @@ impl<'d> Builder<'d> {
         for (member, outputs) in (0..members.len()).map(|member| (member, plan.outputs)) {
             if let Slot::AbstractType(slots) = &mut self.slots[slot] {
                 slots[member].outputs = outputs;
-                slots[member].page_info = page_info_use(&plan.fields);
+                slots[member].shown = shown(&plan.fields);
             }
         }
         Ok(plan)

@@ -21,12 +21,14 @@ pub(crate) struct AggregateNode {
     pub(crate) relations: Vec<RelationPlan>,
     /// The selections of the groups' own records, in the order of [`GroupTemplates::nodes`].
     pub(crate) nodes: Vec<RecordPlan>,
+    /// The slot of each of them.
+    pub(crate) nodes_slots: Vec<usize>,
 }
 
 impl AggregateNode {
     /// An aggregate that selects no records.
     pub(super) fn new(slot: usize) -> AggregateNode {
-        AggregateNode { slot, relations: Vec::new(), nodes: Vec::new() }
+        AggregateNode { slot, relations: Vec::new(), nodes: Vec::new(), nodes_slots: Vec::new() }
     }
 }
 
@@ -73,6 +75,8 @@ pub(crate) struct GroupTemplates {
 /// The arguments of a group's `nodes`.
 #[derive(Debug)]
 pub(crate) struct NodesTemplates {
+    pub(crate) name: Box<str>,
+    pub(crate) location: (u32, u32),
     pub(crate) order: Option<Template>,
     pub(crate) first: Option<Template>,
 }
@@ -203,8 +207,7 @@ impl<'d> Builder<'d> {
             time_zone: argument("timeZone"),
             having: argument("having"),
             order: argument("orderBy"),
-            // The default is applied at binding, where the page limit may lower it.
-            first: self.given(arguments, "first"),
+            first: argument("first"),
             offset: argument("offset"),
             is_count: false,
             nodes: Vec::new(),
@@ -240,15 +243,17 @@ impl<'d> Builder<'d> {
         node: &mut AggregateNode,
     ) -> Result<GroupField, ApiError> {
         let [order, first] = ["orderBy", "first"].map(|name| self.argument(field.field(), name));
+        let templates = NodesTemplates { name: field.key.into(), location: location(self.lines, field), order, first };
         if let Slot::Aggregate(aggregate) = &mut self.slots[node.slot]
             && let Some(groups) = &mut aggregate.groups
         {
-            groups.nodes.push(NodesTemplates { order, first });
+            groups.nodes.push(templates);
         }
         let nth = node.nodes.len();
         let slot = self.slot(Slot::GroupNodes { groups: node.slot, nth });
         self.within.push(slot);
         node.nodes.push(self.record(collection, &field.selections())?);
+        node.nodes_slots.push(slot);
         self.within.pop();
         Ok(GroupField::Nodes(nth))
     }

@@ -4,12 +4,11 @@
 use super::aggregate::AggregateSlot;
 use super::bound::{Bound, BoundAbstractType, BoundSlot};
 use super::groups::GroupBinder;
-use super::pitfalls::Pitfalls;
 use super::template::Template;
 use super::tree::{Action, BulkWriteSlot, ListSlot, Plan, Root, Selected, Slot};
 use super::variables::Variables;
 use super::warnings::warn_of_cut;
-use super::{Limits, cardinality, order_by, paging};
+use super::{Limits, cardinality, order_by, paging, unsized_list};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
 use crate::catalog::{Catalog, Collection};
 use crate::error::{bad_argument, bad_input};
@@ -61,7 +60,7 @@ impl Binder<'_> {
             cost: 0,
             counter: None,
             warnings: self.variables.warnings.clone(),
-            pitfalls: Pitfalls::default(),
+            unsized_lists: unsized_list::find(plan, self.variables, self.limits),
             analysis: None,
             signature: None,
             keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
@@ -133,8 +132,7 @@ impl Binder<'_> {
             }
             Slot::Ids(template) => BoundSlot::Ids(self.ids(template)?),
             Slot::Order { collection, order, location } => {
-                let order = order.as_ref().and_then(|order| order.bind(self.variables));
-                let order = order_by::compile(self.catalog, self.collection(*collection), order.as_deref());
+                let order = order_by::bind(self.catalog, self.collection(*collection), order.as_ref(), self.variables);
                 BoundSlot::Order(order.map_err(at(*location))?)
             }
             Slot::Words { words, location } => BoundSlot::Words(self.words(words.as_ref()).map_err(at(*location))?),
@@ -153,7 +151,7 @@ impl Binder<'_> {
 
     /// A connection is one select, its `aggregate` and `groups` fields included.
     fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
-        let predicate = self.predicate(slot, warnings)?;
+        let predicate = self.predicate(slot)?;
         let (order, search) = match slot.search {
             Some(_) => self.orders(std::slice::from_ref(slot))?.remove(0),
             None => (self.order(slot)?, None),
@@ -169,12 +167,8 @@ impl Binder<'_> {
     }
 
     /// The `where` of a list, and that of its definition.
-    fn predicate(&self, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<Option<Filter>, ApiError> {
-        let (given, limit) = match slot.filter.as_ref().and_then(|it| it.bind_condition(self.variables)).as_deref() {
-            None | Some(Input::Null) => (None, None),
-            Some(input) => Filter::of_list(self.catalog, self.collection(slot.collection), input)?,
-        };
-        warn_of_cut("filter", &slot.name, limit, warnings);
+    fn predicate(&self, slot: &ListSlot) -> Result<Option<Filter>, ApiError> {
+        let given = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
         let Some(declared) = slot.declared.as_ref().and_then(|it| it.filter.clone()) else { return Ok(given) };
         Ok(Some(given.into_iter().fold(declared, Filter::and)))
     }
@@ -212,7 +206,7 @@ impl Binder<'_> {
         self.warn_of_hidden(select.collection, warnings);
         let plan = self.planner.plan(select);
         if let Some(searched) = &plan.search {
-            warn_of_cut("search", name, searched.search.exceeded_limit(), warnings);
+            warn_of_cut(name, searched.search.exceeded_limit(), warnings);
             self.warn_of_search(&plan.access_path, name, warnings)?;
         } else if plan.reads_window() {
             self.warn_of_scans(&plan, name, warnings)?;
@@ -229,10 +223,15 @@ impl Binder<'_> {
         let is_given = |order: &Input| !matches!(order, Input::Null) && *order != Input::List(Vec::new());
         let declared = slot.declared.as_ref().filter(|_| !order.as_deref().is_some_and(is_given));
         match declared.map(|declared| &declared.order) {
-            Some(ListOrder::Keys(keys)) => order_by::compile(self.catalog, collection, Some(keys)),
+            Some(ListOrder::Keys(keys)) => order_by::compile(self.catalog, collection, Some(keys), &[]),
             Some(ListOrder::Depths) => Ok(Order::by_depth(collection)),
             Some(ListOrder::Places(_)) => Ok(Order::by_place(collection)),
-            Some(ListOrder::Ids) | None => order_by::compile(self.catalog, collection, order.as_deref()),
+            Some(ListOrder::Ids) | None => order_by::compile(
+                self.catalog,
+                collection,
+                order.as_deref(),
+                &self.optional(slot.order.as_ref(), "orderBy"),
+            ),
         }
     }
 
@@ -242,7 +241,7 @@ impl Binder<'_> {
         let hash = Order::merged_hash(orders.iter().map(|(order, _)| order));
         let mut lists = Vec::with_capacity(slots.len());
         for (slot, (order, search)) in slots.iter().zip(orders) {
-            let select = self.select(slot, order.with_hash(hash), search, self.predicate(slot, warnings)?)?;
+            let select = self.select(slot, order.with_hash(hash), search, self.predicate(slot)?)?;
             lists.push(self.plan(select, &slot.name, warnings)?);
         }
         let window = lists.first().expect("a family has members").window.clone();
@@ -293,7 +292,11 @@ impl Binder<'_> {
             return Err(bad_input("A bulk write needs a filter: give it a where.", &[name("where")]));
         };
         let at_most = |message: String| bad_input(&message, &[name("maxAffected")]);
-        let count = match slot.at_most.as_ref().and_then(|at_most| at_most.bind(self.variables)).as_deref() {
+        let given = slot.at_most.as_ref().and_then(|at_most| match at_most {
+            Template::Defaulted(at, default) if !self.variables.is_set(*at) => Some(Cow::Borrowed(default)),
+            given => given.bind(self.variables),
+        });
+        let count = match given.as_deref() {
             Some(&Input::Int(count)) => {
                 usize::try_from(count).map_err(|_| at_most("maxAffected cannot be negative.".into()))?
             }
@@ -309,7 +312,7 @@ impl Binder<'_> {
         self.plan(select, &slot.name, warnings)
     }
 
-    /// Compiles the `where` of a list. Conditions on variables without a value are dropped.
+    /// Compiles the `where` of a list. The empty conditions of `@optional` variables are dropped.
     pub(super) fn condition(
         &self,
         collection: &Collection,
@@ -317,8 +320,15 @@ impl Binder<'_> {
     ) -> Result<Option<Filter>, ApiError> {
         match template.and_then(|template| template.bind_condition(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
-            Some(input) => Filter::of_query(self.catalog, collection, input, &[name("where")]),
+            Some(input) => {
+                Filter::of_query(self.catalog, collection, input, &[name("where")], &self.optional(template, "where"))
+            }
         }
+    }
+
+    /// The paths of the `@optional` variables in an argument.
+    pub(super) fn optional(&self, template: Option<&Template>, argument: &str) -> Vec<Vec<PathItem>> {
+        template.map_or_else(Vec::new, |template| template.optional(self.variables, argument))
     }
 
     /// Compiles the `where` or `if` of a write. Empty conditions and missing variables are errors.

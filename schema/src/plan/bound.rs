@@ -4,7 +4,7 @@ use super::call::BoundCall;
 use super::change::{BoundChanges, BoundHistory};
 use super::cost_counter::CostCounter;
 use super::kv::BoundKv;
-use super::pitfalls::Pitfalls;
+use super::unsized_list::UnsizedList;
 use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
@@ -19,11 +19,12 @@ pub(crate) struct Bound {
     pub(crate) slots: Vec<BoundSlot>,
     /// The number of records in the response if all pages are full.
     pub(crate) cost: u64,
-    /// Set if that estimate exceeds the limit on cost.
+    /// Set if that estimate exceeds the limit on cost, or if a list has no size.
     pub(crate) counter: Option<Box<CostCounter>>,
     /// Filters and orders that no index serves.
     pub(crate) warnings: Vec<String>,
-    pub(crate) pitfalls: Pitfalls,
+    /// In the order of their slots.
+    pub(crate) unsized_lists: Vec<UnsizedList>,
     /// Measurements for `EXPLAIN ANALYZE`.
     pub(crate) analysis: Option<Analysis>,
     /// Cursors carry their page's version, at which the next page is read. Otherwise they hold only a position, so
@@ -75,6 +76,20 @@ impl Bound {
         self.counter.as_ref().map_or(Ok(()), |counter| counter.add(records))
     }
 
+    /// Checks the lengths of the lists that were read for a slot.
+    ///
+    /// # Errors
+    /// `PAGE_TOO_LARGE` if the list has no size, and one of them is too long to be returned whole.
+    pub(crate) fn check_whole(&self, slot: usize, lengths: impl IntoIterator<Item = usize>) -> Result<(), ApiError> {
+        let Some(list) = self.unsized_list(slot) else { return Ok(()) };
+        if lengths.into_iter().any(|length| length > list.items_max) { Err(list.too_long()) } else { Ok(()) }
+    }
+
+    /// The list in a slot, if it has no size.
+    pub(crate) fn unsized_list(&self, slot: usize) -> Option<&UnsizedList> {
+        self.unsized_lists.binary_search_by_key(&slot, |list| list.slot).ok().map(|at| &self.unsized_lists[at])
+    }
+
     /// Forgets the count of an earlier attempt, or of an earlier commit of a change stream.
     pub(crate) fn reset_count(&self) {
         if let Some(counter) = &self.counter {
@@ -87,7 +102,7 @@ impl Bound {
         self.counter.as_ref().map_or(usize::MAX, |counter| counter.pages_at_once(page))
     }
 
-    /// The value of `extensions.cost`: the estimate if it is within the limit, and otherwise the count.
+    /// The value of `extensions.cost`: the count if there is one, and otherwise the estimate.
     pub(crate) fn reported_cost(&self) -> u64 {
         self.counter.as_ref().map_or(self.cost, |counter| counter.cost())
     }

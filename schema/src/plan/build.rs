@@ -239,12 +239,6 @@ impl<'d> Builder<'d> {
         variants
     }
 
-    /// An argument as written, without its default.
-    pub(super) fn given(&self, field: &Node<Field>, name: &str) -> Option<Template> {
-        let definition = field.definition.arguments.iter().find(|argument| argument.name == name)?;
-        Some(self.noted(self.templates().template(&definition.ty, field.specified_argument_by_name(name)?)))
-    }
-
     /// An argument as the document gives it; its default otherwise.
     pub(super) fn argument(&self, field: &Node<Field>, name: &str) -> Option<Template> {
         let definition = field.definition.arguments.iter().find(|argument| argument.name == name)?;

@@ -7,6 +7,7 @@ use super::paging;
 use super::selection::{json_string, location};
 use super::template::Template;
 use super::tree::{ChildPlan, CommitField, RecordPlan, Selected, Slot};
+use super::unsized_list::whole_size;
 use crate::catalog::{ChangeKind, Collection, Field, FieldKind};
 use crate::error::bad_argument;
 use crate::filter::Filter;
@@ -23,8 +24,6 @@ pub(crate) struct ChangePlan {
     pub(crate) fields: Vec<Selected<ChangeField>>,
     /// The many-to-many relations whose changes the selection can show, with their names as JSON.
     pub(crate) links: Vec<(FieldId, Box<[u8]>)>,
-    /// Those of them that `changedLinks` or the relation itself selects, so that the caller may keep a copy of them.
-    pub(crate) selected_links: Vec<FieldId>,
 }
 
 /// A field of a change.
@@ -77,8 +76,6 @@ pub(crate) struct BoundChanges {
 pub(crate) struct BoundHistory {
     pub(crate) key: RecordKey,
     pub(crate) first: usize,
-    /// The caller did not choose `first`, and may take the page for the whole history.
-    pub(crate) has_default_size: bool,
     /// Exclusive.
     pub(crate) before: Option<Version>,
 }
@@ -139,12 +136,7 @@ impl<'d> Builder<'d> {
         self.within.pop();
         let followed = collection.fields.iter().filter(|each| fields.iter().any(|it| self.shows_links(&it.kind, each)));
         let links = followed.map(|each| (each.id, json_string(&each.name))).collect();
-        let is_selected = |relation: &&Field| {
-            let mut others = fields.iter().filter(|it| !matches!(it.kind, ChangeField::ChangedFields(_)));
-            others.any(|it| self.shows_links(&it.kind, relation))
-        };
-        let selected_links = collection.fields.iter().filter(is_selected).map(|relation| relation.id).collect();
-        Ok(ChangePlan { slot, collection: collection.id, fields, links, selected_links })
+        Ok(ChangePlan { slot, collection: collection.id, fields, links })
     }
 
     /// Whether a field of a change can show that the links of `relation` have changed.
@@ -195,8 +187,7 @@ impl Binder<'_> {
         let first = paging::number("first", slot.first.as_ref(), self.variables)?;
         Ok(BoundHistory {
             key: self.key(self.collection(slot.collection), &slot.by, None)?,
-            first: paging::page_size("first", first, self.limits)?,
-            has_default_size: first.is_none(),
+            first: first.map_or(Ok(whole_size(self.limits)), |first| paging::page_size("first", first, self.limits))?,
             before: self.version(slot.before.as_ref(), "before")?,
         })
     }

@@ -14,7 +14,7 @@ use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBou
 use crate::query::planner::alternatives::Cutoff;
 use crate::query::planner::index_advice::suggestion;
 use crate::query::read::analysis::Analysis;
-use crate::query::{Order, Outputs, SelectPlan};
+use crate::query::{Order, Outputs, SelectPlan, Window};
 use crate::record_key::RecordKey;
 use std::fmt::{self, Display, Formatter};
 use vivarium_storage::Value;
@@ -192,7 +192,7 @@ impl Explainer<'_> {
     fn connection(&self, key: &str, connection: &ConnectionPlan) -> PlanNode {
         let list = self.bound.list(connection.slot);
         let collection = self.collection(connection.collection);
-        let detail = format!("{key}: {} {}", collection.name, self.window(list));
+        let detail = format!("{key}: {} {}", collection.name, self.window(connection.slot, list));
         let mut node = PlanNode::new("Connection", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(connection));
         // A connection that only aggregates reads no page.
@@ -212,7 +212,8 @@ impl Explainer<'_> {
             None => ("Aggregate", "aggregate".to_owned()),
             Some(groups) => {
                 let keys: Vec<&str> = bound.keys.iter().map(|key| name(key.field)).collect();
-                let text = format!("groups by {} first {} offset {}", keys.join(", "), groups.first, groups.offset);
+                let amount = self.amount(aggregate.slot, "first", groups.first);
+                let text = format!("groups by {} {amount} offset {}", keys.join(", "), groups.offset);
                 ("Groups", text)
             }
         };
@@ -228,9 +229,10 @@ impl Explainer<'_> {
         }
         bound.ends.iter().for_each(|end| self.selects().list(end, &mut node.children));
         node.children.extend(aggregate.relations.iter().flat_map(|relation| self.below(&relation.record)));
-        for (nodes, record) in bound.nodes().iter().zip(&aggregate.nodes) {
+        for ((nodes, record), slot) in bound.nodes().iter().zip(&aggregate.nodes).zip(&aggregate.nodes_slots) {
             let order = self.selects().order(collection, &nodes.order);
-            node.children.push(self.record("Sort", format!("first {} of each group by {order}", nodes.first), record));
+            let amount = self.amount(*slot, "first", nodes.first);
+            node.children.push(self.record("Sort", format!("{amount} of each group by {order}"), record));
         }
         node
     }
@@ -238,8 +240,7 @@ impl Explainer<'_> {
     fn abstract_type(&self, key: &str, abstract_type: &AbstractTypePlan) -> PlanNode {
         let bound = self.bound.abstract_type(abstract_type.slot);
         let names: Vec<&str> = abstract_type.members.iter().map(|id| self.collection(*id).name.as_str()).collect();
-        let end = if bound.window.backward { "last" } else { "first" };
-        let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.window.count);
+        let detail = format!("{key}: {} merged, {}", names.join(" and "), self.size(abstract_type.slot, &bound.window));
         let mut node = PlanNode::new("Family", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(abstract_type));
         bound
@@ -260,9 +261,21 @@ impl Explainer<'_> {
         node
     }
 
-    fn window(&self, list: &SelectPlan) -> String {
+    fn size(&self, slot: usize, window: &Window) -> String {
+        self.amount(slot, if window.backward { "last" } else { "first" }, window.count)
+    }
+
+    /// The number of items that the list in a slot takes from one end.
+    fn amount(&self, slot: usize, end: &str, count: usize) -> String {
+        match self.bound.unsized_list(slot) {
+            Some(list) if count > list.items_max => "all".to_owned(),
+            _ => format!("{end} {count}"),
+        }
+    }
+
+    fn window(&self, slot: usize, list: &SelectPlan) -> String {
         let window = &list.window;
-        let mut text = format!("{} {}", if window.backward { "last" } else { "first" }, window.count);
+        let mut text = self.size(slot, window);
         if window.offset > 0 {
             text.push_str(&format!(" offset {}", window.offset));
         }

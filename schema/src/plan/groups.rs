@@ -2,9 +2,9 @@
 
 use super::aggregate::{AggregateSlot, GroupTemplates, NodesTemplates};
 use super::template::Template;
+use super::unsized_list::whole_size;
 use super::variables::Variables;
 use super::{Limits, order_by};
-use crate::catalog::limits::GROUP_NODES_DEFAULT;
 use crate::catalog::{Catalog, Collection, Field, KeyForm, Statistic};
 use crate::error::bad_input;
 use crate::filter::{Having, parse_direction};
@@ -42,22 +42,14 @@ impl GroupBinder<'_> {
         let mut keys = self.keys(&templates.by)?;
         let zone = self.zone(templates.time_zone.as_ref())?;
         keys.iter_mut().for_each(|key| key.zone.clone_from(&zone));
-        let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)).as_deref() {
-            None | Some(Input::Null) => None,
-            Some(input) => Having::of_query(self.catalog, self.collection, input, &mut |field, it| {
-                require(aggregations, field, it)
-            })?,
-        };
+        let having = self.having(templates.having.as_ref(), aggregations)?;
         let order = match self.given("orderBy", templates.order.as_ref())? {
             None => Vec::new(),
             Some(input) => self.order(&input, &keys, aggregations)?,
         };
         let first = if templates.is_count { Some(0) } else { self.number("first", templates.first.as_ref())? };
-        let has_default_size = first.is_none();
-        let first = first.map_or(Limits::GROUPS_DEFAULT.min(self.limits.page_max), |first| {
-            usize::try_from(first).unwrap_or(usize::MAX)
-        });
-        if first > self.limits.page_max {
+        let first = first.map(|first| usize::try_from(first).unwrap_or(usize::MAX));
+        if first.is_some_and(|first| first > self.limits.page_max) {
             let limit = self.limits.page_max;
             let message = format!(
                 "A page holds at most {limit} groups (limits.page_max): ask for fewer and continue with offset."
@@ -73,7 +65,21 @@ impl GroupBinder<'_> {
         let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.any_field(key.field)?.kind);
         let reordered = keys.iter().map(reordered).collect();
         let nodes = templates.nodes.iter().map(|nodes| self.nodes(nodes)).collect::<Result<_, _>>()?;
-        Ok((keys, Grouping { having, order, reordered, first, has_default_size, offset, is_paged: true, nodes }))
+        let first = first.unwrap_or(whole_size(self.limits));
+        Ok((keys, Grouping { having, order, reordered, first, offset, is_paged: true, nodes }))
+    }
+
+    fn having(
+        &self,
+        template: Option<&Template>,
+        aggregations: &mut Vec<FieldAggregate>,
+    ) -> Result<Option<Having>, ApiError> {
+        let Some(template) = template else { return Ok(None) };
+        let Some(input) = template.bind(self.variables).filter(|input| **input != Input::Null) else { return Ok(None) };
+        let optional = template.optional(self.variables, "having");
+        Having::of_query(self.catalog, self.collection, &input, &optional, &mut |field, it| {
+            require(aggregations, field, it)
+        })
     }
 
     fn zone(&self, template: Option<&Template>) -> Result<Option<Zone>, ApiError> {
@@ -89,16 +95,16 @@ impl GroupBinder<'_> {
 
     fn nodes(&self, templates: &NodesTemplates) -> Result<GroupNodes, ApiError> {
         let first = self.number("first", templates.first.as_ref())?;
-        let first = first.map_or(GROUP_NODES_DEFAULT, |first| usize::try_from(first).unwrap_or(usize::MAX));
+        let first = first.map(|first| usize::try_from(first).unwrap_or(usize::MAX));
         let limit = self.limits.page_max;
-        if first > limit {
+        if first.is_some_and(|first| first > limit) {
             let message = format!("A group lists at most {limit} nodes (limits.page_max): ask for fewer.");
             return Err(ApiError::new(Code::PageTooLarge, message)
                 .with("limit", limit)
                 .with("inputPath", vec!["first"]));
         }
-        let order = templates.order.as_ref().and_then(|order| order.bind(self.variables));
-        Ok(GroupNodes { order: order_by::compile(self.catalog, self.collection, order.as_deref())?, first })
+        let order = order_by::bind(self.catalog, self.collection, templates.order.as_ref(), self.variables)?;
+        Ok(GroupNodes { order, first: first.unwrap_or(whole_size(self.limits)) })
     }
 
     /// An argument whose variables all have values; `None` if it is absent or null.

@@ -19,6 +19,8 @@ use vivarium_storage::Value;
 pub(crate) struct KvPlan {
     pub(crate) slot: usize,
     pub(crate) fields: Vec<Selected<KvField>>,
+    /// It selects `entries` without `hasMore`, so the caller cannot see that a page has ended early.
+    pub(crate) is_unpaged: bool,
 }
 
 /// A field of an entry, a page or a payload.
@@ -43,15 +45,8 @@ pub(crate) struct KvSlot {
     action: KvAction,
     /// An object with a member for each argument.
     pub(super) arguments: Template,
-    pub(super) unpaged: Option<UnpagedList>,
-}
-
-/// A `kvs` that does not select `hasMore`.
-#[derive(Debug)]
-pub(super) struct UnpagedList {
-    pub(super) name: Box<str>,
-    /// As it is written, without its default.
-    pub(super) first: Option<Template>,
+    /// The response key of a `kvs` that selects `entries` without `hasMore`.
+    pub(super) unpaged: Option<Box<str>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -94,10 +89,9 @@ impl<'d> Builder<'d> {
         let fields = self.kv_fields(field)?;
         let is_unpaged = fields.iter().any(|it| matches!(it.kind, KvField::Entries(_)))
             && !fields.iter().any(|it| matches!(it.kind, KvField::HasMore));
-        let unpaged =
-            is_unpaged.then(|| UnpagedList { name: field.key.into(), first: self.given(field.field(), "first") });
+        let unpaged = is_unpaged.then(|| field.key.into());
         let slot = KvSlot { location: location(self.lines, field), action, arguments, unpaged };
-        Ok(KvPlan { slot: self.slot(Slot::Kv(Box::new(slot))), fields })
+        Ok(KvPlan { slot: self.slot(Slot::Kv(Box::new(slot))), fields, is_unpaged })
     }
 
     fn kv_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<KvField>>, ApiError> {
@@ -120,7 +114,7 @@ impl<'d> Builder<'d> {
 }
 
 impl Binder<'_> {
-    pub(super) fn kv(&self, KvSlot { action, arguments, .. }: &KvSlot) -> Result<BoundKv, ApiError> {
+    pub(super) fn kv(&self, KvSlot { action, arguments, unpaged, .. }: &KvSlot) -> Result<BoundKv, ApiError> {
         let text = |name: &str| match self.value(arguments.field(name)).as_deref() {
             Some(Input::String(text)) => Some(text.clone()),
             _ => None,
@@ -131,7 +125,8 @@ impl Binder<'_> {
             KvAction::Get => return Ok(BoundKv { bucket, operation: Operation::Get { key } }),
             KvAction::List => {
                 let first = paging::number("first", arguments.field("first"), self.variables)?;
-                let first = first.and_then(|first| usize::try_from(first).ok()).unwrap_or(kv::PAGE_DEFAULT);
+                let default = if unpaged.is_some() { kv::PAGE_MAX } else { kv::PAGE_DEFAULT };
+                let first = first.and_then(|first| usize::try_from(first).ok()).unwrap_or(default);
                 let list = List { prefix: text("prefix").unwrap_or_default(), after: text("after"), first };
                 return Ok(BoundKv { bucket, operation: Operation::List(list) });
             }

@@ -30,7 +30,7 @@ pub struct Limits {
     pub tokens_max: usize,
     /// Records that a page may hold.
     pub page_max: usize,
-    /// The default page size.
+    /// The default size of a page whose end the caller can see, or whose records are ranked.
     pub page_default: usize,
     /// Records that an operation returns: see docs/reference/limits.md.
     pub cost_max: u64,
@@ -98,8 +98,6 @@ pub struct Limits {
 impl Limits {
     /// The default of `page_default`.
     pub const PAGE_DEFAULT: usize = crate::catalog::limits::PAGE_DEFAULT;
-    /// The default number of groups, capped by `page_max`.
-    pub const GROUPS_DEFAULT: usize = crate::catalog::limits::GROUPS_DEFAULT;
 
     pub(crate) fn read_limit(&self, deadline: Instant) -> ReadLimit {
         ReadLimit {

@@ -30,12 +30,13 @@ mod literals;
 mod mutation;
 mod order_by;
 mod paging;
-pub(crate) mod pitfalls;
 mod plan_node;
 mod rules;
 mod search;
 mod selection;
 mod source_documents;
+pub(crate) mod unset;
+pub(crate) mod unsized_list;
 mod warnings;
 
 pub(crate) mod template;
@@ -45,6 +46,6 @@ pub(crate) mod variables;
 pub use document::validate;
 pub use limits::Limits;
 pub use rules::without_commas;
-pub use source_documents::{AppReport, SourceChecker, check_app, check_module};
+pub use source_documents::{AppReport, SourceChecker, check_app, check_module, passes_user_id_as_text};
 
 pub(crate) use tree::Plan;

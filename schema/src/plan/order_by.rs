@@ -1,5 +1,7 @@
 //! The `orderBy` argument, compiled to an [`Order`].
 
+use super::template::Template;
+use super::variables::Variables;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, RANDOM_KEY};
 use crate::filter::{Derivation, Filter, Fold, Measure, Route};
 use crate::query::Order;
@@ -18,12 +20,32 @@ const KEYS_MAX: usize = 16;
 /// Maximum relations that one key may follow.
 const STEPS_MAX: usize = 8;
 
-/// Compiles the elements of an `orderBy` argument.
+/// Binds and compiles an `orderBy` argument.
+///
+/// # Errors
+/// As [`compile`].
+pub(super) fn bind(
+    catalog: &Catalog,
+    collection: &Collection,
+    order: Option<&Template>,
+    variables: &Variables,
+) -> Result<Order, ApiError> {
+    let input = order.and_then(|order| order.bind(variables));
+    let optional = order.map_or_else(Vec::new, |order| order.optional(variables, "orderBy"));
+    compile(catalog, collection, input.as_deref(), &optional)
+}
+
+/// Compiles the elements of an `orderBy` argument. `optional` are the paths of its `@optional` variables.
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
-pub(crate) fn compile(catalog: &Catalog, collection: &Collection, input: Option<&Input>) -> Result<Order, ApiError> {
-    let keys = keys(catalog, collection, input)?;
+pub(crate) fn compile(
+    catalog: &Catalog,
+    collection: &Collection,
+    input: Option<&Input>,
+    optional: &[Vec<PathItem>],
+) -> Result<Order, ApiError> {
+    let keys = keys(catalog, collection, input, optional)?;
     if let Some(at) = keys.iter().position(|key| key.leaf == OrderLeaf::Score) {
         let message = "Only a list with a search has scores: give it one, or remove this key.";
         return Err(failure(&[PathItem::Index(at)], message.to_owned()));
@@ -39,6 +61,7 @@ pub(super) fn keys(
     catalog: &Catalog,
     collection: &Collection,
     input: Option<&Input>,
+    optional: &[Vec<PathItem>],
 ) -> Result<Vec<OrderKey>, ApiError> {
     let elements = match input {
         None | Some(Input::Null) => &[],
@@ -50,7 +73,8 @@ pub(super) fn keys(
     }
     let mut keys = Vec::with_capacity(elements.len());
     for (at, element) in elements.iter().enumerate() {
-        let mut compiler = Compiler { catalog, path: vec![PathItem::Index(at)], steps: Vec::new(), required: true };
+        let mut compiler =
+            Compiler { catalog, optional, path: vec![PathItem::Index(at)], steps: Vec::new(), required: true };
         keys.push(compiler.key(Owner::Collection(collection), element)?);
     }
     Ok(keys)
@@ -63,6 +87,7 @@ enum Owner<'a> {
 
 struct Compiler<'a> {
     catalog: &'a Catalog,
+    optional: &'a [Vec<PathItem>],
     path: Vec<PathItem>,
     steps: Vec<OrderStep>,
     /// No field on the path so far is nullable.
@@ -176,7 +201,8 @@ impl<'a> Compiler<'a> {
         let mut filter = None;
         if let Some(given) = input.field("where").filter(|given| **given != Input::Null) {
             let [outer, inner] = ["orderBy", "where"].map(|name| [PathItem::Name(name.to_owned())]);
-            filter = Filter::of_query(self.catalog, target, given, &[&outer[..], &self.path[..], &inner[..]].concat())?;
+            let path = [&outer[..], &self.path[..], &inner[..]].concat();
+            filter = Filter::of_query(self.catalog, target, given, &path, self.optional)?;
             if filter.is_some() && !mutant("cursor-ignores-inner-where") {
                 identify(given, &mut identity);
             }

@@ -3,8 +3,10 @@
 use super::Limits;
 use super::template::Template;
 use super::tree::ListSlot;
+use super::unsized_list::whole_size;
 use super::variables::Variables;
 use crate::error::bad_argument;
+use crate::query::order::OrderLeaf;
 use crate::query::{Cursor, Order, Window};
 use crate::{ApiError, Code, Input};
 
@@ -34,14 +36,24 @@ pub(super) fn window(
     }
     // A window with only an end bound is read backwards.
     let backward = last.is_some() || (first.is_none() && before.is_some() && after.is_none());
-    let count = page_size(if backward { "last" } else { "first" }, first.or(last), limits)?;
+    let count = match first.or(last) {
+        Some(asked) => page_size(if backward { "last" } else { "first" }, asked, limits)?,
+        None if slot.is_unsized(variables) && !is_ranked(slot, order, variables) => whole_size(limits),
+        None => limits.page_default,
+    };
     let offset = usize::try_from(offset).unwrap_or(usize::MAX);
     Ok(Window { backward, count, offset, after, before })
 }
 
-/// The size that the argument `name` requests, or the default.
-pub(super) fn page_size(name: &str, asked: Option<i64>, limits: &Limits) -> Result<usize, ApiError> {
-    let count = asked.and_then(|count| usize::try_from(count).ok()).unwrap_or(limits.page_default);
+/// Whether the list has the best or some random records first, so that its beginning is the intended result.
+fn is_ranked(slot: &ListSlot, order: &Order, variables: &Variables) -> bool {
+    let first_key = order.keys.first().map(|key| &key.leaf);
+    slot.has_search(variables) || matches!(first_key, Some(OrderLeaf::Distance(..) | OrderLeaf::Random(_)))
+}
+
+/// The size that the argument `name` requests.
+pub(super) fn page_size(name: &str, asked: i64, limits: &Limits) -> Result<usize, ApiError> {
+    let count = usize::try_from(asked).unwrap_or(usize::MAX);
     if count > limits.page_max {
         let most = limits.page_max;
         let message =

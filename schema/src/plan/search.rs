@@ -23,7 +23,8 @@ impl Binder<'_> {
 
     fn ordered(&self, slot: &ListSlot, search: Search) -> Result<(Order, Option<Search>), ApiError> {
         let collection = self.collection(slot.collection);
-        let mut keys = order_by::keys(self.catalog, collection, self.value(slot.order.as_ref()).as_deref())?;
+        let optional = self.optional(slot.order.as_ref(), "orderBy");
+        let mut keys = order_by::keys(self.catalog, collection, self.value(slot.order.as_ref()).as_deref(), &optional)?;
         let is_ordered = !keys.is_empty();
         if search.lists_all() {
             keys.retain(|key| key.leaf != OrderLeaf::Score);
@@ -71,7 +72,8 @@ impl Binder<'_> {
         if !kept.is_empty() {
             let collection = self.catalog.collection(slot.collection).expect("the caller may read the list");
             let input = Input::Object(vec![("and".to_owned(), Input::List(kept))]);
-            filter = Filter::of_list(self.catalog, collection, &input)?.0;
+            // The whole filter has been compiled, so each of its empty conditions is optional.
+            filter = Filter::of_query(self.catalog, collection, &input, &[], &[Vec::new()])?;
         }
         let declared = slot.declared.as_ref().and_then(|declared| declared.filter.clone());
         Ok(TypoScope::Wider(declared.into_iter().chain(filter).reduce(Filter::and)))

@@ -207,7 +207,7 @@ impl<'d> Builder<'d> {
         self.within.pop();
         if let Slot::List(list) = &mut self.slots[slot] {
             list.outputs = outputs;
-            list.page_info = page_info_use(&fields);
+            list.shown = shown(&fields);
         }
         Ok(ConnectionPlan { slot, collection: collection.id, outputs, fields, views, aggregates })
     }
@@ -237,7 +237,7 @@ impl<'d> Builder<'d> {
             before: argument("before"),
             offset: argument("offset"),
             outputs: Outputs::default(),
-            page_info: PageInfoUse::None,
+            shown: Shown::default(),
             aggregates: Vec::new(),
             cached: Default::default(),
         }
@@ -422,15 +422,21 @@ pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) 
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
 }
 
-pub(super) fn page_info_use(fields: &[Selected<ConnectionField>]) -> PageInfoUse {
-    let pages =
-        |field: &Selected<PageInfoField>| !matches!(field.kind, PageInfoField::Typename | PageInfoField::StartCursor);
-    let uses = fields.iter().map(|field| match &field.kind {
-        ConnectionField::PageInfo(selected) if selected.iter().any(pages) => PageInfoUse::Paging,
-        ConnectionField::PageInfo(_) => PageInfoUse::StartOnly,
-        _ => PageInfoUse::None,
-    });
-    uses.max().unwrap_or(PageInfoUse::None)
+pub(super) fn shown(fields: &[Selected<ConnectionField>]) -> Shown {
+    let mut shown = Shown::default();
+    for field in fields {
+        match &field.kind {
+            ConnectionField::Nodes { .. } | ConnectionField::Edges(_) => shown.records = true,
+            ConnectionField::PageInfo(members) => {
+                for member in members {
+                    shown.end |= matches!(member.kind, PageInfoField::HasNextPage | PageInfoField::EndCursor);
+                    shown.start |= matches!(member.kind, PageInfoField::HasPreviousPage | PageInfoField::StartCursor);
+                }
+            }
+            _ => {}
+        }
+    }
+    shown
 }
 
 pub(super) fn push<T>(list: &mut Vec<T>, item: T) -> usize {

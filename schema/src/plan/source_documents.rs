@@ -1,14 +1,15 @@
 //! Validates the documents that the files of an app pass to `graphql`, with the fragments that they take from each
-//! other. It also finds the operations of an app or a module that the server refuses whatever their variables are.
+//! other. It also finds the operations of an app or a module that the server rejects whatever their variables are,
+//! or when a variable is omitted, and notes what may fail once there is more data.
 //!
 //! A fragment is found by its name. Where that does not tell which one is meant, it is left out, and causes no error.
 
-use super::Limits;
 use super::document::PreparedDocument;
 use super::lines::Lines;
 use super::literals::Rehearsal;
-use super::pitfalls::PitfallFinder;
 use super::variables::Variables;
+use super::{Limits, unset, unsized_list};
+use crate::access::USER_ID;
 use crate::api::{self, Problem, parse_document};
 use crate::javascript::{Literal, documents, literals};
 use crate::sdl::SchemaError;
@@ -31,6 +32,15 @@ pub struct AppReport {
     pub documents: usize,
     /// The errors of each source, in the order of the text.
     pub errors: Vec<Vec<SchemaError>>,
+    /// The same for the lists without a size, which are valid.
+    pub notes: Vec<Vec<SchemaError>>,
+}
+
+/// What the check of a valid operation has found.
+#[derive(Default)]
+struct Findings {
+    errors: Vec<Problem>,
+    notes: Vec<Problem>,
 }
 
 /// The server that the operations of some sources are for.
@@ -72,7 +82,7 @@ pub fn check_module(catalog: &Catalog, module: &str) -> Vec<SchemaError> {
 }
 
 impl SourceChecker<'_> {
-    /// Checks the sources of an app. Each invalid document gives one error.
+    /// Checks the sources of an app. A document that is not valid GraphQL gives one error.
     pub fn app(self, sources: &[&str]) -> AppReport {
         let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
         let mut all = Vec::new();
@@ -80,56 +90,113 @@ impl SourceChecker<'_> {
             all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
         }
         let mut errors = vec![Vec::new(); sources.len()];
-        for (source, error) in all.iter().filter_map(|document| Joined::of(document, &all).error(self, &schema)) {
-            errors[source].push(error);
+        let mut notes = errors.clone();
+        for document in &all {
+            let joined = Joined::of(document, &all);
+            let findings = joined.findings(self, &schema);
+            for problem in findings.errors {
+                let (source, error) = joined.locate(problem);
+                errors[source].push(error);
+            }
+            for problem in findings.notes {
+                let message = problem.text.clone();
+                let (source, place) = joined.locate(problem);
+                notes[source].push(SchemaError { message, ..place });
+            }
         }
-        for errors in &mut errors {
+
+        for found in errors.iter_mut().chain(&mut notes) {
             // Each document that has a fragment finds its error.
-            errors.sort_by_key(|error| (error.line, error.column));
-            errors.dedup();
+            found.sort_by_key(|error| (error.line, error.column));
+            found.dedup();
         }
-        AppReport { documents: all.len(), errors }
+        AppReport { documents: all.len(), errors, notes }
     }
 
-    /// One error for each operation of a module that is valid, but that the server refuses.
+    /// The errors of the operations of a module that are valid GraphQL, but that the server rejects.
     pub fn module(self, module: &str) -> Vec<SchemaError> {
-        let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
-        let operations = literals(module).into_iter().filter(|literal| literal.is_operation);
-        let error = |literal: Literal<'_>| {
-            self.refusal(&schema, &literal.value).map(|problem| problem.within(&literal, SchemaError::MODULE))
-        };
-        operations.filter_map(error).collect()
+        let mut errors = Vec::new();
+        for (literal, findings) in self.module_findings(module) {
+            errors.extend(findings.errors.iter().map(|problem| problem.within(&literal, SchemaError::MODULE)));
+        }
+        errors
     }
 
-    /// Why the server refuses a valid operation whatever its variables are.
-    fn refusal(self, schema: &Valid<Schema>, text: &str) -> Option<Problem> {
+    /// The lists without a size in the operations of a module.
+    pub fn module_notes(self, module: &str) -> Vec<SchemaError> {
+        let mut notes = Vec::new();
+        for (literal, findings) in self.module_findings(module) {
+            for problem in findings.notes {
+                let place = problem.within(&literal, SchemaError::MODULE);
+                notes.push(SchemaError { message: problem.text, ..place });
+            }
+        }
+        notes
+    }
+
+    fn module_findings(self, module: &str) -> Vec<(Literal<'_>, Findings)> {
+        let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
+        let mut all = Vec::new();
+        for literal in literals(module).into_iter().filter(|literal| literal.is_operation) {
+            let findings = self.findings(&schema, &literal.value);
+            all.push((literal, findings));
+        }
+        all
+    }
+
+    /// What the server may reject of a valid operation. The variables of `@skip` and `@include` are tried all true, and all
+    /// false.
+    fn findings(self, schema: &Valid<Schema>, text: &str) -> Findings {
         let SourceChecker { whole, api, limits } = self;
+        let mut findings = Findings::default();
         let sent = text.replace(UNMASK, &" ".repeat(UNMASK.len()));
-        let prepared = &PreparedDocument::new(schema, limits, &sent, None).ok()?;
+        let Ok(prepared) = &PreparedDocument::new(schema, limits, &sent, None) else { return findings };
 
         // The planner needs the fields that a role's catalog hides.
         let rehearsal =
             (!whole.is_restricted).then_some(Rehearsal { whole, catalog: api, schema, limits, prepared, text });
-        rehearsal.and_then(|it| it.refused_literal()).or_else(|| self.strict_refusal(schema, prepared, text))
-    }
+        findings.errors.extend(rehearsal.and_then(|it| it.refused_literal()));
 
-    /// Why a strict schema refuses an operation even if each variable has a value. The variables of `@skip` and
-    /// `@include` are tried all true, and all false.
-    fn strict_refusal(self, schema: &Valid<Schema>, prepared: &PreparedDocument, text: &str) -> Option<Problem> {
-        let SourceChecker { api: catalog, limits, .. } = self;
-        if !catalog.is_strict {
-            return None;
-        }
-        let definitions = &prepared.operation.variables;
-        let refusal = [true, false].into_iter().find_map(|holds| {
-            let variables = &Variables::all(definitions, &Input::Bool(holds));
-            let plan = prepared.plan(schema, catalog, limits, variables).ok()?;
-            PitfallFinder { catalog, limits, definitions, variables }.find(&plan).err()
-        })?;
         let lines = Lines::of(text);
-        let offset = text.char_indices().map(|(at, _)| at).find(|at| refusal.locations.contains(&lines.place(*at)));
-        Some(Problem { text: refusal.message.trim_end_matches('.').to_owned(), offset: offset.unwrap_or_default() })
+        let add = |problems: &mut Vec<Problem>, location: (u32, u32), message: String| {
+            let offset =
+                text.char_indices().map(|(at, _)| at).find(|at| lines.place(*at) == location).unwrap_or_default();
+            if !problems.iter().any(|known| known.offset == offset && known.text == message) {
+                problems.push(Problem { text: message, offset });
+            }
+        };
+        let definitions = &prepared.operation.variables;
+        for holds in [true, false] {
+            let fewest = Variables::fewest(definitions, &Input::Bool(holds));
+            let Ok(plan) = prepared.plan(schema, api, limits, &fewest) else { continue };
+            for unset in unset::find(&plan, &fewest) {
+                add(&mut findings.errors, unset.location, unset.problem(definitions));
+            }
+
+            let always = unsized_list::find(&plan, &Variables::all(definitions, &Input::Bool(holds)), limits);
+            for list in unsized_list::find(&plan, &fewest, limits) {
+                let is_always = always.iter().any(|each| each.slot == list.slot);
+                if is_always && api.is_strict {
+                    add(
+                        &mut findings.errors,
+                        list.location,
+                        list.strict_error().message.trim_end_matches('.').to_owned(),
+                    );
+                } else if is_always {
+                    list.note().into_iter().for_each(|note| add(&mut findings.notes, list.location, note));
+                } else {
+                    add(&mut findings.notes, list.location, list.note_of_variable());
+                }
+            }
+        }
+        findings
     }
+}
+
+/// Whether a module has the text `$user.id` outside its operations. As the value of a variable, that is nobody's id.
+pub fn passes_user_id_as_text(module: &str) -> bool {
+    let in_operations: usize = literals(module).iter().map(|literal| literal.value.matches(USER_ID).count()).sum();
+    module.matches(USER_ID).count() > in_operations
 }
 
 impl<'s> Document<'s> {
@@ -183,21 +250,24 @@ impl<'d, 's> Joined<'d, 's> {
         joined
     }
 
-    /// Its first error, and the index of the source that has it.
-    fn error(&self, checker: SourceChecker<'_>, schema: &Valid<Schema>) -> Option<(usize, SchemaError)> {
+    fn findings(&self, checker: SourceChecker<'_>, schema: &Valid<Schema>) -> Findings {
         let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
         let problems = parse_document(schema, &text).err().unwrap_or_default();
-        let mut invalid = problems.into_iter().find(|problem| self.counts(problem));
-        if let Some(problem) = &mut invalid
-            && self.needs_rule(checker, &text)
-        {
-            problem.text.push_str(MISSING_RULE);
+        let Some(mut invalid) = problems.into_iter().find(|problem| self.counts(problem)) else {
+            return checker.findings(schema, &text);
+        };
+        if self.needs_rule(checker, &text) {
+            invalid.text.push_str(MISSING_RULE);
         }
-        let mut problem = invalid.or_else(|| checker.refusal(schema, &text))?;
+        Findings { errors: vec![invalid], notes: Vec::new() }
+    }
+
+    /// The index of the source that has a problem, and the error there.
+    fn locate(&self, mut problem: Problem) -> (usize, SchemaError) {
         for part in &self.parts {
             let length = part.literal.value.len();
             if problem.offset <= length {
-                return Some((part.source, problem.within(&part.literal, "operation")));
+                return (part.source, problem.within(&part.literal, "operation"));
             }
             problem.offset -= length + 1;
         }

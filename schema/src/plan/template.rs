@@ -42,7 +42,8 @@ impl Template {
         self.value(variables)
     }
 
-    /// As [`Template::bind`], but also drops lists and objects that hold only variables without a value.
+    /// As [`Template::bind`], but also drops objects that hold only variables without a value. In a list, null
+    /// keeps the place of such an object.
     pub(crate) fn bind_condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         meter::keep(self.bytes(variables));
         self.condition(variables)
@@ -79,12 +80,8 @@ impl Template {
     fn condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::List(elements) => {
-                let bind = |element: &Template| match element {
-                    Template::Variable(_) => Some(element.value(variables).map_or(Input::Null, Cow::into_owned)),
-                    element => element.condition(variables).map(Cow::into_owned),
-                };
-                let bound: Vec<Input> = elements.iter().filter_map(bind).collect();
-                (!bound.is_empty()).then_some(Cow::Owned(Input::List(bound)))
+                let bind = |element: &Template| element.condition(variables).map_or(Input::Null, Cow::into_owned);
+                Some(Cow::Owned(Input::List(elements.iter().map(bind).collect())))
             }
             Template::Object(fields) => {
                 let bind =
@@ -128,14 +125,26 @@ impl Template {
 
     /// The paths below `path` whose values come from variables.
     pub(crate) fn supplied(&self, variables: &Variables, path: &[PathItem]) -> Vec<Vec<PathItem>> {
+        self.paths_of(&|at| variables.get(at).is_some(), path)
+    }
+
+    /// The paths of the `@optional` variables in the argument of this name.
+    pub(super) fn optional(&self, variables: &Variables, argument: &str) -> Vec<Vec<PathItem>> {
+        if !variables.has_optional() {
+            return Vec::new();
+        }
+        self.paths_of(&|at| variables.is_optional(at), &[PathItem::Name(argument.to_owned())])
+    }
+
+    fn paths_of(&self, is_wanted: &dyn Fn(usize) -> bool, path: &[PathItem]) -> Vec<Vec<PathItem>> {
         let below = |item: PathItem, template: &Template| {
             let path: Vec<PathItem> = path.iter().cloned().chain([item]).collect();
-            template.supplied(variables, &path)
+            template.paths_of(is_wanted, &path)
         };
         match self {
             Template::Constant(_) => Vec::new(),
             Template::Variable(at) | Template::Defaulted(at, _) => {
-                variables.get(*at).map(|_| path.to_vec()).into_iter().collect()
+                is_wanted(*at).then(|| path.to_vec()).into_iter().collect()
             }
             Template::List(elements) => {
                 elements.iter().enumerate().flat_map(|(at, element)| below(PathItem::Index(at), element)).collect()
@@ -143,6 +152,15 @@ impl Template {
             Template::Object(fields) => {
                 fields.iter().flat_map(|(name, field)| below(PathItem::Name(name.clone()), field)).collect()
             }
+        }
+    }
+
+    /// Whether it has a value other than null.
+    pub(super) fn is_set(&self, variables: &Variables) -> bool {
+        match self {
+            Template::Constant(input) => *input != Input::Null,
+            Template::Variable(at) | Template::Defaulted(at, _) => variables.is_set(*at),
+            Template::List(_) | Template::Object(_) => true,
         }
     }
 

@@ -188,17 +188,19 @@ pub(crate) struct ListSlot {
     /// The slots of its `aggregate` and `groups` fields, in the order of [`ConnectionPlan::aggregates`].
     pub(crate) aggregates: Vec<usize>,
     pub(crate) outputs: Outputs,
-    pub(crate) page_info: PageInfoUse,
+    pub(crate) shown: Shown,
     pub(crate) cached: CachedSelect,
 }
 
-/// What a list selects of its `pageInfo`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PageInfoUse {
-    None,
-    /// Nothing that shows whether the list goes on, or continues it.
-    StartOnly,
-    Paging,
+/// What the selection of a connection shows of its list.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Shown {
+    /// `nodes` or `edges`.
+    pub(crate) records: bool,
+    /// `hasNextPage` or `endCursor`: the caller can continue after the page.
+    pub(crate) end: bool,
+    /// `hasPreviousPage` or `startCursor`: the caller can continue before the page.
+    pub(crate) start: bool,
 }
 
 /// What the definition of a computed relation adds to the arguments of its list.

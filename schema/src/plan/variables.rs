@@ -42,6 +42,8 @@ pub(crate) enum UserIdText {
 pub(crate) struct Variables {
     /// Each with its [`Input::bytes`].
     values: Vec<Option<(Input, usize)>>,
+    /// The indexes of those that are declared with `@optional`, in ascending order.
+    optional: Vec<usize>,
     user: Option<GlobalId>,
     /// The value of [`USER`], made on first use. Without a user it stays that text, which is no record's id: a variable
     /// without a value would drop its condition.
@@ -59,9 +61,37 @@ impl Variables {
         if at == USER { Some(self.user_value.get_or_init(user)) } else { Some(&self.values.get(at)?.as_ref()?.0) }
     }
 
+    /// Whether a variable has a value other than null.
+    pub(super) fn is_set(&self, at: usize) -> bool {
+        self.get(at).is_some_and(|value| *value != Input::Null)
+    }
+
+    /// Whether a variable is declared with `@optional`.
+    pub(super) fn is_optional(&self, at: usize) -> bool {
+        self.optional.binary_search(&at).is_ok()
+    }
+
+    /// Whether any variable is declared with `@optional`.
+    pub(super) fn has_optional(&self) -> bool {
+        !self.optional.is_empty()
+    }
+
     /// Variables that all have this value, whatever their types. They are for planning, and cannot be bound.
     pub(super) fn all(definitions: &[Node<VariableDefinition>], value: &Input) -> Variables {
         Variables { values: vec![Some((value.clone(), value.bytes())); definitions.len()], ..Variables::default() }
+    }
+
+    /// As [`Variables::all`], but a variable that a request may omit, and that has no default, has no value.
+    pub(super) fn fewest(definitions: &[Node<VariableDefinition>], value: &Input) -> Variables {
+        let of = |definition: &Node<VariableDefinition>| {
+            let has_default = definition.default_value.as_ref().is_some_and(|default| !default.is_null());
+            (definition.ty.is_non_null() || has_default).then(|| (value.clone(), value.bytes()))
+        };
+        Variables {
+            values: definitions.iter().map(of).collect(),
+            optional: optional(definitions),
+            ..Variables::default()
+        }
     }
 
     /// The memory of a copy of a variable's value.
@@ -130,8 +160,17 @@ impl Variables {
             }
         }
         let names_user = coercion.names_user;
-        if failures.is_empty() { Ok(Variables { values, warnings, names_user, ..caller }) } else { Err(failures) }
+        let optional = optional(definitions);
+        if failures.is_empty() {
+            Ok(Variables { values, optional, warnings, names_user, ..caller })
+        } else {
+            Err(failures)
+        }
     }
+}
+
+fn optional(definitions: &[Node<VariableDefinition>]) -> Vec<usize> {
+    (0..definitions.len()).filter(|at| definitions[*at].directives.has("optional")).collect()
 }
 
 /// Rewrites `inputPath` to start at the argument: clients know their arguments, but not always the variable names.

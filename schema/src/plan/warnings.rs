@@ -8,10 +8,10 @@ use crate::query::{Order, SelectPlan};
 use crate::{ApiError, Code};
 use vivarium_storage::CollectionId;
 
-/// Says once that the search or the filter of a list has exceeded a limit on its text, if it has.
-pub(super) fn warn_of_cut(what: &str, name: &str, limit: Option<String>, warnings: &mut Vec<String>) {
+/// Says once that the search of a list has exceeded a limit on its text, if it has.
+pub(super) fn warn_of_cut(name: &str, limit: Option<String>, warnings: &mut Vec<String>) {
     let Some(limit) = limit else { return };
-    let message = format!("The {what} of \"{name}\" has only the beginning of its text: {limit}.");
+    let message = format!("The search of \"{name}\" has only the beginning of its text: {limit}.");
     if !warnings.contains(&message) {
         warnings.push(message);
     }

@@ -43,7 +43,6 @@ impl Aggregate {
             order: Vec::new(),
             reordered,
             first: limit,
-            has_default_size: false,
             offset: 0,
             is_paged: true,
             nodes: Vec::new(),
@@ -153,8 +152,6 @@ pub(crate) struct Grouping {
     /// One for each of [`Aggregate::keys`].
     pub(crate) reordered: Vec<Option<super::order::ReorderedEnum>>,
     pub(crate) first: usize,
-    /// The caller did not choose `first`, and may take the page for all groups.
-    pub(crate) has_default_size: bool,
     pub(crate) offset: usize,
     /// If not, all groups are returned in the order in which they were met, and more than `first` are an error.
     pub(crate) is_paged: bool,

@@ -60,13 +60,17 @@ impl Check {
         let checker = SourceChecker { whole: &catalog, api: &catalog, limits };
         let of_module = module_source.and_then(|source| module_errors(checker, &source.text));
         let checked = AppSources::find(&self.paths).check(SourceChecker { api: &api, ..checker }, &roles);
-        match (of_module.map(render), checked) {
-            (None, Ok(count)) => {
+        for note in module.iter().flat_map(|module| module.notes(checker)).chain(checked.notes) {
+            output::print_info(&format!("Note: {note}"));
+        }
+        match (of_module.map(render), checked.errors) {
+            (None, None) => {
+                let count = checked.documents;
                 output::print_info(&format!("No errors. The app has {}.", counted(count, "GraphQL document")));
                 Ok(())
             }
-            (of_module, checked) => {
-                let reports = Vec::from_iter(of_module.into_iter().chain(checked.err()));
+            (of_module, of_app) => {
+                let reports = Vec::from_iter(of_module.into_iter().chain(of_app));
                 Err(CliError::new(Exit::Refused, reports.join("\n\n")))
             }
         }

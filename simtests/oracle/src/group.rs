@@ -13,9 +13,6 @@ use jiff::tz::TimeZoneDatabase;
 use serde_json::{Value as Json, json};
 use std::cmp::Ordering;
 
-/// The default of `first`.
-const PAGE_SIZE: usize = 100;
-
 /// The arguments of `groups`.
 #[derive(Clone, Debug)]
 pub struct GroupBy {
@@ -96,7 +93,7 @@ impl GroupBy {
                 self.order.iter().map(|(by, direction)| direction.compare(&by.value(one), &by.value(other)));
             first_difference(orderings).then_with(|| compare_keys(&one.keys, &other.keys))
         });
-        groups.into_iter().skip(self.offset.unwrap_or(0)).take(self.first.unwrap_or(PAGE_SIZE)).collect()
+        groups.into_iter().skip(self.offset.unwrap_or(0)).take(self.first.unwrap_or(usize::MAX)).collect()
     }
 
     /// The keys of each group of a record.

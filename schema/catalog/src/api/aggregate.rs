@@ -3,7 +3,6 @@
 use super::collection::value_type;
 use super::definition::{Definition, Form, Member};
 use super::filter;
-use crate::catalog::limits::{GROUP_NODES_DEFAULT, GROUPS_DEFAULT};
 use crate::catalog::{Aggregation, Catalog, Collection, Field};
 
 /// A connection's `aggregate`, `groups` and `groupCount` fields.
@@ -24,7 +23,7 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
             having.clone().described("Which groups: all when nothing is said."),
             Member::new("orderBy", format!("[{}!]", collection.group_order_type()))
                 .described("By their keys when nothing is said."),
-            Member::new("first", "Int").or(GROUPS_DEFAULT.to_string()).described("The size of the page."),
+            Member::new("first", "Int").described("The size of the page. Default: all groups."),
             Member::new("offset", "Int").described("Passes so many groups first."),
         ];
         members.push(
@@ -49,7 +48,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     let mut group = vec![Member::new("key", format!("{}!", collection.group_values_type())), aggregate()];
     if collection.operations.list {
         let order = Member::new("orderBy", format!("[{}!]", collection.order_type()));
-        let first = Member::new("first", "Int").or(GROUP_NODES_DEFAULT.to_string());
+        let first = Member::new("first", "Int");
         group.push(Member::new("nodes", format!("[{}!]!", collection.name)).with(vec![order, first]));
     }
     let value = |field: &Field| Member::of_field(field, value_type(catalog, field));

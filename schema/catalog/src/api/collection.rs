@@ -19,8 +19,9 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
         Member::new("where", where_type).described("Which records. Default: all."),
         Member::new("orderBy", format!("[{order_type}!]"))
             .described("Default: by id. Text sorts by code point: Z before a."),
-        Member::new("first", "Int")
-            .described(format!("The size of the page. Default: {PAGE_DEFAULT}, unless configured.")),
+        Member::new("first", "Int").described(format!(
+            "The size of the page. Default: {PAGE_DEFAULT} with `pageInfo` or a ranking, and otherwise all."
+        )),
         Member::new("after", "String").described("Begins behind this cursor: a page's `endCursor`."),
         Member::new("last", "Int").described("The size of a page at the end, instead of `first`."),
         Member::new("before", "String").described("Ends in front of this cursor."),

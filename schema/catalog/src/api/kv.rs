@@ -17,9 +17,9 @@ pub(super) fn queries(catalog: &Catalog, names: &TypeNames) -> Vec<Member> {
         bucket(),
         Member::new("prefix", "String").described("Only keys that begin with this."),
         Member::new("after", "String").described("The last key of the previous page."),
-        Member::new("first", "Int")
-            .or(BUCKET_PAGE_DEFAULT.to_string())
-            .described(format!("At most {}.", BUCKET_PAGE_MAX)),
+        Member::new("first", "Int").described(format!(
+            "At most {BUCKET_PAGE_MAX}. Default: {BUCKET_PAGE_DEFAULT} with `hasMore`, and otherwise all."
+        )),
     ];
     let list = Member::new("kvs", format!("{}!", names.unused("KvPage")))
         .with(arguments)

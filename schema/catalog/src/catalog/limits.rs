@@ -7,10 +7,6 @@ use crate::error::bad_argument;
 
 /// The default size of a page of records.
 pub const PAGE_DEFAULT: usize = 20;
-/// The default number of groups.
-pub const GROUPS_DEFAULT: usize = 100;
-/// The default number of a group's nodes.
-pub const GROUP_NODES_DEFAULT: usize = 1;
 /// The default size of a page of a bucket's entries.
 pub const BUCKET_PAGE_DEFAULT: usize = 100;
 /// The most entries in a page of a bucket.

@@ -179,13 +179,6 @@ impl Module {
         }
     }
 
-    /// Where it first has exactly this text in quotes. That may be inside an operation.
-    pub fn place_of_literal(&self, text: &str) -> Option<Place> {
-        let before = &self.text[..self.offset_of_literal(text)?];
-        let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        Some(self.locate(before.matches('\n').count() as u32 + 1, column as u32))
-    }
-
     /// A warning for a field that a trigger no longer gets, if the module has that word outside of its packages. No
     /// check can tell what its code reads.
     pub fn warn_of_lost_field(&self, field: &str) -> Option<String> {

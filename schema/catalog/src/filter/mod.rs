@@ -90,33 +90,19 @@ impl Filter {
         Ok(compiler.filter(collection, predicate)?.expect("what says nothing was refused"))
     }
 
-    /// As [`Filter::compile`], for a read: empty conditions are dropped. `None` if nothing remains.
+    /// As [`Filter::compile`], for a read. `optional` are the paths whose values come from `@optional` variables, and
+    /// whose empty conditions are dropped. `None` if no condition remains.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` (below `path`): a value compared with null, bad regex, wrong value.
+    /// `BAD_USER_INPUT` with `inputPath` (below `path`): any other empty condition, bad regex, wrong value.
     pub fn of_query(
         catalog: &Catalog,
         collection: &Collection,
         predicate: &Input,
         path: &[PathItem],
+        optional: &[Vec<PathItem>],
     ) -> Result<Option<Filter>, ApiError> {
-        Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
-    }
-
-    /// As [`Filter::of_query`], for the `where` of a list. It takes the beginning of a text of `matches` that is too
-    /// long, and then also returns the limit, as a clause for a warning.
-    ///
-    /// # Errors
-    /// The same.
-    pub fn of_list(
-        catalog: &Catalog,
-        collection: &Collection,
-        predicate: &Input,
-    ) -> Result<(Option<Filter>, Option<String>), ApiError> {
-        let path = [PathItem::Name("where".to_owned())];
-        let mut compiler = Compiler::new(catalog, EmptyConditions::Ignored, &path);
-        compiler.cuts_texts = true;
-        Ok((compiler.filter(collection, predicate)?, compiler.exceeded_limit))
+        Compiler::for_read(catalog, path, optional).filter(collection, predicate)
     }
 
     /// Whether it aggregates related records, which costs less for each record the more there are in a batch.

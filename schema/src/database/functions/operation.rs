@@ -6,7 +6,6 @@ use super::JSON_BYTES_MAX;
 use super::log::{LogLevel, LogLine};
 use super::meter::exceeded;
 use super::tx::Purpose;
-use crate::access::USER_ID;
 use crate::database::Request;
 use crate::database::request::bound_mutation::BoundMutation;
 use crate::database::request::execution::Execution;
@@ -95,7 +94,10 @@ impl Execution<'_> {
             ..Request::default()
         };
         let mut caller = if ask.is_admin { self.caller.unrestricted() } else { self.caller.clone() };
-        caller.user_id_text = self.user_id_text(&request);
+        // A function's variables may hold a client's text.
+        if !mutant("function-variable-names-caller") {
+            caller.user_id_text = UserIdText::Data;
+        }
         let prepared = PreparedOperation::new(self.database, caller, &request);
         let ready = prepared.map_err(|failures| self.unprepared(&request, failures, ask.is_admin))?;
         check(&ready, purpose).map_err(Refusal::Misuse)?;
@@ -106,7 +108,7 @@ impl Execution<'_> {
             self.read(transaction, &ready).await
         };
         let ResponseData { mut data, patches, warnings, .. } = answer.map_err(refusal)?;
-        for warning in warnings.iter().chain(&ready.bound.pitfalls.warnings) {
+        for warning in &warnings {
             self.log_warning(export, warning);
         }
         if !patches.is_empty() {
@@ -126,13 +128,6 @@ impl Execution<'_> {
         let inner = &self.database.inner;
         let line = LogLine { level: LogLevel::Warn, text: warning.to_owned(), ..self.log_line(export) };
         inner.lasting.log.write_once(&inner.name, "An operation has a warning: see vivarium jobs log.", line);
-    }
-
-    /// A function's variables may hold a client's text. Only a module that writes `"$user.id"` itself means the caller.
-    fn user_id_text(&self, request: &Request) -> UserIdText {
-        let is_given = request.variables.as_ref().is_some_and(|variables| variables.contains(USER_ID));
-        let is_meant = is_given && self.caller.schema.catalog.logic.has_literal(USER_ID);
-        if is_meant || mutant("function-variable-names-caller") { UserIdText::Caller } else { UserIdText::Data }
     }
 
     async fn read(

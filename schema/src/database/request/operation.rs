@@ -218,7 +218,7 @@ pub(in crate::database) fn new_json_writer<'a>(
         shown: version,
         is_past: false,
         introspection: None,
-        size: ResponseSize::new(limits, &bound.pitfalls.warnings),
+        size: ResponseSize::new(limits),
         refusal: None,
         quoted: Quoted::Any,
     }

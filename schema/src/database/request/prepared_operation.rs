@@ -14,9 +14,8 @@ use crate::plan::bound::Bound;
 use crate::plan::cost_counter::{CostCounter, CostLimit};
 use crate::plan::document::PreparedDocument;
 use crate::plan::explain::Explainer;
-use crate::plan::pitfalls::PitfallFinder;
 use crate::plan::variables::Variables;
-use crate::plan::{Limits, Plan};
+use crate::plan::{Limits, Plan, unset};
 use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
 use crate::view::Statistics;
@@ -75,14 +74,19 @@ impl PreparedOperation {
                 Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)?;
             let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
             preview::check(&plan, request, &caller).map_err(|failure| vec![failure])?;
-            let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
-            let catalog = &caller.schema.catalog;
-            let finder = PitfallFinder { catalog, limits, definitions: &operation.variables, variables: &variables };
-            bound.pitfalls = finder.find(&plan).map_err(|failure| vec![failure])?;
+            if let Some(unset) = unset::find(&plan, &variables).first() {
+                return Err(vec![unset.error(&operation.variables, &variables)]);
+            }
+            let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+            if let Some(list) = bound.unsized_lists.first().filter(|_| caller.schema.catalog.is_strict) {
+                return Err(vec![list.strict_error()]);
+            }
             Ok((variables, plan, bound))
         })?;
         let cost_limit = cost_limit(limits, request, &plan);
-        if bound.cost > cost_limit.records_max && request.explain != Some(Explain::Plan) {
+        // The estimate takes a list without a size for the longest that is allowed.
+        let is_counted = bound.cost > cost_limit.records_max || !bound.unsized_lists.is_empty();
+        if is_counted && request.explain != Some(Explain::Plan) {
             bound.counter = Some(Box::new(CostCounter::new(cost_limit)));
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
@@ -114,11 +118,10 @@ impl PreparedOperation {
     /// The response extensions that are known so far.
     pub(in crate::database) fn extensions(&self, request: &Request) -> Extensions {
         let cost = Some(self.bound.reported_cost());
-        let mut warnings = self.bound.pitfalls.warnings.clone();
         if !self.has_diagnostics() {
-            return Extensions { cost, warnings, ..Extensions::default() };
+            return Extensions { cost, ..Extensions::default() };
         }
-        warnings.extend_from_slice(&self.bound.warnings);
+        let warnings = self.bound.warnings.clone();
         let plan = request.explain.map(|_| self.explained().tree().json());
         Extensions { cost, warnings, plan, ..Extensions::default() }
     }

@@ -6,5 +6,6 @@ mod errors;
 mod introspection;
 mod kv;
 mod specification;
-mod strict;
+mod unset_variables;
+mod unsized_lists;
 mod variables;

@@ -13,7 +13,7 @@ use vivarium_oracle::Record;
 use vivarium_oracle::aggregate::Column;
 use vivarium_oracle::group::{Group, GroupKey};
 use vivarium_oracle::json::at_path;
-use vivarium_oracle::order::{SortKey, sort};
+use vivarium_oracle::order::{RANDOM, SortKey, sort};
 
 /// The default page size.
 const PAGE: usize = 20;
@@ -151,8 +151,27 @@ impl<'a> Evaluator<'a> {
         }
     }
 
+    /// A list without a size is whole, unless it is shuffled or its `pageInfo` lets the caller continue it.
+    fn sized(self, object: &Object, list: &List, merged: &FieldSet<'_>) -> List {
+        let names = |merged: &FieldSet<'_>| match merged.name() {
+            "pageInfo" => self.object("PageInfo", &merged.below(), |member| json!(format!("<{}>", member.name()))),
+            _ => Json::Null,
+        };
+        let selected = self.object(&format!("{}Connection", object.name), &merged.below(), names).to_string();
+        let is_backward = list.before.is_some() && list.after.is_none();
+        let paging =
+            if is_backward { ["<hasPreviousPage>", "<startCursor>"] } else { ["<hasNextPage>", "<endCursor>"] };
+        let is_shuffled = list.order.first().is_some_and(|key| key.path[0] == RANDOM);
+
+        let mut sized = list.clone();
+        if list.first.or(list.last).is_none() && !is_shuffled && !paging.iter().any(|name| selected.contains(name)) {
+            *(if is_backward { &mut sized.last } else { &mut sized.first }) = Some(usize::MAX);
+        }
+        sized
+    }
+
     fn connection(self, object: &'a Object, list: &List, all: Vec<RecordRef<'a>>, merged: &FieldSet<'_>) -> Json {
-        let page = self.page(object, list, all);
+        let page = self.page(object, &self.sized(object, list, merged), all);
         let cursor = |id: &Id| json!(placeholder(list, id));
         let of_end = |id: Option<&Id>| id.map_or(Json::Null, cursor);
         self.object(&format!("{}Connection", object.name), &merged.below(), |merged| match merged.name() {
@@ -207,7 +226,8 @@ impl<'a> Evaluator<'a> {
             "aggregate" => self.aggregate(object, &group.records, merged),
             "nodes" => {
                 let Arguments::GroupNodes(list) = &merged.fields[0].arguments else { panic!("nodes have an order") };
-                let first = sort(group.records.iter().copied(), &list.order).into_iter().take(list.first.unwrap_or(1));
+                let first =
+                    sort(group.records.iter().copied(), &list.order).into_iter().take(list.first.unwrap_or(usize::MAX));
                 first.map(|(_, record)| self.record(object, &record.id().to_owned(), &merged.below())).collect()
             }
             _ => self.object(&format!("{}GroupValues", object.name), &merged.below(), |merged| {

@@ -233,8 +233,10 @@ impl<'a> Printer<'a> {
                 let mut filter = where_literal(SCHEMA.object(collection), filter);
                 if !self.inlines_empty_values && self.rng.percent(40) {
                     pad_with_empty_conditions(&mut filter, &mut self.rng);
+                    parts.push(("where", self.optional(&where_type, &filter)));
+                } else {
+                    parts.push(("where", Literal::typed(&where_type, filter)));
                 }
-                parts.push(("where", Literal::typed(&where_type, filter)));
             }
             None if self.rng.percent(10) => parts.push(("where", self.no_value(&where_type))),
             None => {}
@@ -309,6 +311,14 @@ impl<'a> Printer<'a> {
             self.variables.insert(name.clone(), Json::Null);
         }
         // Enum values are printed verbatim.
+        Literal::Enum(format!("${name}"))
+    }
+
+    /// A variable whose empty conditions are ignored.
+    fn optional(&mut self, of: &str, value: &Literal) -> Literal {
+        let name = format!("v{}", self.declared.len());
+        self.declared.push(format!("${name}: {of} @optional"));
+        self.variables.insert(name.clone(), value.json());
         Literal::Enum(format!("${name}"))
     }
 

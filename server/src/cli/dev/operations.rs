@@ -41,7 +41,7 @@ fn check_each_change(apis: &Receiver<Api>, limits: &Limits) {
         let pause = (began.elapsed() * PAUSE_FACTOR).max(PAUSE_MIN);
         if checked.as_ref() != Some(&sources) {
             let checker = SourceChecker { whole: &api.whole, api: &api.catalog, limits };
-            let errors = sources.check(checker, &api.roles).err();
+            let errors = sources.check(checker, &api.roles).errors;
             if errors != printed {
                 output::print_info(errors.as_deref().unwrap_or("The app's operations are valid again."));
             }

@@ -76,7 +76,7 @@ fn the_check_names_each_invalid_document_once() {
 fn what_a_strict_schema_refuses_is_named_with_its_line() {
     let project = Project::new(WITH_RULES);
     let app = [
-        "graphql('query ($n: Int, $t: String) { notes(first: $n, where: { text: { eq: $t } }) { nodes { id } } }');",
+        "graphql('query ($n: Int, $t: String @optional) { notes(first: $n, where: { text: { eq: $t } }) { nodes { id } } }');",
         "graphql('{ a: notes { totalCount } b: notes { nodes { id } ...More } }', [More]);",
         "graphql('fragment More on NoteConnection { pageInfo { hasNextPage } }');",
         "graphql('subscription { notes { nodes { id } } }');",
@@ -87,7 +87,10 @@ fn what_a_strict_schema_refuses_is_named_with_its_line() {
     ];
     write(&project, "app.ts", &app.join("\n"));
     project.save("functions.js", "export const a = (_, tx) =>\n  tx.admin('{ secrets { nodes { id } } }');");
-    project.run(0, &["schema", "check"]);
+    let notes = project.run(0, &["schema", "check"]);
+    for place in ["vivarium/functions.js:2:15: \"secrets\"", "app.ts:1:50: \"notes\"", "app.ts:4:25: \"notes\""] {
+        assert!(notes.contains(&format!("{place} has no size")), "{notes}");
+    }
 
     project.save("schema.graphql", &format!("{WITH_RULES}extend schema @strict"));
     let printed = project.run(4, &["schema", "check"]);
@@ -100,6 +103,27 @@ fn what_a_strict_schema_refuses_is_named_with_its_line() {
         assert_eq!(places(&server.await_log("--> ")), [place]);
     }
     server.await_log("The app's operations have 4 errors");
+}
+
+#[test]
+fn the_check_lists_every_variable_that_may_have_no_value() {
+    let project = Project::new(WITH_RULES);
+    let app = [
+        "graphql('query ($a: String, $b: ID) { notes(where: { text: { eq: $a }, id: { ne: $b } }) { totalCount } }');",
+        "graphql('query ($a: String!, $b: ID @optional) { notes(where: { text: { eq: $a }, id: { ne: $b } }) { totalCount } }');",
+        "graphql('query ($a: String = \"a\") { notes(where: { text: { eq: $a } }) { totalCount } }');",
+        "graphql('query ($where: NoteWhere) { notes(where: $where) { totalCount } }');",
+    ];
+    write(&project, "app.ts", &app.join("\n"));
+    let module = "export const a = (_, tx) => tx.admin(`mutation ($v: CommitVersion, $id: ID!) {
+        deleteNote(by: { id: $id }, ifVersion: $v) { deletedId } }`, { id: '$user.id' });";
+    project.save("functions.js", module);
+
+    let printed = project.run(4, &["schema", "check"]);
+    assert_eq!(places(&printed), ["vivarium/functions.js:2:9", "app.ts:1:39", "app.ts:1:39"], "{printed}");
+    for edit in ["`$a: String!`", "`$b: ID @optional`", "`$v: CommitVersion!`", "Pass tx.user.id"] {
+        assert!(printed.contains(edit), "{edit}: {printed}");
+    }
 }
 
 #[test]

@@ -119,7 +119,9 @@ impl Entries {
         session: &Session,
     ) -> Result<Value, Violation> {
         let (prefix, after) = (arguments.text("prefix").unwrap_or(""), arguments.text("after").unwrap_or(""));
-        let size = arguments.integer("first").and_then(|first| usize::try_from(first).ok()).unwrap_or(kv::PAGE_DEFAULT);
+        let default =
+            if root.below.iter().any(|field| field.field == "hasMore") { kv::PAGE_DEFAULT } else { kv::PAGE_MAX };
+        let size = arguments.integer("first").and_then(|first| usize::try_from(first).ok()).unwrap_or(default);
         let mut keys = Vec::new();
         for key in self.writes.get(bucket).into_iter().flat_map(BTreeMap::keys) {
             let is_listed = key.starts_with(prefix) && key.as_str() > after && keys.len() <= size;

@@ -142,6 +142,16 @@ fn full_page(selected: &[Selected], parent: &Json) -> Option<Error> {
     })
 }
 
+/// Whether a list without a size certainly has all its items: nothing pages or ranks it.
+fn is_whole(list: &Field) -> bool {
+    let may_rank = list.arguments.iter().any(|argument| argument.name == "search" || argument.name == "orderBy");
+    let may_page = |selection: &Selection| match selection {
+        Selection::Field(field) => field.name == "pageInfo" || field.name == "hasMore",
+        Selection::FragmentSpread(_) | Selection::InlineFragment(_) => true,
+    };
+    !may_rank && !list.selection_set.iter().flatten().any(may_page)
+}
+
 fn is_empty(selected: &[Selected], parent: &Json) -> bool {
     selected.iter().filter(|each| each.field != "__typename" && each.of != "PageInfo").all(|each| {
         let is_count = each.owner.ends_with("Aggregate") || each.field == "totalCount";
@@ -263,6 +273,9 @@ impl<'a> Selector<'a> {
     fn page(&self, field: &Field, definition: &FieldDefinition) -> Option<usize> {
         let default = definition.argument_by_name("first")?.default_value.as_ref();
         let given = field.arguments.iter().find(|each| each.name == "first" || each.name == "last");
+        if given.is_none() && is_whole(field) {
+            return None;
+        }
         let given = given.and_then(|given| match given.value.as_variable() {
             Some(name) => self.operation.node.variables.iter().find(|each| each.name == *name)?.default_value.as_ref(),
             None => Some(&given.value),

@@ -1,7 +1,7 @@
 //! Compiles an input of a collection's Having type.
 
 use super::operators::Operand;
-use super::{Compiled, Compiler, DEPTH_MAX, EmptyConditions};
+use super::{Compiled, Compiler, DEPTH_MAX};
 use crate::catalog::{Aggregation, Catalog, Collection, Field, Scalar, Statistic};
 use crate::filter::Having;
 use crate::{ApiError, Input, PathItem};
@@ -14,7 +14,7 @@ pub(super) struct Aggregated<'a> {
 }
 
 impl Having {
-    /// Compiles the argument `having` of groups. Empty conditions are dropped, as in [`crate::filter::Filter::of_query`].
+    /// Compiles the argument `having` of groups. `optional` is as in [`crate::filter::Filter::of_query`].
     /// `require` gets each statistic that is compared, and returns the position of its aggregation.
     ///
     /// # Errors
@@ -23,11 +23,12 @@ impl Having {
         catalog: &Catalog,
         collection: &Collection,
         input: &Input,
+        optional: &[Vec<PathItem>],
         require: &mut dyn FnMut(&Field, Statistic) -> usize,
     ) -> Result<Option<Having>, ApiError> {
         let path = [PathItem::Name("having".to_owned())];
         let mut of = Aggregated { collection, require: &mut |field, statistic| Ok(require(field, statistic)) };
-        Compiler::new(catalog, EmptyConditions::Ignored, &path).having(&mut of, input)
+        Compiler::for_read(catalog, &path, optional).having(&mut of, input)
     }
 }
 

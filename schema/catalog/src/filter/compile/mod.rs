@@ -10,20 +10,24 @@ use super::predicate::{ListTest, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
 use crate::{ApiError, Code, Input, PathItem};
 use operators::Operand;
-use vivarium_storage::CollectionId;
+use vivarium_storage::{CollectionId, meter};
 
 /// The maximum nesting depth, which bounds the stack.
 const DEPTH_MAX: usize = 32;
 /// The hint for a comparison with null.
 const TEST_FOR_NULL: &str = ", or test for null with { isNull: true }";
 
+/// The remedy for an empty condition in a read.
+const MAKE_OPTIONAL: &str =
+    "To ignore empty conditions, pass them in a GraphQL variable that is declared with @optional.";
+
 /// The policy for empty conditions: `{}`, null or `[]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EmptyConditions {
     /// An error: in the filter of a write, a condition that is dropped by mistake would change too much.
     Refused,
-    /// Dropped: forms send their unfilled fields.
-    Ignored,
+    /// An error too, unless it is the whole filter of a read or comes from an `@optional` variable.
+    Optional,
 }
 
 /// Where a predicate comes from.
@@ -44,15 +48,15 @@ pub(super) struct Compiler<'a> {
     path: Vec<PathItem>,
     /// The input paths whose values came from variables.
     supplied: &'a [Vec<PathItem>],
+    /// The input paths of `@optional` variables, with or without a value.
+    optional: &'a [Vec<PathItem>],
+    /// The length of the path of the whole filter.
+    root_length: usize,
     /// Within an odd number of negations, where an empty match becomes a match of everything.
     negated: bool,
     relations: Vec<Relation>,
     depth: usize,
     regexes: usize,
-    /// A text of `matches` that is too long is cut, and not refused.
-    pub(super) cuts_texts: bool,
-    /// The limit at which one was cut.
-    pub(super) exceeded_limit: Option<String>,
     /// `some: {}` and `none: {}` test for existence, although other empty conditions are refused.
     pub(super) tests_existence: bool,
 }
@@ -69,16 +73,20 @@ impl<'a> Compiler<'a> {
             catalog,
             empty,
             source: FilterOrigin::Client,
+            root_length: path.len(),
             path,
             supplied: &[],
+            optional: &[],
             negated: false,
             relations,
             depth: 0,
             regexes: 0,
-            cuts_texts: false,
-            exceeded_limit: None,
             tests_existence: false,
         }
+    }
+
+    pub(super) fn for_read(catalog: &'a Catalog, path: &[PathItem], optional: &'a [Vec<PathItem>]) -> Compiler<'a> {
+        Compiler { optional, tests_existence: true, ..Compiler::new(catalog, EmptyConditions::Optional, path) }
     }
 
     pub(super) fn of(self, source: FilterOrigin) -> Compiler<'a> {
@@ -161,15 +169,16 @@ impl<'a> Compiler<'a> {
         let one = std::slice::from_ref(input);
         let list = if let Input::List(list) = input { list.as_slice() } else { one };
         let or = self.path.last() == Some(&PathItem::Name("or".to_owned()));
-        if list.is_empty() && (or || self.empty == EmptyConditions::Refused) {
+        if list.is_empty() && (or || !self.may_be_empty()) {
             return Err(self.failure("The list is empty: give at least one condition, or leave it out."));
         }
         let mut parts = Vec::with_capacity(list.len());
         for (at, element) in list.iter().enumerate() {
-            if *element == Input::Null && self.empty == EmptyConditions::Ignored {
-                continue;
-            }
-            parts.extend(self.within(PathItem::Index(at), |compiler| each(compiler, element))?);
+            let one = |compiler: &mut Self| match element {
+                Input::Null if compiler.is_optional() => Ok(None),
+                element => each(compiler, element),
+            };
+            parts.extend(self.within(PathItem::Index(at), one)?);
         }
         Ok(Some(parts).filter(|parts| !parts.is_empty()))
     }
@@ -199,12 +208,37 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Applies the policy for an empty condition.
-    fn empty_condition<T>(&self, message: &str) -> Compiled<Option<T>> {
+    /// Applies the policy for a condition without an operator.
+    fn without_operator<T>(&self) -> Compiled<Option<T>> {
         match self.empty {
-            EmptyConditions::Refused => Err(self.failure(message)),
-            EmptyConditions::Ignored => Ok(None),
+            EmptyConditions::Refused => {
+                Err(self.failure("The filter has no operator: give one, or leave the filter out."))
+            }
+            EmptyConditions::Optional if self.is_optional() => Ok(None),
+            EmptyConditions::Optional => Err(self.empty_in_read()),
         }
+    }
+
+    fn empty_in_read(&self) -> ApiError {
+        let name = self.path.iter().rev().find_map(|item| match item {
+            PathItem::Name(name) => Some(name.as_str()),
+            PathItem::Index(_) => None,
+        });
+        let name = name.unwrap_or("where");
+        self.failure(format!("The condition \"{name}\" is empty. Give it an operand, or remove it. {MAKE_OPTIONAL}"))
+    }
+
+    /// Whether the current input is in an `@optional` variable, or contains one, which may have left it empty.
+    fn is_optional(&self) -> bool {
+        meter::charge(self.optional.len() * self.path.len());
+        self.optional.iter().any(|place| self.path.starts_with(place) || place.starts_with(&self.path))
+    }
+
+    /// Whether `{}` or `[]` is valid here. A read may have no condition at all, also as a part of its outermost `and`.
+    fn may_be_empty(&self) -> bool {
+        let is_conjunct = |item: &PathItem| !matches!(item, PathItem::Name(name) if name != "and");
+        let is_whole = self.path[self.root_length..].iter().all(is_conjunct);
+        self.empty == EmptyConditions::Optional && (is_whole || self.is_optional())
     }
 
     fn embedded_value(&mut self, field: &Field, embedded: &Embedded, input: &Input) -> Part {
@@ -230,23 +264,20 @@ impl<'a> Compiler<'a> {
                 _ => return Err(compiler.unknown_operator(name)),
             };
             let none = quantifier == Quantifier::None;
-            let predicate = match compiler.is_test_of_existence(quantifier, value) {
-                true => None,
-                false => compiler.negating(none, |compiler| compiler.predicate(&owner, value))?,
-            };
-            Ok(Some(match (predicate, quantifier) {
-                (Some(predicate), _) => Predicate::Elements { field: id, quantifier, predicate: Box::new(predicate) },
-                (None, Quantifier::Every) => return Ok(None),
-                (None, _) if !is_empty(value) => return Ok(None),
-                // `some: {}` and `none: {}` test for existence.
-                (None, _) => Predicate::List { field: id, test: ListTest::IsEmpty(none) },
-            }))
+            if compiler.is_test_of_existence(quantifier, value) {
+                return Ok(Some(Predicate::List { field: id, test: ListTest::IsEmpty(none) }));
+            }
+            let predicate = compiler.negating(none, |compiler| compiler.predicate(&owner, value))?;
+            Ok(predicate.map(|predicate| Predicate::Elements { field: id, quantifier, predicate: Box::new(predicate) }))
         })?;
         Ok(all(parts))
     }
 
+    /// Whether it is `some: {}` or `none: {}`, and not a condition that an `@optional` variable has left empty.
     fn is_test_of_existence(&self, quantifier: Quantifier, condition: &Input) -> bool {
-        self.tests_existence && quantifier != Quantifier::Every && is_empty(condition)
+        let is_below = |place: &Vec<PathItem>| place.len() > self.path.len() && place.starts_with(&self.path);
+        let is_empty = matches!(condition, Input::Object(fields) if fields.is_empty());
+        self.tests_existence && quantifier != Quantifier::Every && is_empty && !self.optional.iter().any(is_below)
     }
 
     fn target(&self, target: CollectionId) -> &'a Collection {
@@ -288,7 +319,10 @@ impl<'a> Compiler<'a> {
     ) -> Compiled<Vec<T>> {
         let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
         let fields: &Fields = fields;
-        if fields.is_empty() && self.empty == EmptyConditions::Refused {
+        if fields.is_empty() && !self.may_be_empty() {
+            if self.empty == EmptyConditions::Optional {
+                return Err(self.empty_in_read());
+            }
             let is_some = self.path.last() == Some(&PathItem::Name("some".to_owned()));
             return Err(self.failure(match self.source {
                 FilterOrigin::Client if self.is_for_bulk_write() => {
@@ -306,18 +340,22 @@ impl<'a> Compiler<'a> {
         }
         let mut compiled = Vec::with_capacity(fields.len());
         for (name, value) in fields {
-            // A comparison with null is probably meant as `isNull`, so it is reported rather than dropped.
-            let meant = matches!(name.as_str(), "eq" | "ne" | "has");
-            if *value == Input::Null && !meant && self.empty == EmptyConditions::Ignored {
-                continue;
-            }
             let one = |compiler: &mut Self| match value {
-                Input::Null => Err(compiler.failure(format!("\"{name}\" is null: leave it out{}.", instead(name)))),
-                value => each(compiler, name, value),
+                Input::Null if compiler.is_optional() => Ok(None),
+                Input::Null => Err(compiler.null_condition(name, instead(name))),
+                value => each(compiler, name, value).map(Some),
             };
-            compiled.push(self.within_name(name, one)?);
+            compiled.extend(self.within_name(name, one)?);
         }
         Ok(compiled)
+    }
+
+    fn null_condition(&self, name: &str, instead: &str) -> ApiError {
+        let message = format!("\"{name}\" is null: leave it out{instead}.");
+        match self.empty {
+            EmptyConditions::Refused => self.failure(message),
+            EmptyConditions::Optional => self.failure(format!("{message} {MAKE_OPTIONAL}")),
+        }
     }
 
     /// Whether it is at the whole filter of a write of many records, which cannot be left out.
@@ -382,11 +420,6 @@ impl<'a> Owner<'a> {
             Owner::Embedded(embedded) => embedded.fields.iter().find(|field| field.name == name),
         }
     }
-}
-
-/// True for a literal `{}`, as opposed to an object whose conditions were dropped.
-fn is_empty(input: &Input) -> bool {
-    matches!(input, Input::Object(fields) if fields.is_empty())
 }
 
 /// The conjunction of the non-empty parts, if there are any.

@@ -91,7 +91,12 @@ impl Compiler<'_> {
     pub(super) fn test(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Option<Test>> {
         let fold = match input.field("ignoreCase") {
             None => false,
-            Some(Input::Null) if self.empty == EmptyConditions::Ignored => false,
+            // An option is no condition, so it may be null.
+            Some(Input::Null) if self.empty == EmptyConditions::Optional => {
+                let Input::Object(members) = input else { unreachable!("it has a field") };
+                let operators = members.iter().filter(|(name, _)| name != "ignoreCase").cloned().collect();
+                return self.test(operand, &Input::Object(operators));
+            }
             Some(Input::Bool(fold)) => *fold,
             Some(_) => {
                 return self
@@ -108,7 +113,7 @@ impl Compiler<'_> {
         })?;
         operators.retain(Option::is_some);
         if operators.is_empty() {
-            return self.empty_condition("The filter has no operator: give one, or leave the filter out.");
+            return self.without_operator();
         }
         Ok(Some(Test { operators: operators.into_iter().flatten().collect(), folded: fold }))
     }
@@ -130,12 +135,7 @@ impl Compiler<'_> {
             };
             meter::keep(TextMatch::bytes_for(text));
             let search = field.search.expect("the field has @search");
-            let test = if compiler.cuts_texts {
-                TextMatch::of_beginning(text, search.analyzer, search.language)
-            } else {
-                TextMatch::new(text, search.analyzer, search.language).map_err(|message| compiler.failure(message))?
-            };
-            compiler.exceeded_limit = test.exceeded_limit().or(compiler.exceeded_limit.take());
+            let test = TextMatch::new(text, search.analyzer, search.language).map_err(|message| compiler.failure(message))?;
             let is_guarded = compiler.source == FilterOrigin::Rule || compiler.is_supplied_to_write();
             if test.forms.is_empty() && compiler.negated && is_guarded {
                 let message = "The text of \"matches\" has no word, so its negation matches every record: give it a word, \
@@ -189,8 +189,8 @@ impl Compiler<'_> {
 
     pub(super) fn json(&mut self, field: &Field, input: &Input) -> Part {
         let path = match input.field("path") {
-            None => Vec::new(),
-            Some(Input::Null) if self.empty == EmptyConditions::Ignored => Vec::new(),
+            // A null is dropped or rejected with the operators.
+            None | Some(Input::Null) => Vec::new(),
             Some(path) => self.within_name("path", |compiler| compiler.names(path))?,
         };
         let operand = Operand::Scalar(Scalar::Json);
@@ -225,7 +225,7 @@ impl Compiler<'_> {
         })?;
         parts.retain(Option::is_some);
         if parts.is_empty() {
-            return self.empty_condition("The filter has no operator: give one, or leave the filter out.");
+            return self.without_operator();
         }
         let part = |test: JsonTest| Some(Predicate::Json { field: id, path: path.clone(), test });
         Ok(all(parts.into_iter().flatten().map(part).collect()))

@@ -2,7 +2,7 @@
 
 use super::having::Aggregated;
 use super::operators::Operand;
-use super::{Compiled, Compiler, EmptyConditions, Part, all, is_empty};
+use super::{Compiled, Compiler, Part, all};
 use crate::Input;
 use crate::catalog::{Collection, Field, Scalar};
 use crate::filter::{
@@ -49,10 +49,12 @@ impl Compiler<'_> {
         let mut rest = Vec::new();
         for (name, value) in fields {
             if name == "isNull" && collection.any_field_named(name).is_none() {
-                if *value == Input::Null && self.empty == EmptyConditions::Ignored {
-                    continue;
-                }
-                let absent = self.within_name(name, |compiler| compiler.boolean(value))?;
+                let absent = self.within_name(name, |compiler| match value {
+                    Input::Null if compiler.is_optional() => Ok(None),
+                    Input::Null => Err(compiler.null_condition(name, "")),
+                    value => compiler.boolean(value).map(Some),
+                })?;
+                let Some(absent) = absent else { continue };
                 parts.push(Some(self.related(relation.clone(), target, Condition::Exists(!absent))));
             } else {
                 rest.push((name, value));
@@ -111,12 +113,12 @@ impl Compiler<'_> {
 
     fn quantified(&mut self, listed: &Listed<'_>, quantifier: Quantifier, input: &Input) -> Part {
         let negating = quantifier == Quantifier::None;
-        let filter = match self.is_test_of_existence(quantifier, input) {
-            true => None,
-            false => self.negating(negating, |compiler| compiler.filter(listed.target, input))?,
-        };
-        if filter.is_none() && (quantifier == Quantifier::Every || !is_empty(input)) {
-            return Ok(None);
+        let mut filter = None;
+        if !self.is_test_of_existence(quantifier, input) {
+            filter = self.negating(negating, |compiler| compiler.filter(listed.target, input))?;
+            if filter.is_none() {
+                return Ok(None);
+            }
         }
         let narrowing = listed.narrowing.as_ref().map(copy);
         let (kind, filter) = match (quantifier, narrowing, filter) {

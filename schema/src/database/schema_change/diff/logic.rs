@@ -1,12 +1,10 @@
 //! Changes of functions, their inputs, triggers, hooks, schedules and the module.
 
 use super::{Differ, Difference, Effect, Safety};
-use crate::access::USER_ID;
 use crate::api::{argument_type, broken_operations, result_type};
 use crate::catalog::{Argument, Catalog, Field, FieldKind, RootFunction, Schedule, Trigger};
 use crate::counted;
 use crate::database::jobs;
-use crate::javascript::Place;
 use crate::sdl::SchemaError;
 use vivarium_consensus::{Node, Result};
 use vivarium_storage::DatabaseId;
@@ -51,16 +49,6 @@ impl Differ<'_> {
             self.add("functions", Safety::Breaking, sentence);
         }
         self.fields_of_triggers();
-        if self.previous.version != self.next.version
-            && let Some(module) = &next.module
-            && let Some(Place { file, line, .. }) = module.place_of_literal(USER_ID)
-        {
-            let warning = format!(
-                "{file}:{line}: Warning: the module has \"{USER_ID}\". So that text is the caller's id in all its \
-                 variables, also if a client has sent it. Pass tx.user.id instead."
-            );
-            self.add("functions", Safety::Safe, warning);
-        }
     }
 
     /// Warns of the fields that leave the records of a trigger.
