@@ -110,7 +110,8 @@ impl ColumnType {
     /// Whether [`Field::fit`] could refuse or change a value of `old`, if it had this type with these modifiers.
     pub fn narrows(self, modifiers: &[u32], old: &Field) -> bool {
         match (modifiers, old.column_type()) {
-            _ if !self.fits_every_value(modifiers) => false,
+            _ if self == ColumnType::Real && old.computed.is_some() => false,
+            _ if self != ColumnType::Real && !self.fits_every_value(modifiers) => false,
             ([new], Some((was, [old]))) if self == was => new < old,
             (_, old) => old != Some((self, modifiers)),
         }

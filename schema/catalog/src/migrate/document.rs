@@ -2,7 +2,9 @@
 
 use super::sealing;
 use super::{Violation, convert};
-use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
+use crate::catalog::{
+    Catalog, Collection, ColumnType, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId,
+};
 use crate::{Code, GlobalId, Input, compute, scalar, spelling};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -258,7 +260,7 @@ impl<'a> DocumentMigrator<'a> {
                 continue;
             }
             if new.has_storage_of(old) {
-                values.push((*to, self.copied(new, held(*from))?));
+                values.push((*to, self.narrowed_to_real(old, new, self.copied(new, held(*from))?)?));
                 continue;
             }
             values.push((*to, self.retyped(owner, old, new, held(*from))?));
@@ -315,6 +317,23 @@ impl<'a> DocumentMigrator<'a> {
         let converted =
             self.inside(id, value).map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
         Ok(converted.unwrap_or_else(|| value.to_value()))
+    }
+
+    /// Rounds the copied value of a field that becomes `real`. [`DocumentMigrator::field`] cannot do that, because it
+    /// would also round, in any other backfill, what earlier releases have stored in such a field.
+    fn narrowed_to_real(&self, old: &Field, new: &Field, value: Value) -> Result<Value, String> {
+        if !new.column_type().is_some_and(|(ty, modifiers)| ty == ColumnType::Real && ty.narrows(modifiers, old)) {
+            return Ok(value);
+        }
+
+        let rounded = match value {
+            Value::List(items) => items.into_iter().map(|it| new.fit(it)).collect::<Result<_, _>>().map(Value::List),
+            value => new.fit(value),
+        };
+        match rounded {
+            Err(_) if self.nulls_required => Ok(Value::Null),
+            rounded => rounded.map_err(|sentence| format!("does not fit in {}: {sentence}", new.name)),
+        }
     }
 
     /// Converts the fields inside an embedded value or a list of them; `None` if nothing changes.

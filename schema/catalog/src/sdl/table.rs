@@ -84,7 +84,8 @@ fn comments(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut 
 pub(super) fn copy(declared: &Catalog, catalog: &mut Catalog) {
     let copy_fields = |from: &[Field], to: &mut [Field]| {
         for field in to {
-            field.column = from.iter().find(|each| each.id == field.id).and_then(|each| each.column.clone());
+            // A field whose SQL type rounds its values was declared with a new ID.
+            field.column = from.iter().find(|each| each.name == field.name).and_then(|each| each.column.clone());
         }
     };
     for collection in &mut catalog.collections {

@@ -17,6 +17,9 @@ fn rounding_is_breaking_if_a_record_has_such_a_value() {
             ("DateTime", TIME, "timestamptz(1)", false),
             ("DateTime", WHOLE, "timestamp(0)", false),
             ("[DateTime!]", list.as_str(), "timestamptz(0)", true),
+            ("Float", "1234567.891", "real", true),
+            ("[Float!]", "[0.5, 1234567.891]", "real", true),
+            ("Float", "0.1", "real", false),
             ("String", r#""a ""#, "char(3)", true),
             ("String", r#""abc  ""#, "varchar(3)", true),
             ("String", r#""a ""#, "varchar(3)", false),
@@ -46,6 +49,17 @@ fn rounding_is_breaking_if_a_record_has_such_a_value() {
             host.main.apply_schema(&next, ApplyOptions { accept, ..ApplyOptions::default() }).await.unwrap();
             assert_ne!(ask(&host.main, &query).await["data"], before, "{column}");
         }
+    });
+}
+
+#[test]
+fn a_number_outside_real_fails_the_change() {
+    run(async {
+        let host = Host::open("type Item @collection { id: ID! x: Float }").await;
+        mutate(&host.main, "createItem(data: { x: 1e300 })").await;
+        let next = r#"type Item @collection { id: ID! x: Float @column(type: "real") }"#;
+        let applied = host.main.apply_schema(next, ApplyOptions { force: true, ..ApplyOptions::default() }).await;
+        assert!(matches!(&applied, Err(Error::Refused(reason)) if reason.contains("does not fit in x")), "{applied:?}");
     });
 }
 
