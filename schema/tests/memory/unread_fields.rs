@@ -19,7 +19,7 @@ type Author @collection { id: ID! no: Int! @unique posts: [Post!]! @relation(inv
   topics: Int! @computed(expr: "sum(posts.topic.no)") }
 type Topic @collection { id: ID! no: Int! }
 type Post @collection { id: ID! views: Int! title: String! body: String author: Author! @relation(inverse: "posts")
-  topic: Topic }
+  topic: Topic @unique }
 type Comment @collection { id: ID! post: Post! title: String @computed(expr: "post.title") }"#;
 
 /// Each number below `POSTS` once, in another order than the posts.

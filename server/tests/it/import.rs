@@ -20,7 +20,7 @@ type Account @collection(operations: [GET, LIST, UPSERT, UPDATE, DELETE]) {
   joined: DateTime! @default(now: true) @readOnly changed: DateTime! @updatedAt card: Card
   parent: Account @relation(inverse: "children") children: [Account!]! @relation(inverse: "parent")
   follows: [Account!]! @relation(inverse: "followers") followers: [Account!]! @relation(inverse: "follows")
-  pinned: Post
+  pinned: Post @relation(inverse: null)
 }
 type Card { last: String! pin: String @hidden }
 type Post @collection { id: ID! slug: String! @unique author: Account! @relation }
@@ -608,7 +608,7 @@ fn a_line_behind_a_waiting_one_is_compared_with_it_or_takes_its_place() {
 fn the_summary_names_the_relations_that_other_records_lose() {
     let test_dir = TestDir::new();
     let schema = r#"
-        type Desk @collection { id: ID! code: String! @unique clerk: Clerk @relation(inverse: "desk") }
+        type Desk @collection { id: ID! code: String! @unique clerk: Clerk @relation(inverse: "desk", holdsReference: true) }
         type Clerk @collection {
           id: ID! name: String! @unique desk: Desk @relation(inverse: "clerk")
           boss: Clerk @relation(inverse: "staff") staff: [Clerk!]! @relation(inverse: "boss")
@@ -673,7 +673,7 @@ fn a_reference_that_a_check_needs_is_written_with_its_record() {
     let schema = r#"
         type Comment @collection @check(expr: { post: { isNull: false } }) {
           id: ID! slug: String! @unique post: Post @relation quotes: Comment @relation }
-        type Post @collection { id: ID! slug: String! @unique pinned: Comment @relation }"#;
+        type Post @collection { id: ID! slug: String! @unique pinned: Comment @relation(inverse: null) }"#;
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", schema)]);
     let comment = |slug, quotes| json!({ "slug": slug, "post": { "slug": "p" }, "quotes": { "slug": quotes } });
     let comments = test_dir.write("Comment.jsonl", &format!("{}\n{}\n", comment("a", "b"), comment("b", "a")));

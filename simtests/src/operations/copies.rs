@@ -19,7 +19,7 @@ use vivarium_storage::runtime::sometimes;
 
 const SOURCE: &str = "original";
 const SCHEMA: &str = "type Item @collection { id: ID! number: Int! @unique stamp: Int! @index
-  previous: Item @relation(onDelete: SET_NULL) related: [Item!]! }";
+  previous: Item @relation(onDelete: SET_NULL) related: [Item!]! @relation(inverse: null) }";
 /// The items that the source has at least when a copy begins: more than are erased until its end.
 const ITEMS_MIN: u64 = 5;
 /// The writes and erasures during one copy, which makes about as many commits.

@@ -158,8 +158,14 @@ impl Revision {
 
     fn relation(&self, name: &str, many: Feature, other: &str) -> String {
         let kind = if self.has(many) { "[Thing!]!" } else { "Thing" };
-        let inverse = if self.joins() { format!("inverse: \"{other}\", ") } else { String::new() };
-        format!("  {name}: {kind} @relation({inverse}onDelete: SET_NULL)\n")
+        let inverse = match name {
+            _ if self.joins() => format!("inverse: \"{other}\", "),
+            "back" => "inverse: null, ".to_owned(),
+            _ => String::new(),
+        };
+        let is_one_to_one = self.joins() && !self.has(Feature::Several) && !self.has(Feature::Backs);
+        let holds = if is_one_to_one && name == "near" { "holdsReference: true, " } else { "" };
+        format!("  {name}: {kind} @relation({inverse}{holds}onDelete: SET_NULL)\n")
     }
 
     /// Parses the revision of an SDL.

@@ -153,7 +153,7 @@ fn what_a_role_may_not_read_is_nowhere() {
              "A secret." secretNo: Int @autoIncrement @unique @check(expr: { gt: 0 })
              secretMood: SecretMood secret: Secret secrets: [Secret!]!
            }
-           "A secret." type Secret @collection { id: ID! note: Note }
+           "A secret." type Secret @collection { id: ID! note: Note @relation(inverse: null) }
            enum SecretMood { SECRET }"#,
     );
     let mut visible = Catalog { is_restricted: true, ..whole.clone() };

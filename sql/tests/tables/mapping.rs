@@ -18,7 +18,7 @@ fn outline(tables: &Tables) -> Vec<String> {
 fn equal_names_are_numbered_and_given_ones_win() {
     let catalog = declare(
         r#"type Post @collection { id: ID! authorId: Int author: Post author_id_2: Int size: Size sizeWidth: Int
-                                   old: Int @column(name: "id") secret: Int @hidden tags: [Post!]! }
+                                   old: Int @column(name: "id") secret: Int @hidden tags: [Post!]! @relation(inverse: null) }
            type Size { width: Int }
            type PostsTag @collection { id: ID! }
            type Other @collection @table(name: "posts") { id: ID! }"#,

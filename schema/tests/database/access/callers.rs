@@ -96,9 +96,10 @@ fn a_deleted_user_is_unauthenticated() {
 #[test]
 fn a_user_cannot_join_the_team_that_a_rule_asks_for() {
     let app = App::open(
-        r#"type User @collection @account(login: "name") @access(to: [READ, LINK], role: "user")
+        r#"type User @collection @account(login: "name") @access(to: [READ], role: "user")
           @access(to: [UPDATE], where: { id: { eq: "$user.id" } }) {
-          id: ID! name: String! @unique teams: [Team!]! @relation(inverse: "members")
+          id: ID! name: String! @unique @access(to: [READ])
+          teams: [Team!]! @relation(inverse: "members") @access(to: [READ, UPDATE, LINK])
         }
         type Team @collection @access(to: [READ], role: "user")
           @access(to: [CREATE, UPDATE], where: { members: { some: { id: { eq: "$user.id" } } } }) {

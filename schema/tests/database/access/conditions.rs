@@ -105,7 +105,7 @@ fn a_plan_warns_of_an_unknown_role_and_of_a_reference_that_history_hides() {
     let app = App::open("");
     let text = r#"enum Role { MEMBER EDITOR }
         type User @collection @account(login: "email", role: "role") @access(to: [READ], role: ["user", "MEMBER"]) {
-          id: ID! email: Email! @unique role: Role }
+          id: ID! email: Email! @unique @access(to: [READ]) role: Role }
         type Page @collection @history @access(to: [READ, HISTORY], role: "EDITRO") { id: ID! editor: User }"#;
     let warnings = |sdl: &str| {
         let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();

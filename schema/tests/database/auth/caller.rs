@@ -12,7 +12,8 @@ use vivarium_schema::control::Accounts;
 const BLOG: &str = r#"
     type User @collection @account(login: "name", subject: "sub")
       @access(to: [READ], role: "public") @access(to: [CREATE, UPDATE], role: "user") {
-      id: ID! name: String! @unique team: String sub: String @unique @access(to: [READ]) mentor: User @relation
+      id: ID! name: String! @unique @access(to: [READ, CREATE, UPDATE])
+      team: String sub: String @unique @access(to: [READ]) mentor: User @relation
     }
     type Like @collection @unique(fields: ["user", "topic"]) @access(to: [READ, CREATE, SUBSCRIBE], role: "public") {
       id: ID! @readOnly user: User @relation topic: String! owner: ID note: String

@@ -11,7 +11,9 @@ use vivarium_schema::{Request, Session};
 #[test]
 fn no_encrypted_value_is_stored_in_clear() {
     let schema = r#"
-        type User @collection @account(login: "email") @access(to: [CREATE, READ], role: "user") { id: ID! email: Email! @unique @encrypted }
+        type User @collection @account(login: "email") @access(to: [CREATE, READ], role: "user") {
+          id: ID! email: Email! @unique @encrypted @access(to: [READ, CREATE])
+        }
         type Card @collection @history @index(fields: ["kind", "home.street"]) @index(fields: ["extra.pin"]) @index(fields: ["work.town"]) {
           id: ID! kind: Int  home: Place  work: Place @encrypted  tags: [String!] @index @encrypted  extra: JSON @encrypted
           loud: String @computed(expr: "upper(home.street)", stored: true) @index

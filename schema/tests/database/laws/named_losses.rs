@@ -104,7 +104,7 @@ impl Form {
         let shot = if self.shot.is_empty() { String::new() } else { format!("type Shot {{ {} }}", self.shot) };
         let back = if self.back.is_empty() { String::new() } else { format!("back: {}", self.back) };
         format!(
-            "type Item @collection {directives} {{ id: ID! name: String! team: Tag {field} }}
+            "type Item @collection {directives} {{ id: ID! name: String! team: Tag @relation(inverse: null) {field} }}
              type Tag @collection {{ id: ID! name: String! @unique until: DateTime {back} }}
              {shot}"
         )

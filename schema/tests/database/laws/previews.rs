@@ -14,13 +14,13 @@ const STEPS: u64 = 30;
 /// A clerk sees neither the account nor the tag whose name ends in 0.
 const SCHEMA: &str = r#"
     type Account @collection @history
-      @access(to: [READ, CREATE, UPDATE, DELETE, LINK, HISTORY, SUBSCRIBE], role: "clerk", where: { name: { ne: "a0" } }) {
+      @access(to: [READ, CREATE, UPDATE, DELETE, HISTORY, SUBSCRIBE], role: "clerk", where: { name: { ne: "a0" } }) {
       id: ID! name: String! @unique balance: Int! @default(value: 0) code: String at: DateTime! @updatedAt
       tags: [Tag!]! @relation(inverse: "accounts")
       payments: [Payment!]! @relation(inverse: "account", onDelete: CASCADE)
     }
     type Tag @collection @history
-      @access(to: [READ, CREATE, UPDATE, DELETE, LINK, HISTORY, SUBSCRIBE], role: "clerk", where: { name: { ne: "t0" } }) {
+      @access(to: [READ, CREATE, UPDATE, DELETE, HISTORY, SUBSCRIBE], role: "clerk", where: { name: { ne: "t0" } }) {
       id: ID! name: String! @unique accounts: [Account!]! @relation(inverse: "tags")
     }
     type Payment @collection @history @trigger(run: "book")

@@ -143,7 +143,7 @@ fn draw_schema(conditions: &[&str], rng: &mut Rng) -> String {
     let sdl = format!(
         r#"extend schema @bucket(name: "teams", to: [READ], role: "user", owner: "$user.team")
         type User @collection @account(login: "name") @access(to: [READ], role: "user") {{
-          id: ID! name: String! @unique team: String mail: String @access(to: [READ], where: {mail})
+          id: ID! name: String! @unique @access(to: [READ]) team: String mail: String @access(to: [READ], where: {mail})
           memberships: [Member!]! @relation(inverse: "user") visited: [Room!]! @relation(inverse: "guests")
           owned: [Room!]! @relation(inverse: "owner")
         }}

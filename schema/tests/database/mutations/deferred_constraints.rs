@@ -126,7 +126,8 @@ fn connect_moves_from_either_side_whichever_stores_the_reference() {
     run(async {
         let user = r#"type User @collection { id: ID! name: String! @unique desk: Desk @relation(inverse: "user") }"#;
         let desk = r#"type Desk @collection { id: ID! no: Int! @unique user: User @relation(inverse: "desk") }"#;
-        for schema in [format!("{user} {desk}"), format!("{desk} {user}")] {
+        let holding = |side: &str| side.replace("@relation(", "@relation(holdsReference: true, ");
+        for schema in [format!("{} {desk}", holding(user)), format!("{} {user}", holding(desk))] {
             let server = Server::open(&schema).await;
             let two = r#"mutation { createUsers(data: [{ name: "ann", desk: { create: { no: 1 } } }, { name: "bob", desk: { create: { no: 2 } } }]) { affectedCount } }"#;
             server.data(two, json!({})).await;

@@ -11,7 +11,7 @@ type Kit @collection @index(fields: ["parts.code"]) {
   states: [State!]! @default(value: [])
   sizes: [Int] 
   manual: Manual @relation(inverse: "kit")
-  next: Kit @relation(inverse: "previous")
+  next: Kit @relation(inverse: "previous", holdsReference: true)
   previous: Kit @relation(inverse: "next")
 }
 type Part { code: String! count: Int maker: Maker @relation(onDelete: SET_NULL) inside: Inside }

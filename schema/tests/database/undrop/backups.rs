@@ -65,7 +65,7 @@ async fn keys_by_value_are_looked_up_again_and_a_violation_loses_one_record() {
 #[tokio::test]
 async fn references_to_a_restored_record_that_stay_away_are_reported() {
     const DESKS: &str = r#"
-        type Desk @collection { id: ID! name: String! @unique user: User @relation(inverse: "desk", onDelete: RULE) }
+        type Desk @collection { id: ID! name: String! @unique user: User @relation(inverse: "desk", holdsReference: true, onDelete: RULE) }
         type User @collection { id: ID! name: String! @unique desk: Desk @relation(inverse: "user") }"#;
     for (rule, values, expected) in [
         ("SET_NULL", 1, ["1 Desk.user: it has another value today", "1 Desk.user: the Desk is gone"]),

@@ -13,7 +13,7 @@ fn what_is_referred_to_comes_first() {
         type Line @collection { id: ID! order: Order! @relation(inverse: "lines") product: Product! @relation }
         type Order @collection { id: ID! lines: [Line!]! @relation(inverse: "order") next: Order @relation buyer: Buyer @relation }
         type Product @collection { id: ID! name: String! }
-        type Buyer @collection { id: ID! home: Town! @relation favourite: Order @relation }
+        type Buyer @collection { id: ID! home: Town! @relation favourite: Order @relation(inverse: null) }
         type Town @collection { id: ID! name: String! }
     "#;
     let catalog = sdl::declare(sdl, None).unwrap();

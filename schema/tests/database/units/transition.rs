@@ -4,7 +4,7 @@ use vivarium_catalog::migrate::Migration;
 use vivarium_schema::internals::{tightened, transitional};
 use vivarium_schema::{api, sdl};
 
-const BEFORE: &str = "type A @collection { id: ID! a: Int v: V vs: [V!] b: B @relation(inverse: \"a\") } \
+const BEFORE: &str = "type A @collection { id: ID! a: Int v: V vs: [V!] b: B @relation(inverse: \"a\", holdsReference: true) } \
     type V { x: Int } type B @collection { id: ID! a: A @relation(inverse: \"b\") n: Int }";
 
 #[test]

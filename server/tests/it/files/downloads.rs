@@ -9,7 +9,9 @@ use vivarium_storage::key::CHUNK_BYTES;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const TEAMS: &str = r#"
-type User @collection @account(login: "email") @access(to: [CREATE, READ], role: "user") { id: ID! email: Email! @unique }
+type User @collection @account(login: "email") @access(to: [CREATE, READ], role: "user") {
+  id: ID! email: Email! @unique @access(to: [READ, CREATE])
+}
 type Doc @collection @history
   @access(to: [READ], role: "user", where: { members: { some: { id: { eq: "$user.id" } } } })
   @access(to: [READ], role: ["public", "viewer"], where: { isOpen: { eq: true } }) {

@@ -128,7 +128,7 @@ fn a_role_that_can_give_itself_another_gains_its_rights() {
         enum Role { PLAIN SUPPORT BOSS }
         type User @collection @account(login: "email", role: "role") @access(to: [READ, UPDATE], role: "SUPPORT") {
           id: ID!
-          email: Email! @unique
+          email: Email! @unique @access(to: [READ, UPDATE])
           role: Role! @default(value: PLAIN)
         }
         type Salary @collection @access(to: [READ], role: "BOSS") { id: ID! user: User! }"#;

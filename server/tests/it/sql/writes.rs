@@ -135,7 +135,7 @@ fn a_write_changes_only_the_rows_and_the_columns_that_it_names() {
            type Consent { channel: String marketing: Boolean @default(value: true) kind: Int! @default(value: 1)
              limits: Limits @default(value: {}) given: DateTime @readOnly @default(now: true) }
            type Employee @collection @table(key: "no")
-             { id: ID! no: Int! @unique badge: Badge @relation(inverse: "holder") consent: Consent }
+             { id: ID! no: Int! @unique badge: Badge @relation(inverse: "holder", holdsReference: true) consent: Consent }
            type Badge @collection @table(key: "no") { id: ID! no: Int! @unique holder: Employee @relation(inverse: "badge") }"#,
         "",
     );

@@ -4,7 +4,7 @@ use super::*;
 use serde_json::json;
 
 const SCHEMA: &str = r#"enum Size { SMALL LARGE }
-type User @collection @account(login: "email") @access(to: [READ], role: "user") { id: ID! email: Email! @unique }
+type User @collection @account(login: "email") @access(to: [READ], role: "user") { id: ID! email: Email! @unique @access(to: [READ]) }
 type Product @collection @access(to: [READ], role: "clerk") { id: ID! sku: String! @unique stock: Int! size: Size }
 type Sale @collection { id: ID! quantity: Int! price: Decimal }
 "#;
