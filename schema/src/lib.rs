@@ -58,7 +58,7 @@ pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, javas
 pub use vivarium_catalog::{counted, sample, untrusted_json};
 pub use vivarium_storage::hex;
 
-use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, strict, suggest};
+use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, suggest};
 
 #[doc(hidden)]
 pub use ApiError as Failure;

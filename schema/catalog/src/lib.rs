@@ -25,7 +25,6 @@ pub mod scalar;
 pub mod sdl;
 pub mod search;
 pub mod spelling;
-pub mod strict;
 pub mod suggest;
 
 pub use catalog::Catalog;

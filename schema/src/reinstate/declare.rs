@@ -9,7 +9,7 @@ use crate::auth::Scope;
 use crate::catalog::{Catalog, Owner};
 use crate::database::schema_change::schema_version;
 use crate::database::{ApplyOptions, Error};
-use crate::sdl::{self, redeclare::Form};
+use crate::sdl::{self, Exemption, redeclare::Form};
 use crate::sequence::SequenceAt;
 use crate::write::sequence_key;
 use crate::{ApiError, Code, Session, TransactionError};
@@ -91,6 +91,7 @@ impl Restores<'_> {
         let options = ApplyOptions {
             expected_version: Some(plan.before.version + 1),
             accept: job.report.declared.clone(),
+            exemption: Exemption::All,
             actor,
             ..ApplyOptions::default()
         };
@@ -157,7 +158,8 @@ impl Restores<'_> {
     /// Whether the records fit the open declarations with these fields optional.
     async fn fits(self, plan: &Plan, optional: &[FieldKey]) -> Result<bool, TransactionError> {
         let text = plan.text(Form::Open(optional)).map_err(|errors| invalid(&errors))?;
-        match self.database.apply_schema(&text, ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await {
+        let options = ApplyOptions { dry_run: true, exemption: Exemption::All, ..ApplyOptions::default() };
+        match self.database.apply_schema(&text, options).await {
             Err(Error::Consensus(error)) => Err(error.into()),
             applied => Ok(applied.is_ok()),
         }
@@ -229,7 +231,8 @@ fn leave_closed(job: &mut Job, plan: &Plan, cause: &str) {
 fn open_text(plan: &Plan, today: &Catalog, optional: &[FieldKey]) -> Result<String, TransactionError> {
     let text = plan.text(Form::Open(optional)).map_err(|errors| invalid(&errors))?;
     let meaning = |text: &str| {
-        sdl::declare(text, Some(today)).ok().map(|catalog| Catalog { sdl: String::new(), version: 0, ..catalog })
+        let declared = sdl::declare_exempt(text, Some(today), Exemption::All);
+        declared.ok().map(|catalog| Catalog { sdl: String::new(), version: 0, ..catalog })
     };
     let is_same = meaning(&text).is_some_and(|catalog| Some(catalog) == meaning(&plan.then.sdl));
     Ok(if is_same { plan.then.sdl.clone() } else { text })

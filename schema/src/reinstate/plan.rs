@@ -150,7 +150,7 @@ impl Plan {
             return Ok((self.before.clone(), self.before.clone()));
         }
         let closed = declare_again(&self.text(Form::Closed)?, &self.before, &self.dropped)?;
-        let open = sdl::declare(&self.text(Form::Open(&[]))?, Some(&closed))?;
+        let open = sdl::declare_exempt(&self.text(Form::Open(&[]))?, Some(&closed), sdl::Exemption::All)?;
         Ok((closed, open))
     }
 

@@ -45,7 +45,8 @@ impl Check {
             let schema = Source { file: &path.display().to_string(), text: &text };
             render_errors(schema, module.as_ref(), &Vec::from_iter(errors.iter().map(Diagnostic::from)))
         };
-        let catalog = sdl::declare(&text, None).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
+        let (catalog, of_schema) =
+            sdl::declare_with_errors(&text).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
 
         let roles = app_roles(&catalog);
         let api = api_catalog(&catalog, &roles);
@@ -59,18 +60,19 @@ impl Check {
         let limits = &limits();
         let checker = SourceChecker { whole: &catalog, api: &catalog, limits };
         let of_module = module_source.and_then(|source| module_errors(checker, &source.text));
+        let errors = Vec::from_iter(of_schema.into_iter().chain(of_module.into_iter().flatten()));
         let checked = AppSources::find(&self.paths).check(SourceChecker { api: &api, ..checker }, &roles);
         for note in module.iter().flat_map(|module| module.notes(checker)).chain(checked.notes) {
             output::print_info(&format!("Note: {note}"));
         }
-        match (of_module.map(render), checked.errors) {
+        match ((!errors.is_empty()).then(|| render(errors)), checked.errors) {
             (None, None) => {
                 let count = checked.documents;
                 output::print_info(&format!("No errors. The app has {}.", counted(count, "GraphQL document")));
                 Ok(())
             }
-            (of_module, of_app) => {
-                let reports = Vec::from_iter(of_module.into_iter().chain(of_app));
+            (of_project, of_app) => {
+                let reports = Vec::from_iter(of_project.into_iter().chain(of_app));
                 Err(CliError::new(Exit::Refused, reports.join("\n\n")))
             }
         }

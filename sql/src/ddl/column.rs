@@ -60,6 +60,7 @@ impl Schema {
                         format!("column \"{column}\" is in a primary key"),
                     ));
                 }
+                self.pin_holder(table, &field);
                 set_optional(self.member(table, &field));
                 Ok(())
             }

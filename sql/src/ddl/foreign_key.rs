@@ -176,18 +176,33 @@ impl Schema {
         columns.iter().map(name).collect()
     }
 
+    /// Spells out that a required field holds the reference of its one-to-one relation, before it becomes optional.
+    pub(super) fn pin_holder(&mut self, table: &str, field: &str) {
+        let other = self.other_side(&self.tables[table].type_name, field);
+        let is_one_to_one = other.is_some_and(|(_, other)| !other.field_type.starts_with('['));
+        let member = self.member(table, field);
+        if is_one_to_one && is_required(member) {
+            member.set_argument("relation", "holdsReference", Some(Input::Bool(true)));
+        }
+    }
+
     /// Removes the field on the other side of a relation, if there is one.
     pub(super) fn remove_other_side(&mut self, type_name: &str, field: &str) {
-        let member = self.definition(type_name).and_then(|item| item.members.iter().find(|it| it.name == field));
-        let Some(member) = member else { return };
+        let other = self.other_side(type_name, field);
+        if let Some((target, other)) = other.map(|(target, other)| (target.to_owned(), other.name.clone())) {
+            self.remove_member(&target, &other);
+        }
+    }
+
+    /// The field on the other side of a relation, with the name of its type.
+    fn other_side(&self, type_name: &str, field: &str) -> Option<(&str, &Item)> {
+        let member = self.definition(type_name)?.members.iter().find(|it| it.name == field)?;
         let names = |it: &Item| ["inverse", "field"].map(|argument| texts(it.argument("relation", argument))).concat();
         let is_other_side = |other: &&Item| {
             named_type(other) == type_name && (names(other) == [field] || names(member) == [other.name.as_str()])
         };
-        let other = self.definition(named_type(member)).and_then(|target| target.members.iter().find(is_other_side));
-        if let Some((target, other)) = other.map(|other| (named_type(member).to_owned(), other.name.clone())) {
-            self.remove_member(&target, &other);
-        }
+        let target = self.definition(named_type(member))?;
+        Some((&target.name, target.members.iter().find(is_other_side)?))
     }
 
     /// Removes the fields that list the records of a dropped type.

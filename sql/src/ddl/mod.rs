@@ -211,7 +211,7 @@ impl Draft {
     pub fn finish(&self) -> Result<Vec<SchemaChangeStep>> {
         let steps = self.steps();
         for step in &steps {
-            sdl::declare(&step.sdl, None).map_err(|errors| invalid_schema(&errors))?;
+            sdl::declare_edited(&step.sdl, self.first_sdl()).map_err(|errors| invalid_schema(&errors))?;
         }
         Ok(steps)
     }

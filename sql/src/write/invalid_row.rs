@@ -15,7 +15,7 @@ pub(crate) fn of_new_constraint(
     sentence: &str,
 ) -> Option<Error> {
     let previous = source.with(|open| Ok(open.whole_catalog().clone())).ok()?;
-    let mut next = sdl::declare(text, Some(&previous)).ok()?;
+    let mut next = sdl::declare_exempt(text, Some(&previous), sdl::Exemption::All).ok()?;
     next.collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);
     // A migration's message begins with the type and the id of the record.
     let record = GlobalId::parse(sentence.split(' ').nth(1)?)?;

@@ -171,3 +171,21 @@ fn oversized_statements_are_refused() {
     assert_eq!(code(format!("CREATE TABLE t (a int CHECK ({}a > 0))", "NOT ".repeat(30))), "54001");
     assert_eq!(code(format!("CREATE TABLE t (a int DEFAULT 1{})", " + 1".repeat(900))), "0A000");
 }
+
+#[test]
+fn a_text_that_only_an_earlier_release_accepts_takes_ddl_and_keeps_its_meaning() {
+    let text = r#"type Desk @collection { id: ID! lamp: Lamp @relation(inverse: "desk") books: [Book!]! }
+        type Lamp @collection { id: ID! desk: Desk @relation(inverse: "lamp", onDelete: CASCADE) }
+        type Book @collection { id: ID! desk: Desk }"#;
+    let mut catalog = sdl::declare_stored(text).unwrap();
+    let mut compiler = sdl::Compiler::default();
+    let warnings = sdl::stored_warnings(&catalog);
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+
+    for statement in parse("ALTER TABLE lamps ADD watts int; ALTER TABLE desks ADD width int;").unwrap() {
+        let mut draft = Draft::new(&catalog).unwrap();
+        draft.apply(&statement).unwrap();
+        catalog = compiler.declare(&draft.finish().unwrap()[0].sdl, Some(&catalog)).unwrap();
+        assert_eq!(sdl::stored_warnings(&catalog), warnings);
+    }
+}

@@ -1,6 +1,5 @@
 //! Rules that are valid, but probably not what their author meant.
 
-use super::link_opening::link_openings;
 use super::principal::{ADMIN, MONITOR, PUBLIC, USER};
 use crate::catalog::AccessOperation::{History, Read};
 use crate::catalog::{AccessOperation, Catalog, Collection, FieldKind};
@@ -13,26 +12,6 @@ const BUILT_IN: [&str; 4] = [PUBLIC, USER, ADMIN, MONITOR];
 pub(crate) fn warnings(catalog: &Catalog) -> Vec<String> {
     let mut warnings = unknown_roles(catalog).unwrap_or_default();
     warnings.extend(catalog.collections.iter().flat_map(|collection| hidden_past(catalog, collection)));
-    warnings.extend(links_from_both_sides(catalog));
-    warnings
-}
-
-/// The relations that `LINK` opens from both sides, unless each side has a rule of its own for that.
-fn links_from_both_sides(catalog: &Catalog) -> BTreeSet<String> {
-    let openings = link_openings(catalog);
-    let opened: BTreeSet<&String> = openings.iter().map(|opening| &opening.field).collect();
-    let mut warnings = BTreeSet::new();
-    for opening in openings.iter().filter(|opening| opening.is_by_type) {
-        let Some(inverse) = &opening.inverse else { continue };
-        if opened.contains(inverse) && *inverse != opening.field {
-            let first = inverse.min(&opening.field);
-            let second = inverse.max(&opening.field);
-            warnings.insert(format!(
-                "LINK opens both {first} and {second}, so a caller can write this relation from either side. To \
-                 close one side, give that field @access(to: [READ, LINK])."
-            ));
-        }
-    }
     warnings
 }
 

@@ -146,12 +146,13 @@ fn relation(draft: &mut Draft<'_>, at: FieldAt) {
     let key = key.map(|key| target.fields[key].head.printed_name().to_owned());
     let inverse = draft.field(at).inverse.filter(|other| !draft.field(*other).is_left_out);
     let other = inverse.map(|other| (other < at, draft.field(other).clone()));
+    let has_counterpart = other.is_none() && has_later_counterpart(draft, at);
     let field = draft.field_mut(at);
     field.references = key;
     if field.list.is_some() {
         (field.list, field.required, field.column) = (Some(List { element_required: true }), true, None);
     }
-    let mut arguments = Vec::new();
+    let mut arguments = Vec::from_iter(has_counterpart.then(|| "inverse: null".to_owned()));
     match other {
         None if field.list.is_some() => {
             field.head.notes.say("This list has no other side. It keeps neither an order nor duplicates.");
@@ -175,6 +176,19 @@ fn relation(draft: &mut Draft<'_>, at: FieldAt) {
     if !arguments.is_empty() {
         field.head.ours.insert(0, format!("@relation({})", arguments.join(", ")));
     }
+}
+
+/// Whether a later field without another side leads back, so that the compiler would ask whether the two are one relation.
+fn has_later_counterpart(draft: &Draft<'_>, at: FieldAt) -> bool {
+    let Some(target) = draft.target(at) else { return false };
+    let is_counterpart = |other: FieldAt| {
+        let field = draft.field(other);
+        other > at
+            && draft.target(other) == Some(at.0)
+            && field.inverse.is_none_or(|inverse| draft.field(inverse).is_left_out)
+            && (target != at.0 || field.list.is_some() != draft.field(at).list.is_some())
+    };
+    (0..draft.types[target].fields.len()).any(|place| is_counterpart((target, place)))
 }
 
 /// Turns a collection's indexes and the names in its files into directives.

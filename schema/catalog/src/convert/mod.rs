@@ -108,7 +108,7 @@ fn of_graphql(source: &str, mut document: Document, product: Option<Product>) ->
     extension::merge(&mut document);
     let product = match product {
         Some(product) => product,
-        None if sdl::declare(source, None).is_ok_and(|ours| !ours.collections.is_empty()) => {
+        None if sdl::declare_stored(source).is_ok_and(|ours| !ours.collections.is_empty()) => {
             return Err(Refusal::AlreadyConverted);
         }
         None => advice::product(&document).ok_or(Refusal::UnknownProduct)?,

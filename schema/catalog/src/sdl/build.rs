@@ -10,8 +10,8 @@ use super::report::Report;
 use super::search;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
 use super::{
-    access, account, bucket, caller_value, constraint, default, encryption, entry_point, file, function,
-    key_conversion, lifetime, table,
+    access, account, bucket, constraint, default, encryption, entry_point, file, function, key_conversion, lifetime,
+    table,
 };
 use crate::Input;
 use crate::catalog::{
@@ -132,7 +132,7 @@ pub(super) fn catalog(
     if report.count() > errors {
         return catalog;
     }
-    if origin != super::Origin::Edit {
+    if origin == super::Origin::New {
         check_api_names(&catalog, shapes, report);
     }
     catalog.account = account::resolve(&catalog, shapes, numbers, report);
@@ -152,7 +152,6 @@ pub(super) fn catalog(
     file::check(&catalog, (shapes, numbers), previous, report);
     encryption::seal(&mut catalog, previous);
     encryption::check(&catalog, (shapes, numbers), previous, report);
-    caller_value::check(&catalog, shapes, report);
     if report.count() == 0 {
         function::resolve(&mut catalog, shapes, report);
         entry_point::resolve(&mut catalog, shapes, numbers, report);

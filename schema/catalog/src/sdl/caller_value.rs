@@ -8,8 +8,7 @@ use crate::access::Parameter;
 use crate::catalog::{Catalog, Default, Field};
 use apollo_compiler::ast::Definition;
 
-/// The rule of these errors. Earlier releases accepted such schemas, so a stored one only gets a warning.
-pub(super) const RULE: &str = "caller-value";
+const RULE: &str = "caller-value";
 
 /// The value that a written default stands for: a string that begins with `$$` loses one `$`.
 pub fn unescaped(written: &Input) -> Input {
@@ -22,23 +21,23 @@ pub fn escaped(value: &Input) -> Input {
     map_strings(value, &|text| if needs_escape(text) { format!("${text}") } else { text.to_owned() })
 }
 
-/// What a catalog that an earlier release stored does differently from what its text means today.
-pub fn stored_warnings(catalog: &Catalog) -> Vec<String> {
+/// Whether a check or a default has a text that begins with `$`.
+pub(super) fn has_dollar_text(catalog: &Catalog) -> bool {
     let is_suspect = |input: &Input| find_string(input, &|text| text.starts_with('$')).is_some();
     let checks = catalog.collections.iter().flat_map(|each| &each.checks);
     let mut checks = checks.chain(catalog.embedded.iter().flat_map(|each| &each.checks));
-    if !checks.any(|check| is_suspect(&check.predicate)) && !defaults(catalog).any(|(_, value)| is_suspect(value)) {
-        return Vec::new();
-    }
-    let Ok((today, errors)) = compile(&catalog.sdl, None, Origin::Stored) else { return Vec::new() };
-    let mut warnings = Vec::from_iter(errors.into_iter().map(|error| error.message));
-    for coordinate in misread_defaults(catalog, &today) {
-        warnings.push(format!(
+    checks.any(|check| is_suspect(&check.predicate)) || defaults(catalog).any(|(_, value)| is_suspect(value))
+}
+
+/// One warning for each default that an earlier release stored differently from what its text means `today`.
+pub(super) fn misread_warnings(stored: &Catalog, today: &Catalog) -> Vec<String> {
+    let warning = |coordinate| {
+        format!(
             "The default of {coordinate} begins with $$, which means one $ in the next schema that you apply. To keep \
              both, write $$$."
-        ));
-    }
-    warnings
+        )
+    };
+    misread_defaults(stored, today).into_iter().map(warning).collect()
 }
 
 /// One warning for each default that has lost a `$` of its text. Earlier releases stored it as it is written.
@@ -70,10 +69,10 @@ pub fn editable_text(catalog: &Catalog) -> String {
     if !defaults(catalog).any(|(_, value)| find_string(value, &|text| text.starts_with("$$")).is_some()) {
         return text;
     }
-    let (Ok((today, _)), Ok(parsed)) = (compile(&text, None, Origin::Stored), document::parse(&text)) else {
+    let (Ok(today), Ok(parsed)) = (compile(&text, None, Origin::Stored), document::parse(&text)) else {
         return text;
     };
-    let misread = misread_defaults(catalog, &today);
+    let misread = misread_defaults(catalog, &today.catalog);
     // From the end, so that the spans stay valid. Those releases had no type extensions.
     for definition in parsed.definitions.iter().rev() {
         let Definition::ObjectTypeDefinition(object) = definition else { continue };
@@ -114,7 +113,7 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
                  @access(check:).",
                 shape.name
             );
-            report.add(each.place("expr"), RULE, message);
+            report.add_recent(each.place("expr"), RULE, format!("{} {text}", shape.name), message);
         }
     }
     for at in shapes.places() {
@@ -131,7 +130,7 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
             "\"{text}\" is plain text in the default of {}. {advice} For the text itself, write \"${text}\".",
             shapes.coordinate(at)
         );
-        report.add(written.location(), RULE, message);
+        report.add_recent(written.location(), RULE, shapes.coordinate(at), message);
     }
 }
 

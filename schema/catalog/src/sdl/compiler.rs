@@ -1,12 +1,13 @@
 //! Compiles a series of texts that differ little, as DDL makes them. It parses only the definitions that have changed,
 //! compiles an excerpt around them where it can, and generates only the part of the API in which names could collide.
 //!
-//! Invariant: its results are those of [`declare`] and [`Outline::parse`], which it calls for every error.
+//! Invariant: its results are those of [`declare_exempt`] with [`Exemption::Inherited`] and of
+//! [`Outline::parse`], which it calls for every error.
 
 use super::excerpt::Excerpt;
 use super::outline::Outline;
 use super::parts::{NextParts, Parts, definitions};
-use super::{Origin, SchemaError, compile_parsed, declare, editable_text, without_extensions};
+use super::{Exemption, Origin, SchemaError, compile_parsed, declare_exempt, editable_text, without_extensions};
 use crate::catalog::CatalogEncoder;
 use crate::{Catalog, api};
 use apollo_compiler::ast;
@@ -59,17 +60,18 @@ impl Compiler {
         Ok(whole)
     }
 
-    /// As [`declare`]. `previous` must be a catalog that was declared.
+    /// As [`declare_exempt`], for an edit of the text of `previous`, which must be a catalog that was declared.
     ///
     /// # Errors
-    /// As [`declare`].
+    /// As [`declare_exempt`].
     pub fn declare(&mut self, sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<SchemaError>> {
         let changed = previous.filter(|previous| previous.sdl != sdl);
         if let Some(catalog) = changed.and_then(|previous| self.declare_edit(sdl, previous)) {
             return Ok(catalog);
         }
         self.work.parsed_bytes += sdl.len();
-        declare(sdl, previous).inspect(|catalog| self.work.generated_collections += catalog.collections.len())
+        declare_exempt(sdl, previous, Exemption::Inherited)
+            .inspect(|catalog| self.work.generated_collections += catalog.collections.len())
     }
 
     /// Encodes the catalogs of this series.
@@ -123,7 +125,8 @@ impl Compiler {
         let mut whole = ast::Document::new();
         whole.definitions.extend(definitions(&next.all(&self.parts), |_| true).cloned());
         self.work.compiled_definitions += whole.definitions.len();
-        let (mut catalog, _) = compile_parsed((sdl, whole), Some(previous), Origin::Edit).ok()?;
+        let compiled = compile_parsed((sdl, whole), Some(previous), Origin::Edit).ok()?;
+        let mut catalog = compiled.accept(Exemption::Inherited, &previous.sdl).ok()?;
         // Later comparisons skip the collections that both share. Equal sealed ones may hold different keys.
         let mut unchanged = previous.collections.clone();
         unchanged.retain(|each| each.sealed.is_none() && catalog.collection(each.id) == Some(each));

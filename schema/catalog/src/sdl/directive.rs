@@ -43,6 +43,7 @@ impl Location {
 #[derive(Clone, Copy)]
 enum ArgumentType {
     Text,
+    TextOrNull,
     Texts,
     Boolean,
     Number,
@@ -138,7 +139,7 @@ const RULES: &[Rule] = &[
         "relation",
         &[Location::Field],
         &[
-            ("inverse", ArgumentType::Text, false),
+            ("inverse", ArgumentType::TextOrNull, false),
             ("onDelete", ArgumentType::Name(ON_DELETE), false),
             ("field", ArgumentType::Text, false),
             ("holdsReference", ArgumentType::Boolean, false),
@@ -541,6 +542,7 @@ impl ArgumentType {
         let one_of = |value: &Value, names: &[&str]| value.as_enum().is_some_and(|name| names.contains(&name.as_str()));
         match self {
             ArgumentType::Text => value.as_str().is_some(),
+            ArgumentType::TextOrNull => value.as_str().is_some() || value.is_null(),
             ArgumentType::Texts => each(&|element| element.as_str().is_some()),
             ArgumentType::Boolean => value.to_bool().is_some(),
             ArgumentType::Number => as_number(value).is_some(),
@@ -555,6 +557,7 @@ impl ArgumentType {
     fn words(self) -> String {
         match self {
             ArgumentType::Text => "a string".to_owned(),
+            ArgumentType::TextOrNull => "a string or null".to_owned(),
             ArgumentType::Texts => "a list of strings".to_owned(),
             ArgumentType::Boolean => "true or false".to_owned(),
             ArgumentType::Number => "a whole number".to_owned(),

@@ -5,7 +5,7 @@
 
 use super::document::TYPES_MAX;
 use super::parts::{NameFilter, Part, definitions};
-use super::{Origin, compile_parsed, table};
+use super::{Exemption, Origin, compile_parsed, table};
 use crate::catalog::{Catalog, Collection, Collections, Field, key_values};
 use apollo_compiler::Name;
 use apollo_compiler::ast::{self, Definition, DirectiveList, ObjectTypeDefinition};
@@ -91,7 +91,8 @@ impl<'a> Excerpt<'a> {
     /// The catalog of `sdl`, whose API is not checked yet. This release must have compiled `previous`.
     pub(super) fn compile(self, sdl: &str, previous: &Catalog) -> Option<Catalog> {
         let Excerpt { document, changed } = self;
-        let (mut catalog, _) = compile_parsed((sdl, document), Some(previous), Origin::Edit).ok()?;
+        let compiled = compile_parsed((sdl, document), Some(previous), Origin::Edit).ok()?;
+        let mut catalog = compiled.accept(Exemption::Inherited, &previous.sdl).ok()?;
         let is_changed = |each: &Collection| changed.contains(each.name.as_str());
         let mut near = catalog.collections.iter().filter(|each| !is_changed(each));
         let is_contained = has_only_tables(previous)

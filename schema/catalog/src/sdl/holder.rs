@@ -1,14 +1,12 @@
 //! `@relation(holdsReference:)`: the side of a one-to-one relation that holds the reference. `onDelete` applies to the
 //! records of that side, so it decides who is deleted.
 //!
-//! The catalog stores the side like any other reference. Whether the schema has named it is read from its text.
+//! The catalog stores the side like any other reference. Only the text says whether the schema has named it.
 
-use super::outline::Outline;
+use super::ids::Ids;
 use super::report::Report;
-use super::shape::{FieldAt, Shapes};
-use super::without_extensions;
+use super::shape::{FieldAt, Shape, Shapes};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, OnDelete};
-use std::collections::BTreeSet;
 
 const ARGUMENT: &str = "holdsReference";
 
@@ -47,49 +45,85 @@ pub(super) fn check(shapes: &Shapes<'_>, at: FieldAt, holder: Option<FieldAt>, r
     report.add(place, "relation-holder", format!("{problem}: remove {ARGUMENT} here."));
 }
 
-/// The coordinates of the fields that have the argument.
-pub(crate) fn fields_with_argument(catalog: &Catalog) -> BTreeSet<String> {
-    let mut coordinates = BTreeSet::new();
-    if !catalog.sdl.contains(ARGUMENT) {
-        return coordinates;
+/// Reports each one-to-one relation that must name its holder, and does not.
+pub(super) fn check_named(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+    for at in shapes.places().filter(|at| shapes.objects[at.0].collection.is_some()) {
+        let Shape::Record(target) = shapes.field(at).kind else { continue };
+        let holder = catalog.collection(ids.collection(at.0)).expect("the catalog has what was declared");
+        let relation = holder.field(ids.field(at)).and_then(|reference| OneToOne::of(catalog, holder, reference));
+        let Some(relation) = relation.filter(|relation| relation.needs_name(catalog)) else { continue };
+        let other = shapes.field_named(target, &relation.other.name).expect("it was declared");
+        if named(shapes, at, other).is_some() {
+            continue;
+        }
+
+        let mut sides = [at, other].map(|side| shapes.coordinate(side));
+        let message = relation.message(&sides[0], &sides[1]);
+        sides.sort();
+        report.add_recent(shapes.field(at).name.location(), "relation-holder", sides.join(" "), message);
     }
-    let outline = Outline::parse(&without_extensions(&catalog.sdl)).unwrap_or_default();
-    for item in outline.items() {
-        let members = item.members.iter().filter(|member| member.argument("relation", ARGUMENT).is_some());
-        coordinates.extend(members.map(|member| format!("{}.{}", item.name, member.name)));
-    }
-    coordinates
 }
 
-/// One warning for each one-to-one relation whose holder follows only from the order of the text, or from its history.
-pub fn holder_warnings(catalog: &Catalog) -> Vec<String> {
-    let named = fields_with_argument(catalog);
-    let warning = |far: &Collection, other: &Field| {
-        let FieldKind::OneToOne { target, field, .. } = other.kind else { return None };
-        let holder = catalog.collection(target)?;
-        let reference = holder.field(field).filter(|reference| !reference.required)?;
-        let here = format!("{}.{}", holder.name, reference.name);
-        let there = format!("{}.{}", far.name, other.name);
-        if named.contains(&here) || named.contains(&there) {
-            return None;
-        }
-        let rule = delete_rule_in_words(catalog, holder, reference)?;
-        Some(format!(
-            "{here} and {there} do not say which of them holds the reference. In this database it is {here}, so {rule}. \
-             Add {ARGUMENT}: true to the @relation of the side that you mean."
-        ))
-    };
-    let fields = catalog.collections.iter().flat_map(|each| each.fields.iter().map(move |field| (each, field)));
-    fields.filter_map(|(collection, field)| warning(collection, field)).collect()
+/// Whether any relation must name its holder.
+pub(super) fn may_need_name(catalog: &Catalog) -> bool {
+    catalog.collections.iter().any(|holder| {
+        let mut relations = holder.fields.iter().filter_map(|reference| OneToOne::of(catalog, holder, reference));
+        relations.any(|relation| relation.needs_name(catalog))
+    })
 }
 
 /// What deleting the target of a reference does, as a clause. `None` if the field is no reference.
 pub fn delete_rule_in_words(catalog: &Catalog, holder: &Collection, reference: &Field) -> Option<String> {
     let FieldKind::ToOne { target, on_delete, .. } = reference.kind else { return None };
+    Some(in_words(on_delete, holder, reference, catalog.collection(target)?))
+}
+
+fn in_words(on_delete: OnDelete, holder: &Collection, reference: &Field, target: &Collection) -> String {
     let outcome = match on_delete {
         OnDelete::Cascade => format!("also deletes the {} that refers to it", holder.name),
-        OnDelete::Restrict => format!("is refused while any {} refers to it", holder.name),
+        OnDelete::Restrict => format!("fails while any {} refers to it", holder.name),
         OnDelete::SetNull => format!("sets {}.{} to null", holder.name, reference.name),
     };
-    Some(format!("deleting the {} {outcome}", catalog.collection(target)?.name))
+    format!("deleting the {} {outcome}", target.name)
+}
+
+/// A one-to-one relation, from the side that holds the reference.
+struct OneToOne<'c> {
+    holder: &'c Collection,
+    reference: &'c Field,
+    target: &'c Collection,
+    other: &'c Field,
+    on_delete: OnDelete,
+}
+
+impl<'c> OneToOne<'c> {
+    fn of(catalog: &'c Catalog, holder: &'c Collection, reference: &'c Field) -> Option<OneToOne<'c>> {
+        let FieldKind::ToOne { target, inverse, on_delete, .. } = reference.kind else { return None };
+        let target = catalog.collection(target)?;
+        let other = target.field(inverse?).filter(|other| matches!(other.kind, FieldKind::OneToOne { .. }))?;
+        Some(OneToOne { holder, reference, target, other, on_delete })
+    }
+
+    /// Whether either side could hold the reference, or its cascade deletes users, also through further cascades.
+    fn needs_name(&self, catalog: &Catalog) -> bool {
+        let deletes_users = |users: &Collection| catalog.cascades_from(users.id, |each| each.id == self.holder.id);
+        !self.reference.required || self.on_delete == OnDelete::Cascade && catalog.users().is_some_and(deletes_users)
+    }
+
+    /// `here` and `there` are the coordinates of the reference and of the other side.
+    fn message(&self, here: &str, there: &str) -> String {
+        let rule = in_words(self.on_delete, self.holder, self.reference, self.target);
+        let reversed = in_words(self.on_delete, self.target, self.other, self.holder);
+        if self.reference.required {
+            return format!(
+                "{here} is required and therefore holds the reference, so {rule}. This cascade deletes users. To \
+                 confirm it, add {ARGUMENT}: true to the @relation of {here}. To reverse it, make {here} optional and \
+                 add {ARGUMENT}: true to {there}: then {reversed}."
+            );
+        }
+        format!(
+            "{here} and {there} are both optional, so add {ARGUMENT}: true to the @relation of one of them. On {here}, \
+             {rule}; earlier releases chose this side. On {there}, {reversed}."
+        )
+    }
 }

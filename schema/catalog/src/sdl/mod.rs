@@ -2,7 +2,7 @@
 //!
 //! A document goes one way: parse -> `extension` and `condition` (inline both) -> `document` (sort into types) ->
 //! `directive` (arguments) -> `shape` (what each field is) -> `relation` -> `ids` -> `build` (the catalog), each stage
-//! adding its errors.
+//! adding its errors. `recent` then applies the rules that a stored text may break.
 
 mod abstract_type;
 mod access;
@@ -29,17 +29,21 @@ mod excerpt;
 pub(crate) mod extension;
 mod file;
 mod function;
-pub(crate) mod holder;
+mod holder;
 mod ids;
 mod index;
 mod key_conversion;
 mod lifetime;
+mod link_rule;
+mod login_rule;
 pub mod outline;
 mod parts;
 mod plural;
 mod previous;
+mod recent;
 pub mod redeclare;
 mod relation;
+mod repeated_records;
 mod report;
 mod rule_lines;
 mod schedule;
@@ -50,17 +54,20 @@ mod source;
 mod spatial;
 mod sql_schema;
 mod table;
+mod unpaired;
 
 pub use crate::catalog::feature_level::is_extended;
 pub use annotation::is_annotated;
-pub use caller_value::{editable_text, escape_warnings, escaped, stored_warnings, unescaped};
+pub use caller_value::{editable_text, escape_warnings, escaped, unescaped};
 pub use compiler::{BYTES_PER_SDL_BYTE, Compiler, CompilerWork};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
-pub use holder::{delete_rule_in_words, holder_warnings};
+pub use holder::delete_rule_in_words;
+pub use recent::{Exemption, stored_warnings};
 pub use rule_lines::rule_lines;
 
 use crate::Catalog;
+use recent::Compiled;
 use report::Report;
 use serde::Serialize;
 use vivarium_storage::cipher::Generation;
@@ -97,12 +104,40 @@ impl std::fmt::Display for SchemaError {
 /// # Errors
 /// All errors, in source order.
 pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<SchemaError>> {
+    declare_exempt(sdl, previous, Exemption::None)
+}
+
+/// As [`declare`], for a text that we have derived from stored ones.
+///
+/// # Errors
+/// As [`declare`], except those that are exempt.
+pub fn declare_exempt(
+    sdl: &str,
+    previous: Option<&Catalog>,
+    exemption: Exemption,
+) -> Result<Catalog, Vec<SchemaError>> {
     if let Some(previous) = previous
         && previous.sdl == sdl
     {
         return Ok(previous.clone());
     }
-    compile(sdl, previous, Origin::New).map(|(catalog, _)| catalog)
+    compile(sdl, previous, Origin::New)?.accept(exemption, previous.map_or("", |previous| &previous.sdl))
+}
+
+/// Compiles an edit of the text `original` without a predecessor, as with [`Exemption::Inherited`].
+///
+/// # Errors
+/// As [`declare_exempt`].
+pub fn declare_edited(sdl: &str, original: &str) -> Result<Catalog, Vec<SchemaError>> {
+    compile(sdl, None, Origin::New)?.accept(Exemption::Inherited, original)
+}
+
+/// As [`declare`] without a predecessor. A text that an earlier release accepted has a catalog beside its errors.
+///
+/// # Errors
+/// As [`declare`], if the text has no catalog.
+pub fn declare_with_errors(sdl: &str) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
+    compile(sdl, None, Origin::New).map(|compiled| (compiled.catalog, recent::listed(compiled.recent)))
 }
 
 /// As [`declare`] without a predecessor, for a text that is applied already. It may have what only earlier releases
@@ -111,7 +146,7 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
 /// # Errors
 /// As [`declare`].
 pub fn declare_stored(sdl: &str) -> Result<Catalog, Vec<SchemaError>> {
-    compile(sdl, None, Origin::Stored).map(|(catalog, _)| catalog)
+    compile(sdl, None, Origin::Stored).map(|compiled| compiled.catalog)
 }
 
 /// The successor of a catalog with the same text, in which exactly the collections with an encrypted field are sealed,
@@ -122,7 +157,7 @@ pub fn declare_stored(sdl: &str) -> Result<Catalog, Vec<SchemaError>> {
 pub fn resealed(catalog: &Catalog, generation: Generation) -> Result<Catalog, Vec<SchemaError>> {
     let mut basis = Catalog { key_generation: Some(generation), ..catalog.clone() };
     basis.collections.iter_mut().for_each(|collection| collection.sealed = None);
-    compile(&catalog.sdl, Some(&basis), Origin::Stored).map(|(catalog, _)| catalog)
+    compile(&catalog.sdl, Some(&basis), Origin::Stored).map(|compiled| compiled.catalog)
 }
 
 /// Where a text comes from.
@@ -135,12 +170,7 @@ enum Origin {
     Stored,
 }
 
-/// The catalog, and the errors that are only warnings for a stored text.
-fn compile(
-    sdl: &str,
-    previous: Option<&Catalog>,
-    origin: Origin,
-) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
+fn compile(sdl: &str, previous: Option<&Catalog>, origin: Origin) -> Result<Compiled, Vec<SchemaError>> {
     compile_parsed((sdl, document::parse(sdl)?), previous, origin)
 }
 
@@ -148,7 +178,7 @@ fn compile_parsed(
     (sdl, mut parsed): (&str, apollo_compiler::ast::Document),
     previous: Option<&Catalog>,
     origin: Origin,
-) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
+) -> Result<Compiled, Vec<SchemaError>> {
     let sources = parsed.sources.clone();
     let mut report = Report::new(&sources);
     extension::merge(&mut parsed);
@@ -164,9 +194,9 @@ fn compile_parsed(
     if let Some(previous) = previous.filter(|_| origin != Origin::Stored && report.count() == 0) {
         source::check(&catalog, (&shapes, &numbers), previous, &mut report);
     }
-    let warnings = if origin == Origin::Stored { report.take(caller_value::RULE) } else { Vec::new() };
     report.stop_on_errors()?;
-    Ok((catalog, warnings))
+    recent::check(&catalog, &shapes, &numbers, &mut report);
+    Ok(Compiled { catalog, recent: report.into_recent() })
 }
 
 /// A stored catalog with its `@table`, `@column`, `@sql` and annotations, even if a member of an older release stored it
@@ -176,7 +206,7 @@ pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
     let lacks_names = is_declared && !table::is_used(&catalog);
     if lacks_names || annotation::may_lack_annotations(&catalog) {
         let sdl = std::mem::take(&mut catalog.sdl);
-        if let Ok((declared, _)) = compile(&sdl, Some(&catalog), Origin::Stored) {
+        if let Ok(Compiled { catalog: declared, .. }) = compile(&sdl, Some(&catalog), Origin::Stored) {
             if lacks_names {
                 table::copy(&declared, &mut catalog);
             }

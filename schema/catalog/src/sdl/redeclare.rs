@@ -2,7 +2,7 @@
 //!
 //! Invariant: today's text stays as it was written. Only whole fields and types are inserted.
 
-use super::{Origin, SchemaError, compile, document, editable_text, extension};
+use super::{Exemption, Origin, SchemaError, compile, document, editable_text, extension};
 use crate::catalog::{Catalog, Conversion, Field, FieldKind, Owner};
 use crate::reinstate::{FieldKey, Object, Selection, counterpart_of, field_of};
 use apollo_compiler::ast::{
@@ -29,7 +29,7 @@ pub enum Form<'k> {
     Open(&'k [FieldKey]),
 }
 
-/// As [`super::declare`], but the types of `dropped` get their IDs back.
+/// As [`super::declare_exempt`] with [`Exemption::All`], but the types of `dropped` get their IDs back.
 ///
 /// # Errors
 /// As [`super::declare`].
@@ -44,7 +44,7 @@ pub fn declare_again(sdl: &str, previous: &Catalog, dropped: &Catalog) -> Result
     known.collections.sort_by_key(|each| each.id);
     known.embedded.sort_by_key(|each| each.id);
     known.enums.sort_by_key(|each| each.id);
-    let mut catalog = super::declare(sdl, Some(&known))?;
+    let mut catalog = super::declare_exempt(sdl, Some(&known), Exemption::All)?;
     // They have no records, so there is nothing to convert or to index.
     let exists = |owner: Owner| Object::of(previous, owner).is_some();
     catalog.conversions.retain(|conversion| match conversion {
@@ -62,7 +62,7 @@ pub fn declare_again(sdl: &str, previous: &Catalog, dropped: &Catalog) -> Result
 /// A catalog from outside, compiled anew so that all its IDs resolve; `None` if it does not belong to its text.
 pub fn recompiled(mut catalog: Catalog) -> Option<Catalog> {
     let sdl = std::mem::take(&mut catalog.sdl);
-    let (mut compiled, _) = compile(&sdl, Some(&catalog), Origin::Stored).ok()?;
+    let mut compiled = compile(&sdl, Some(&catalog), Origin::Stored).ok()?.catalog;
     let ids = |catalog: &Catalog| {
         let fields = |object: Object<'_>| (object.owner, Vec::from_iter(object.fields.iter().map(|field| field.id)));
         let types = Vec::from_iter(Object::all(catalog).into_iter().map(fields));

@@ -4,6 +4,7 @@ use super::holder;
 use super::previous::PreviousCatalog;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
+use super::unpaired;
 use crate::catalog::OnDelete;
 use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeMap;
@@ -99,6 +100,14 @@ fn inverses(shapes: &Shapes<'_>, report: &mut Report<'_>) -> BTreeMap<FieldAt, F
                     report.add(named.place, "relation-inverse", message);
                     continue;
                 }
+                if unpaired::is_kept_apart(shapes, other) {
+                    let here = shapes.coordinate(at);
+                    let message = format!(
+                        "{there} has inverse: null, but {here} names it as its other side: write inverse: \"{name}\" \
+                         on {there}, or remove \"field\" here."
+                    );
+                    report.add_recent(named.place, "relation-inverse", here, message);
+                }
                 inverses.insert(other, at);
             }
             (_, None) => {
@@ -130,7 +139,7 @@ impl<'a> Named<'a> {
         let (argument, name) = given("inverse").or_else(|| given("field"))?;
         let named = Named { target, argument, name, place: relation.place(argument) };
         let here = shapes.coordinate(at);
-        if argument == "inverse" && relation.text("field").is_some() {
+        if relation.value("inverse").is_some() && relation.text("field").is_some() {
             let message = format!("{here} names its other side twice: keep \"inverse\" and remove \"field\".");
             report.add(named.place, "relation-inverse", message);
             return None;
@@ -243,16 +252,30 @@ fn owner(
         (false, false) => holder::named(shapes, at, other).unwrap_or(first),
         (true, true) => {
             if at < other {
-                let message = format!(
-                    "{} and {} cannot both be required, because neither record could be created first: make one of them optional.",
-                    shapes.coordinate(at),
-                    shapes.coordinate(other)
-                );
-                report.add(shapes.field(at).name.location(), "relation-required", message);
+                report.add(shapes.field(at).name.location(), "relation-required", both_required(shapes, at, other));
             }
             first
         }
     }
+}
+
+fn both_required(shapes: &Shapes<'_>, at: FieldAt, other: FieldAt) -> String {
+    let choice = |optional: FieldAt, required: FieldAt| {
+        format!(
+            "If {} is optional, onDelete: CASCADE deletes the {} when its {} is deleted.",
+            shapes.coordinate(optional),
+            shapes.objects[required.0].name,
+            shapes.field(required).name
+        )
+    };
+    format!(
+        "{} and {} cannot both be required, because neither record could be created first: make one of them optional. \
+         The side that stays required holds the reference, and depends on the other record. {} {}",
+        shapes.coordinate(at),
+        shapes.coordinate(other),
+        choice(at, other),
+        choice(other, at)
+    )
 }
 
 fn stated(shapes: &Shapes<'_>, at: FieldAt) -> Option<OnDelete> {

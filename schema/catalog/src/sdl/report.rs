@@ -1,6 +1,7 @@
 //! Collects the errors of an SDL document, with their source locations.
 
 use super::SchemaError;
+use super::recent::RecentError;
 use apollo_compiler::parser::{SourceMap, SourceSpan};
 use std::collections::BTreeMap;
 
@@ -13,11 +14,12 @@ pub(super) struct Report<'a> {
     errors: Vec<SchemaError>,
     /// The number of errors by their rule. Of each rule, `errors` has at most one more than can be listed.
     counts: BTreeMap<&'static str, usize>,
+    recent: Vec<RecentError>,
 }
 
 impl<'a> Report<'a> {
     pub(super) fn new(sources: &'a SourceMap) -> Report<'a> {
-        Report { sources, errors: Vec::new(), counts: BTreeMap::new() }
+        Report { sources, errors: Vec::new(), counts: BTreeMap::new(), recent: Vec::new() }
     }
 
     /// Adds an error at a source location.
@@ -28,16 +30,24 @@ impl<'a> Report<'a> {
             return;
         }
 
-        let place = at.and_then(|span| span.line_column(self.sources));
-        let (line, column) = place.map_or((1, 1), |place| (place.line, place.column));
-        let bounded = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        self.errors.push(SchemaError { message: message.into(), line: bounded(line), column: bounded(column), rule });
+        self.errors.push(self.located(at, rule, message.into()));
     }
 
-    /// Removes the errors of one rule, and returns them.
-    pub(super) fn take(&mut self, rule: &str) -> Vec<SchemaError> {
-        self.counts.remove(rule);
-        self.errors.extract_if(.., |error| error.rule == rule).collect()
+    /// Adds an error of a rule that a stored text may break. It does not count, so that all later passes run.
+    pub(super) fn add_recent(
+        &mut self,
+        at: Option<SourceSpan>,
+        rule: &'static str,
+        subject: impl Into<String>,
+        message: impl Into<String>,
+    ) {
+        // Finding a column takes as long as its line is, and further errors are rarely listed.
+        let error = self.located(at.filter(|_| self.recent.len() <= ERRORS_MAX), rule, message.into());
+        self.recent.push(RecentError { subject: subject.into(), error });
+    }
+
+    pub(super) fn into_recent(self) -> Vec<RecentError> {
+        self.recent
     }
 
     /// How many errors there are so far.
@@ -51,14 +61,25 @@ impl<'a> Report<'a> {
             return Ok(());
         }
         self.counts.clear();
-        let mut errors = std::mem::take(&mut self.errors);
-        errors.sort_by_key(|error| (error.line, error.column));
-        errors.dedup();
-        if let Some(SchemaError { line, column, .. }) = errors.get(ERRORS_MAX).cloned() {
-            errors.truncate(ERRORS_MAX);
-            let message = format!("Further errors are not listed: correct these {ERRORS_MAX} first.");
-            errors.push(SchemaError { message, line, column, rule: "limit" });
-        }
-        Err(errors)
+        Err(listed(std::mem::take(&mut self.errors)))
     }
+
+    fn located(&self, at: Option<SourceSpan>, rule: &'static str, message: String) -> SchemaError {
+        let place = at.and_then(|span| span.line_column(self.sources));
+        let (line, column) = place.map_or((1, 1), |place| (place.line, place.column));
+        let bounded = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+        SchemaError { message, line: bounded(line), column: bounded(column), rule }
+    }
+}
+
+/// The first [`ERRORS_MAX`] errors in source order.
+pub(super) fn listed(mut errors: Vec<SchemaError>) -> Vec<SchemaError> {
+    errors.sort_by_key(|error| (error.line, error.column));
+    errors.dedup();
+    if let Some(SchemaError { line, column, .. }) = errors.get(ERRORS_MAX).cloned() {
+        errors.truncate(ERRORS_MAX);
+        let message = format!("Further errors are not listed: correct these {ERRORS_MAX} first.");
+        errors.push(SchemaError { message, line, column, rule: "limit" });
+    }
+    errors
 }

@@ -16,6 +16,7 @@ use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, access, compatibility, diff, gate, sealing, unfinished_deletes};
 use crate::migrate::Migration;
 use crate::plan::Limits;
+use crate::sdl::Exemption;
 use crate::{Catalog, commit, sdl};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Node, Transaction};
@@ -158,12 +159,14 @@ impl<'a> Goal<'a> {
         let none = Catalog::default();
         let previous = stored.unwrap_or(&none);
         let in_use = previous.key_generation.unwrap_or_default();
+        let exemption = if options.ddl_steps.is_some() { Exemption::Inherited } else { options.exemption };
+        let declare = |sdl| sdl::declare_exempt(sdl, stored, exemption);
         match (self, &options.dropped) {
             (Goal::Text(sdl, module), Some(dropped)) => {
                 module.apply(sdl::redeclare::declare_again(sdl, previous, dropped), previous)
             }
-            (Goal::Text(sdl, module), None) => module.apply(sdl::declare(sdl, stored), previous),
-            (Goal::WithWrites(sdl, _), _) => ModuleChange::Keep.apply(sdl::declare(sdl, stored), previous),
+            (Goal::Text(sdl, module), None) => module.apply(declare(sdl), previous),
+            (Goal::WithWrites(sdl, _), _) => ModuleChange::Keep.apply(declare(sdl), previous),
             (Goal::Unseal, _) if sealing::has_needless_seal(previous) => sdl::resealed(previous, in_use),
             (Goal::Reseal(newer), _) if previous.is_sealed() && newer > in_use => sdl::resealed(previous, newer),
             (Goal::Unseal | Goal::Reseal(_), _) => Ok(previous.clone()),
@@ -189,8 +192,15 @@ async fn try_apply(
             (Some(_), _) => return Ok(Attempt::Retry),
         };
     let previous = stored.clone().unwrap_or_default();
-    let first = first_stage((&transaction, database), (stored, &previous), goal, options, unconfirmed.as_deref())?;
-    let Some((mut stage, mut differences)) = first else {
+    let first = first_stage((&transaction, database), (stored, &previous), goal, options, unconfirmed.as_deref());
+    // An outdated text is not applied, so it need not follow the rules that came after it.
+    if options.only_newer
+        && matches!(first, Err(Error::Schema(_)))
+        && let Ok(target) = goal.target(Some(&previous), &ApplyOptions { exemption: Exemption::All, ..options.clone() })
+    {
+        refuse_outdated(&mut transaction, database, &previous, &target).await?;
+    }
+    let Some((mut stage, mut differences)) = first? else {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
     };

@@ -121,7 +121,8 @@ impl HeldWrites {
                 let reason = "Older releases cannot commit writes with an online change.";
                 return Err(SchemaRefusal::TooLarge(format!("{reason} {}", upgrade_advice(&outdated))));
             }
-            let target = sdl::declare(sdl, Some(&*base).filter(|base| base.version > 0)).map_err(Error::Schema)?;
+            let previous = Some(&*base).filter(|base| base.version > 0);
+            let target = sdl::declare_exempt(sdl, previous, sdl::Exemption::Inherited).map_err(Error::Schema)?;
             let stage = Stage::first(&base, target, options.ddl_steps.as_deref().unwrap_or_default())?;
             let last = stage.last()?;
             let held = self.renumbered(&stage.target, &last, &options.must_be_empty)?;

@@ -98,6 +98,8 @@ pub use runner::resume;
 pub enum Safety {
     /// Clients and data are unaffected.
     Safe,
+    /// Who may read or write something changes. Revoking access must be immediate, so this needs no acceptance.
+    Access,
     /// Existing documents must be read and entries written.
     NeedsBackfill,
     /// Clients break, or data is lost or must be changed first.
@@ -115,6 +117,27 @@ pub struct Change {
     pub safety: Safety,
     /// For a removal: an addition that may be a rename of it.
     pub successor: Option<String>,
+    /// Whether any change at this coordinate can delete or alter a stored value, with any data and any options.
+    pub may_lose_data: bool,
+    /// Whether forcing it turns the values that do not fit into null.
+    pub force_can_discard: bool,
+    /// The number of those values, if it is forced.
+    pub lost_values: Option<u64>,
+}
+
+impl Change {
+    /// A change that affects no stored value.
+    pub fn new(coordinate: String, safety: Safety, description: String) -> Change {
+        Change {
+            coordinate,
+            description,
+            safety,
+            successor: None,
+            may_lose_data: false,
+            force_can_discard: false,
+            lost_values: None,
+        }
+    }
 }
 
 impl fmt::Display for Change {
@@ -148,6 +171,8 @@ pub struct ApplyOptions {
     /// For DDL: the texts that follow the SDL in the same change, if it needs several. Its breaking changes count as
     /// accepted, except the loss of a rule or of encryption, and those of the module's operations.
     pub ddl_steps: Option<Vec<String>>,
+    /// The errors that the SDL may have because it derives from stored texts. DDL always inherits those of its text.
+    pub exemption: sdl::Exemption,
     /// The caller's name, for the audit log.
     pub actor: String,
 }

@@ -6,7 +6,7 @@
 use super::catalog_store::{Build, PendingChange};
 use super::runner::CatalogSwitch;
 use super::{Error, access, compatibility, transition};
-use crate::sdl::SchemaError;
+use crate::sdl::{Exemption, SchemaError};
 use crate::{Catalog, sdl};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::DatabaseId;
@@ -28,7 +28,7 @@ impl<'t> Stage<'t> {
             if transition::needs_backfill(previous, &stage.target) {
                 break;
             }
-            let next = sdl::declare(text, Some(&stage.target)).map_err(Error::Schema)?;
+            let next = declare_step(text, &stage.target).map_err(Error::Schema)?;
             // A conversion may read the keys and labels that the steps before it have declared.
             if !next.conversions.is_empty() {
                 break;
@@ -89,13 +89,18 @@ pub(super) fn completed(pending: &PendingChange, build: &Build) -> Result<Catalo
 fn end<'t>(target: &Catalog, mut later: &'t [String]) -> Result<(Catalog, Option<Stage<'t>>), Vec<SchemaError>> {
     let mut applied = Catalog { conversions: Vec::new(), ..transition::ready(target.clone()) };
     while let Some((text, rest)) = later.split_first() {
-        let next = sdl::declare(text, Some(&applied))?;
+        let next = declare_step(text, &applied)?;
         if transition::needs_backfill(&applied, &next) {
             return Ok((applied, Some(Stage { target: next, later: rest })));
         }
         (applied, later) = (Catalog { version: target.version, ..next }, rest);
     }
     Ok((applied, None))
+}
+
+/// DDL has checked its steps before the change began, perhaps in an earlier release.
+fn declare_step(text: &str, previous: &Catalog) -> Result<Catalog, Vec<SchemaError>> {
+    sdl::declare_exempt(text, Some(previous), Exemption::All)
 }
 
 /// The backfill of the stage after `build`. DDL takes the collections that it has created for empty.

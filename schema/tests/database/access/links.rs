@@ -2,12 +2,14 @@
 
 use super::fixture::{App, Client, INVALID};
 use insta::assert_snapshot;
+use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::sdl::Exemption;
 
 const SOCIAL: &str = r#"
     type User @collection @history @account(login: "name")
       @access(to: [READ, CREATE, HISTORY], role: "user")
       @access(to: [UPDATE], where: { id: { eq: "$user.id" } }) {
-      id: ID! name: String! @unique isShy: Boolean! @default(value: false)
+      id: ID! name: String! @unique @access(to: [READ, CREATE]) isShy: Boolean! @default(value: false)
       following: [User!]! @relation(inverse: "followers")
       followers: [User!]! @relation(inverse: "following") FOLLOWERS
       favorites: [Post!]! @relation(inverse: "fans")
@@ -21,15 +23,22 @@ const SOCIAL: &str = r#"
     }"#;
 const ONE_SIDE: &str = "@access(to: [READ, LINK])";
 const UNLESS_SHY: &str = "@access(to: [READ]) @access(to: [LINK], where: { isShy: { eq: false } })";
+/// Only a schema that an earlier release has stored can have this.
 const BY_TYPE: &str = r#"extend type User @access(to: [LINK], role: "user")"#;
 
 fn schema(followers: &str, extension: &str) -> String {
     SOCIAL.replace("FOLLOWERS", followers) + extension
 }
 
+fn store(app: &App, sdl: &str) {
+    let options = ApplyOptions { force: true, exemption: Exemption::All, ..ApplyOptions::default() };
+    app.runtime.block_on(app.server.database.apply_schema(sdl, options)).unwrap();
+}
+
 /// Ann, Bob, and Cy, who is shy.
 fn social(followers: &str, extension: &str) -> App {
-    let app = App::open(&schema(followers, extension));
+    let app = App::open("");
+    store(&app, &schema(followers, extension));
     app.admin().write(r#"createUsers(data: [{ name: "ann" }, { name: "bob" }, { name: "cy", isShy: true }])"#);
     app
 }
@@ -63,7 +72,7 @@ fn only_link_on_a_field_closes_one_side_alone() {
         (ONE_SIDE, BY_TYPE, [true, false]),
         ("@access(to: [READ, UPDATE, LINK])", "", [true, false]),
     ] {
-        app.apply(&schema(followers, extension));
+        store(&app, &schema(followers, extension));
         let bob = app.user("bob");
         let connects = |field| succeeds(&bob, &update_bob(&format!(r#"{field}: {{ connect: {{ name: "ann" }} }}"#)));
         assert_eq!(["following", "followers"].map(connects), expected, "{followers} {extension}");
@@ -151,17 +160,14 @@ fn the_plan_says_what_link_opens() {
         let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();
         changes.iter().map(|it| format!("{:?} {}: {}\n", it.safety, it.coordinate, it.description)).collect::<String>()
     };
-    assert_snapshot!(plan(&schema("", BY_TYPE)), @r"
-    Safe User: Opens LINK to user.
-    Safe Post.fans: LINK on User lets user add and remove User records here, without the right to update them.
-    Safe User.followers: LINK on User lets user add and remove User records here, without the right to update them.
-    Safe User.following: LINK on User lets user add and remove User records here, without the right to update them.
-    Safe schema: LINK opens both User.followers and User.following, so a caller can write this relation from either side. To close one side, give that field @access(to: [READ, LINK]).
+    assert_snapshot!(plan(&schema("", &BY_TYPE.replace("User", "Post"))), @r"
+    Access Post: Opens LINK to user.
+    Access User.favorites: LINK on Post lets user add and remove Post records here, without the right to update them.
     ");
     assert_snapshot!(plan(&schema(ONE_SIDE, "")), @r"
-    Safe User.followers: Closes the field, except for its own rules.
-    Safe User.followers: Opens READ, LINK to the callers that the type admits.
-    Safe User.following: LINK on User.followers lets every caller that may write this field add and remove User records here, without the right to update them.
+    Access User.followers: Closes the field, except for its own rules.
+    Access User.followers: Opens READ, LINK to the callers that the type admits.
+    Access User.following: LINK on User.followers lets every caller that may write this field add and remove User records here, without the right to update them.
     ");
 }
 

@@ -8,6 +8,7 @@ mod model;
 mod order;
 mod overflow;
 mod relations;
+mod repeats;
 mod rules;
 mod schemas;
 mod values;

@@ -181,9 +181,8 @@ version 2, 3 backfilled
 NeedsBackfill Person: Builds the unique key nick; refused if there are duplicates. Reads 3 records.
 version 2, 3 backfilled
 "#);
-        assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  boss: Person\n")).await, @r#"
+        assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  boss: Person @relation(inverse: null)\n")).await, @r#"
 NeedsBackfill Person.boss: Adds the relation and its index. Reads 3 records.
-Safe schema: Person.boss and Person.friends are two relations. If they are the sides of one, write @relation(inverse:) on both.
 version 2, 3 backfilled
 "#);
     });

@@ -3,6 +3,7 @@
 use crate::auth::fixture::{Host, apply, ask, mutate};
 use insta::assert_snapshot;
 use vivarium_schema::convert::convert;
+use vivarium_schema::database::Error;
 use vivarium_schema::{Database, sdl};
 
 const HOLDS: &str = "holdsReference: true";
@@ -39,13 +40,12 @@ async fn left_after_deletes(database: &Database) -> [u64; 2] {
 #[tokio::test]
 async fn the_text_decides_who_is_deleted_whatever_came_before() {
     let required = schema("", "").replace("user: User", "user: User!");
-    for before in [schema("", ""), required, schema(HOLDS, "")] {
+    for before in [required, schema(HOLDS, "")] {
         for (named, left) in
             [(schema("", HOLDS), [1, 0]), (schema("holdsReference: false", ""), [1, 0]), (schema(HOLDS, ""), [0, 1])]
         {
             let host = Host::open(&before).await;
             create_users(&host.main).await;
-            assert!(!plan(&host.main, &named).await.contains("Warning"), "{named}");
             apply(&host.main, &named).await;
             assert_eq!(left_after_deletes(&host.main).await, left, "{before}\n{named}");
         }
@@ -53,18 +53,19 @@ async fn the_text_decides_who_is_deleted_whatever_came_before() {
 }
 
 #[tokio::test]
-async fn every_plan_says_who_is_deleted_if_the_schema_does_not() {
-    let unnamed = format!("{} extend schema @strict", schema("", ""));
-    let host = Host::open(&unnamed).await;
-    create_users(&host.main).await;
-    assert_snapshot!(plan(&host.main, &unnamed.replacen("id: ID!", "id: ID! age: Int", 1)).await, @r"
-    Safe User.age: Adds the field.
-    Safe schema: Warning: User.avatar and Avatar.user do not say which of them holds the reference. In this database it is User.avatar, so deleting the Avatar also deletes the User that refers to it. Add holdsReference: true to the @relation of the side that you mean.
-    ");
+async fn a_plan_says_who_is_deleted_when_the_reference_moves() {
+    let host = Host::open(&schema(HOLDS, "")).await;
     let moved = plan(&host.main, &schema("", HOLDS)).await;
-    let said = "Avatar.user: This side holds the reference from now on, so deleting the User also deletes the Avatar";
+    let said = "Avatar.user: Deleting a record of User also deletes the Avatar whose user refers to it.";
     assert!(moved.contains(said), "{moved}");
-    assert_eq!(left_after_deletes(&host.main).await, [0, 1]);
+}
+
+#[tokio::test]
+async fn the_error_names_the_stored_side_whatever_the_order_of_the_text() {
+    let host = Host::open(&schema("", HOLDS)).await;
+    let Err(Error::Schema(errors)) = host.main.diff_schema(&schema("", ""), None).await else { panic!("accepted") };
+    let said = "On Avatar.user, deleting the User also deletes the Avatar that refers to it; earlier releases chose";
+    assert!(errors.len() == 1 && errors[0].message.contains(said), "{errors:?}");
 }
 
 #[test]
@@ -98,4 +99,12 @@ fn the_converter_names_the_side_that_has_the_foreign_key_in_prisma() {
         let expected = r#"user: User @relation(inverse: "avatar", holdsReference: true, onDelete: CASCADE)"#;
         assert!(converted.errors.is_empty() && converted.sdl.contains(expected), "{}", converted.sdl);
     }
+}
+
+#[test]
+fn the_converter_keeps_relations_apart_that_the_source_does_not_pair() {
+    let dgraph = "type Author { id: ID! name: String @search books: [Book] } type Book { id: ID! author: Author }";
+    let converted = convert(dgraph, None).unwrap();
+    let expected = "books: [Book!]! @relation(inverse: null)";
+    assert!(converted.errors.is_empty() && converted.sdl.contains(expected), "{}", converted.sdl);
 }

@@ -17,3 +17,4 @@ mod resume;
 mod rolling_upgrade;
 mod rounding;
 mod stages;
+pub mod stored;

@@ -1,8 +1,10 @@
 //! `undrop`: what is listed, what comes back, and what is refused.
 
 use super::*;
-use vivarium_schema::database::Quotas;
+use crate::schema_change::stored::{LOOSE, exempt};
+use vivarium_schema::database::{ApplyOptions, Quotas};
 use vivarium_schema::reinstate::Restores;
+use vivarium_schema::sdl::Exemption;
 use vivarium_storage::Space;
 
 const ITEMS: &str = r#"
@@ -204,4 +206,18 @@ async fn a_searched_field_returns_with_its_index_but_without_a_dropped_per() {
     undrop(db, &["Note.text"]).await;
     assert!(read(db, r#"{ notes(where: { text: { matches: "wave" } }) { totalCount } }"#).await.contains('1'));
     assert_consistent(db).await;
+}
+
+#[tokio::test]
+async fn declarations_that_only_an_earlier_release_accepts_return_with_their_meaning() {
+    let Host { main: db, .. } = &Host::open("").await;
+    db.apply_schema(LOOSE, exempt(Exemption::All)).await.unwrap();
+    mutate(db, r#"createDesk(data: { name: "oak", lamp: { create: { name: "brass" } } })"#).await;
+    let forced = ApplyOptions { force: true, ..exempt(Exemption::Inherited) };
+    db.apply_schema(&without(LOOSE, &["Lamp"]), forced).await.unwrap();
+
+    undrop(db, &["Desk", "Lamp"]).await;
+    assert_eq!(read(db, "{ lamps { nodes { desk { name } } } }").await, "oak");
+    mutate(db, r#"deleteLamp(by: { name: "brass" })"#).await;
+    assert_eq!(read(db, "{ desks { totalCount } }").await, "0");
 }

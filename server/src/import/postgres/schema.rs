@@ -118,7 +118,7 @@ fn missing(translated: &str, here: &Catalog) -> Result<Vec<Remark>, CliError> {
 
 /// The catalog of an [`extension`], or else the present one.
 fn extended(sdl: Option<&str>, catalog: &Catalog) -> Catalog {
-    sdl.and_then(|sdl| sdl::declare(sdl, None).ok()).unwrap_or_else(|| catalog.clone())
+    sdl.and_then(|sdl| sdl::declare_stored(sdl).ok()).unwrap_or_else(|| catalog.clone())
 }
 
 /// What is not carried over into a schema that has the source's tables. With `--restart`, also what that schema lacks.

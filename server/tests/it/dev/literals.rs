@@ -89,7 +89,9 @@ fn the_check_refuses_the_literals_that_the_server_refuses() {
 #[test]
 fn the_check_knows_the_limits_the_callers_defaults_and_the_module() {
     let project = Project::new(
-        r#"type User @collection @account(login: "email") @access(to: [READ], role: "user") { id: ID! email: Email! @unique }
+        r#"type User @collection @account(login: "email") @access(to: [READ], role: "user") {
+          id: ID! email: Email! @unique @access(to: [READ])
+        }
         type Note @collection @access(to: [READ, CREATE], role: "user") {
           id: ID! text: String code: String @unique @encrypted owner: User! @default(value: "$user.id")
         }
@@ -112,4 +114,17 @@ fn the_check_knows_the_limits_the_callers_defaults_and_the_module() {
     project.save("functions.js", "export const a = (_, tx) => tx.admin('{ notes(first: -1) { nodes { id } } }');");
     let printed = project.run(4, &["schema", "check"]);
     assert!(printed.contains("first cannot be negative") && printed.contains("functions.js:1:54"), "{printed}");
+}
+
+#[test]
+fn the_check_lists_all_errors_of_the_schema_and_of_the_operations_in_one_run() {
+    let project = Project::new(
+        r#"type User @collection @account(login: "name") @access(to: [READ], role: "user") { id: ID! name: String! @unique }
+        type Note @collection @access(to: [READ], role: "user") { id: ID! parent: Note replies: [Note!]! }"#,
+    );
+    project.dir.write("app.ts", "graphql('{ notes(first: -1) { nodes { id } } }');");
+    let printed = project.run(4, &["schema", "check"]);
+    for error in ["User.name must say who reads it", "Note.parent and Note.replies", "first cannot be negative"] {
+        assert!(printed.contains(error), "{printed}");
+    }
 }

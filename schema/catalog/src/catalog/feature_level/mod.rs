@@ -12,7 +12,7 @@ use super::{
     IndexMapping, ReferentialAction, Rule, Scalar, Times,
 };
 use crate::sdl::annotation::has_annotation;
-use crate::sdl::{document, extension, holder};
+use crate::sdl::{document, extension};
 use crate::{Input, scalar};
 use vivarium_storage::engine::FeatureLevel;
 
@@ -48,11 +48,6 @@ const FEATURES: &[Feature] = &[
         is_used: |catalog| catalog.account.is_some_and(|account| account.pending_sign_ups),
         level: FeatureLevel::PENDING_SIGN_UPS,
         reason: "Older releases ignore pendingSignUps, and would create a user before the address is proved.",
-    },
-    Feature {
-        is_used: |catalog| !holder::fields_with_argument(catalog).is_empty(),
-        level: FeatureLevel::PENDING_SIGN_UPS,
-        reason: "Older releases do not understand holdsReference.",
     },
     Feature {
         is_used: |catalog| catalog.collections.iter().any(|each| each.has_large_cascade),

@@ -128,7 +128,6 @@ const BY_VALUE: &[(&str, &str)] = &[
         "`some: {}` or `none: {}` in `@computed`",
         r#"{ a: [T!]! b: [T!]! @computed(expr: "a", where: { a: { some: {} } }) }"#,
     ),
-    ("`holdsReference`", r#"{ a: T @relation(inverse: "b") b: T @relation(inverse: "a", holdsReference: true) }"#),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),

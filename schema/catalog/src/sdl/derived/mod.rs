@@ -21,7 +21,6 @@ use crate::catalog::{
 use crate::compute::parse::{Syntax, parse};
 use crate::compute::{self, Names, PathTarget};
 use crate::filter::Extent;
-use crate::strict::repeated_records;
 use path::Paths;
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, FieldId};
@@ -123,12 +122,6 @@ impl<'a, 'b> Resolver<'a, 'b> {
             report.add(written.place(argument), "computed", only_for_relations(&self.name(at), argument));
         }
         check_extent(paths, &field)?;
-        let holder = self.catalog.collection(paths.collection).expect("the catalog has what was declared");
-        if let Some(Err(refusal)) =
-            repeated_records(self.catalog, holder, &field).map(|it| it.warn_or_refuse(self.catalog))
-        {
-            report.add(written.place("expr"), "strict", refusal);
-        }
         field.id = self.id(at, &field)?;
         self.collection(at.0).derived.push(field);
         Ok(true)

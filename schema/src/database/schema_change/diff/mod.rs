@@ -2,6 +2,7 @@
 
 pub(super) mod access;
 mod account;
+mod cascades;
 mod derived;
 mod dropped;
 mod effect;
@@ -14,9 +15,7 @@ mod renames;
 mod retention;
 mod rounding;
 mod sequences;
-mod strict;
 mod tables;
-mod unpaired;
 
 pub(super) use effect::{describe, lossy_coordinates};
 pub(super) use logic::{broken_module, stranded_jobs};
@@ -39,6 +38,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.embedded();
     differ.enums();
     differ.abstract_types();
+    differ.cascades();
     differ.logic();
     differ.access();
     differ.sql_schemas();
@@ -61,9 +61,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
             format!("No type is a collection, so no record can be stored. Write: type {name} @collection {{ ... }}");
         differ.add("schema", Safety::Safe, what);
     }
-    let warnings = |catalog: &Catalog| {
-        [api::warnings(catalog), unpaired::warnings(catalog), crate::sdl::escape_warnings(catalog)].concat()
-    };
+    let warnings = |catalog: &Catalog| [api::warnings(catalog), crate::sdl::escape_warnings(catalog)].concat();
     let known = warnings(previous);
     for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
         differ.add("schema", Safety::Safe, warning);
@@ -71,7 +69,6 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     if let Some(warning) = account::early_records(next) {
         differ.add("schema", Safety::Safe, warning);
     }
-    differ.pitfalls();
     differ.differences
 }
 
@@ -114,6 +111,19 @@ impl Differ<'_> {
         self.add_with(at, Safety::Breaking, what, effect);
         let removed = self.differences.last_mut().expect("it was just added");
         removed.successor = successor;
+    }
+
+    fn strictness(&mut self) {
+        match (self.previous.is_strict, self.next.is_strict) {
+            // A first schema has no clients yet.
+            (false, true) if self.previous.version == 0 => self.add("schema", Safety::Safe, "Adds @strict."),
+            (false, true) => {
+                let text = "Adds @strict: clients and functions can no longer read a list without a size.";
+                self.add("schema", Safety::Breaking, text);
+            }
+            (true, false) => self.add("schema", Safety::Safe, "Removes @strict: a list no longer needs a size."),
+            _ => {}
+        }
     }
 
     fn collections(&mut self) {

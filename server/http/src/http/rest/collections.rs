@@ -19,7 +19,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::sdl::edit::{self, NewCollection};
-use vivarium_schema::sdl::editable_text;
+use vivarium_schema::sdl::{Exemption, editable_text};
 use vivarium_schema::{Catalog, Code, Database, TransactionError};
 
 /// Each failed attempt means that a concurrent schema change was applied.
@@ -96,6 +96,7 @@ impl Editor<'_> {
             let options = ApplyOptions {
                 accept: Vec::from_iter(removed.clone()),
                 expected_version: Some(catalog.version),
+                exemption: Exemption::Inherited,
                 actor: self.caller.principal.name.clone(),
                 ..ApplyOptions::default()
             };

@@ -1,14 +1,39 @@
-//! Finds the paths of computed fields that can lead to one record in several ways. A path is a set, so an aggregate takes
-//! such a record once.
+//! Rejects a `sum`, `avg` or `join` whose path can lead to one record in several ways. A path is a set, so the aggregate
+//! would take such a record only once.
 
-use super::Pitfall;
+use super::ids::Ids;
+use super::report::Report;
+use super::shape::Shapes;
 use crate::catalog::{
     Catalog, Collection, Expression, Field, FieldKind, IndexElement, ListAggregate, Owner, Path, owner_below,
 };
 use vivarium_storage::FieldId;
 
-/// The pitfall of a computed field, if one of its `sum`, `avg` and `join` has such a path.
-pub fn repeated_records(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Pitfall> {
+pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+    for (at, shape) in shapes.objects.iter().enumerate().filter(|(_, shape)| !shape.derived.is_empty()) {
+        let collection = catalog.collection(ids.collection(at)).expect("the catalog has what was declared");
+        for (field, written) in collection.derived.iter().zip(&shape.derived) {
+            let Some(relation) = repeating_relation(catalog, collection, field) else { continue };
+            let coordinate = format!("{}.{}", collection.name, field.name);
+            let message = format!(
+                "{coordinate} takes a record only once, even if {relation} leads to it several times. To take it each \
+                 time, read the value through a computed field beside {relation}. To take it once, declare the path as \
+                 a computed relation."
+            );
+            let place = written.uses.one("computed").and_then(|computed| computed.place("expr"));
+            report.add_recent(place, "computed-repeats", coordinate, message);
+        }
+    }
+}
+
+/// Whether any computed field has such a path.
+pub(super) fn is_in(catalog: &Catalog) -> bool {
+    let has_path = |each: &Collection| each.derived.iter().any(|it| repeating_relation(catalog, each, it).is_some());
+    catalog.collections.iter().any(has_path)
+}
+
+/// The relation that leads to a record again, as `Line.product`.
+fn repeating_relation(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<String> {
     let mut found = None;
     field.computed.as_ref()?.expression.for_each_part(&mut |part| {
         if let Expression::Related(related) = part
@@ -18,7 +43,7 @@ pub fn repeated_records(catalog: &Catalog, collection: &Collection, field: &Fiel
             found = found.take().or(follow(catalog, start, &related.path).err());
         }
     });
-    Some(Pitfall::RepeatedRecord { collection: collection.name.clone(), field: field.name.clone(), relation: found? })
+    found
 }
 
 /// Where a path has led from one record.
