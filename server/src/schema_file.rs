@@ -216,7 +216,7 @@ impl SchemaFile {
         };
         // The first schema's changes are not listed: everything is new.
         let listed =
-            |change: &&Change| applied.version > 1 || change.safety != Safety::Safe || change.coordinate == "schema";
+            |change: &&Change| applied.version > 1 || change.safety > Safety::Access || change.coordinate == "schema";
         for change in applied.changes.iter().filter(listed) {
             if self.is_project && change.safety == Safety::Breaking {
                 output::print_info(&format!("Applied, and breaking: {change}"));
@@ -274,7 +274,7 @@ impl SchemaFile {
     fn write_declarations(&self) {
         let module = self.module.as_ref().map(ModuleFile::module);
         if let Some(module) = module.filter(|module| module.name == project::TYPESCRIPT_MODULE)
-            && let Ok(catalog) = vivarium_schema::sdl::declare(&self.sdl, None)
+            && let Ok(catalog) = vivarium_schema::sdl::declare_stored(&self.sdl)
             && let Err(failure) = crate::cli::dev::types::write_declarations(&catalog, &module.text)
         {
             output::print_info(&failure.message);

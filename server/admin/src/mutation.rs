@@ -110,6 +110,8 @@ pub struct AppliedSchema {
     changes: Vec<Change>,
     /// Documents that index entries were written for.
     backfilled: BigInt,
+    /// The values that did not fit their new type, and that `force` has set to null. In a dry run, those that it would.
+    lost_values: BigInt,
 }
 
 /// The differences to the schema that is applied.
@@ -169,6 +171,12 @@ pub struct Change {
     safety: Safety,
     /// Of something that goes: what is added in its place. If it is the same under another name, `@rename` keeps its data.
     successor: Option<String>,
+    /// Whether any change at this coordinate can delete or alter a stored value, with any data and also with `force`.
+    may_lose_data: bool,
+    /// Whether `force` sets the values that do not fit to null. Without `force`, such a value fails the change.
+    force_can_discard: bool,
+    /// The number of those values. Null without `force`; to count them first, combine `force` with `dryRun`.
+    lost_values: Option<BigInt>,
 }
 
 /// What a change costs.
@@ -176,6 +184,8 @@ pub struct Change {
 pub enum Safety {
     /// Clients and data stay as they are.
     Safe,
+    /// Who may read or write something changes. It needs no `accept`.
+    Access,
     /// Existing documents are read and entries written.
     NeedsBackfill,
     /// Clients break, or data is lost or must be changed first.
@@ -240,6 +250,7 @@ impl From<database::Applied> for AppliedSchema {
     fn from(applied: database::Applied) -> AppliedSchema {
         AppliedSchema {
             version: applied.version,
+            lost_values: applied.changes.iter().filter_map(|change| change.lost_values).sum::<u64>().into(),
             changes: applied.changes.into_iter().map(Change::from).collect(),
             backfilled: applied.backfilled.into(),
         }
@@ -252,8 +263,12 @@ impl From<database::Change> for Change {
             coordinate: change.coordinate,
             description: change.description,
             successor: change.successor,
+            may_lose_data: change.may_lose_data,
+            force_can_discard: change.force_can_discard,
+            lost_values: change.lost_values.map(BigInt::from),
             safety: match change.safety {
                 database::Safety::Safe => Safety::Safe,
+                database::Safety::Access => Safety::Access,
                 database::Safety::NeedsBackfill => Safety::NeedsBackfill,
                 database::Safety::Breaking => Safety::Breaking,
             },

@@ -78,7 +78,7 @@ impl SetupWarnings {
         let mut texts = Vec::new();
         // Declaring a large schema again takes a while.
         if ["account", "hook"].iter().any(|directive| sdl.contains(directive))
-            && let Ok(next) = sdl::declare(sdl, None)
+            && let Ok(next) = sdl::declare_stored(sdl)
         {
             texts = warnings.texts(database, &next);
         }
@@ -88,12 +88,8 @@ impl SetupWarnings {
         } else if let Ok(Some(module)) = database_of(context)?.module().await {
             texts.extend(warnings.module_texts(database, &module.name, &module.text));
         }
-        changes.extend(texts.into_iter().map(|text| Change {
-            coordinate: "schema".to_owned(),
-            description: format!("{}{text}", SetupWarnings::PREFIX),
-            safety: Safety::Safe,
-            successor: None,
-        }));
+        let warning = |text| Change::new("schema".to_owned(), Safety::Safe, format!("{}{text}", SetupWarnings::PREFIX));
+        changes.extend(texts.into_iter().map(warning));
         Ok(())
     }
 

@@ -225,11 +225,27 @@ struct ApplyResponse {
 #[derive(Deserialize)]
 #[serde(tag = "__typename")]
 enum ChangeResult {
-    SchemaDiff { changes: Vec<Change> },
-    AppliedSchema { version: u32, changes: Vec<Change>, backfilled: String },
-    InvalidSchema { errors: Vec<Diagnostic> },
-    RefusedChange { reason: String, changes: Vec<Change> },
-    VersionMismatch { expected: u32, found: u32 },
+    SchemaDiff {
+        changes: Vec<Change>,
+    },
+    #[serde(rename_all = "camelCase")]
+    AppliedSchema {
+        version: u32,
+        changes: Vec<Change>,
+        backfilled: String,
+        lost_values: Option<String>,
+    },
+    InvalidSchema {
+        errors: Vec<Diagnostic>,
+    },
+    RefusedChange {
+        reason: String,
+        changes: Vec<Change>,
+    },
+    VersionMismatch {
+        expected: u32,
+        found: u32,
+    },
 }
 
 const DIFF: &str = "query ($sdl: String!) { diffSchema(sdl: $sdl) { __typename
@@ -264,16 +280,29 @@ struct Outcome {
     version: u32,
     dry_run: bool,
     backfilled: String,
+    lost_values: String,
     changes: Vec<Change>,
 }
 
 impl Outcome {
+    /// A sentence about the values that `--force` sets to null, if there are any.
+    fn loss(&self) -> Option<String> {
+        let outcome = match self.lost_values.as_str() {
+            "0" => return None,
+            "1" if self.dry_run => "does not fit and would become",
+            _ if self.dry_run => "do not fit and would become",
+            _ => "did not fit and became",
+        };
+        Some(format!("{} {outcome} null.", counted(&self.lost_values, "value")))
+    }
+
     fn into_report(self) -> Report {
         let state = match self.changes.iter().filter(|change| !change.is_warning()).count() {
             0 => "unchanged".to_owned(),
             count => format!("{}, {}", counted(count, "change"), if self.dry_run { "would be" } else { "now" }),
         };
         let text = format!("{state} at version {}", self.version);
+        let text = self.loss().into_iter().fold(text, |text, loss| text + "\n  " + &loss);
         let text = changes::warnings(&self.changes).fold(text, |text, warning| text + "\n  " + warning);
         Report { has_changes: !self.changes.is_empty(), text, json: json!(self) }
     }
@@ -357,11 +386,15 @@ impl Apply {
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
-        let (operation, variables) = files.request(client, APPLY, variables)?;
+        // A node that is not upgraded yet does not have this field, and only a forced change needs it.
+        let operation =
+            if self.force { APPLY.replace("backfilled", "backfilled lostValues") } else { APPLY.to_owned() };
+        let (operation, variables) = files.request(client, &operation, variables)?;
         let ask = move |client: &Client| client.change::<ApplyResponse>(&operation, &variables, LOST_RESPONSE_ADVICE);
         match schema_progress::follow(client, ask, || client.silent(LOST_RESPONSE_ADVICE))?.result {
-            ChangeResult::AppliedSchema { version, changes, backfilled } => {
-                Ok(Outcome { version, dry_run: self.dry_run, backfilled, changes })
+            ChangeResult::AppliedSchema { version, changes, backfilled, lost_values } => {
+                let lost_values = lost_values.unwrap_or_else(|| "0".to_owned());
+                Ok(Outcome { version, dry_run: self.dry_run, backfilled, lost_values, changes })
             }
             other => Err(refusal(other, files, &self.accept)),
         }
@@ -384,6 +417,7 @@ impl Apply {
         } else {
             format!("The schema is at version {version}. The change processed {}.", counted(backfilled, "record"))
         });
+        outcome.loss().as_deref().into_iter().for_each(output::print_info);
         changes::warnings(changes).for_each(output::print_info);
         Ok(())
     }

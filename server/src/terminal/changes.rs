@@ -18,6 +18,7 @@ pub struct Change {
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 enum Safety {
     Safe,
+    Access,
     NeedsBackfill,
     Breaking,
 }
@@ -26,6 +27,7 @@ impl Safety {
     fn label(self) -> &'static str {
         match self {
             Safety::Safe => "safe",
+            Safety::Access => "access",
             Safety::NeedsBackfill => "backfill",
             Safety::Breaking => "BREAKING",
         }
@@ -36,6 +38,7 @@ impl From<&database::Change> for Change {
     fn from(change: &database::Change) -> Change {
         let safety = match change.safety {
             database::Safety::Safe => Safety::Safe,
+            database::Safety::Access => Safety::Access,
             database::Safety::NeedsBackfill => Safety::NeedsBackfill,
             database::Safety::Breaking => Safety::Breaking,
         };

@@ -102,6 +102,26 @@ fn losses_are_accepted_one_by_one() {
 }
 
 #[test]
+fn a_forced_conversion_reports_its_losses_and_a_rule_is_labelled_access() {
+    let test_dir = TestDir::new();
+    let before = test_dir.write("before.graphql", "type Note @collection { id: ID! text: String }");
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &before]);
+    let notes = r#"[{ text: "a" }, { text: "b" }, { text: "7" }]"#;
+    server.data(&format!("mutation {{ createNotes(data: {notes}) {{ affectedCount }} }}"), json!({}));
+
+    let with_rule = r#"type Note @collection @access(to: [READ], role: "public") { id: ID! text: String }"#;
+    let plan = succeed(&["schema", "diff", &test_dir.write("rule.graphql", with_rule), "--url", &server.url]);
+    assert_eq!(plan.trim_end(), "access    Note  Opens READ to public.");
+
+    let after = test_dir.write("after.graphql", "type Note @collection { id: ID! text: Int }");
+    let apply = ["schema", "apply", &after, "--force", "--url", &server.url];
+    let dry: Value = serde_json::from_str(&succeed(&[&apply[..], &["--dry-run", "--json"]].concat())).unwrap();
+    assert_eq!(dry["lostValues"], "2");
+    let said = String::from_utf8(run(&apply).stderr).unwrap();
+    assert!(said.contains("2 values did not fit and became null."), "{said}");
+}
+
+#[test]
 fn empty_environment_variables_are_ignored() {
     let test_dir = TestDir::new();
     let mut program = vivarium();

@@ -82,7 +82,7 @@ fn loss(coordinate: String, mut before: Vec<&'static str>, after: Option<Vec<&'s
 }
 
 fn breaking(coordinate: String, description: String) -> Change {
-    Change { coordinate, description, safety: Safety::Breaking, successor: None }
+    Change::new(coordinate, Safety::Breaking, description)
 }
 
 fn refuse(breaking: Vec<Change>) -> Result<(), Error> {

@@ -24,15 +24,14 @@ fn a_diff_lists_what_opens_and_closes() {
     assert_eq!(diff(BLOG), "");
     assert_snapshot!(diff(&next), @r"
     Safe User.phone: Adds the field.
-    Safe User.age: Closes the field, except for its own rules.
-    Safe User.age: Opens READ to payroll.
-    Safe User.phone: Opens the field to every caller that the rules of User admit.
-    Safe User.salary: Opens the field to every caller that the rules of User admit.
-    Safe Post: Closes READ to public where { published: { eq: true } }.
-    Safe Post: Closes UPDATE to editor.
-    Safe Post: Opens READ to public where { views: { gt: 5 } }.
-    Safe Post: Opens DELETE to editor.
-    Safe schema: Warning: Post.pinnedIn and Topic.pinned do not say which of them holds the reference. In this database it is Post.pinnedIn, so deleting the Topic sets Post.pinnedIn to null. Add holdsReference: true to the @relation of the side that you mean.
+    Access User.age: Closes the field, except for its own rules.
+    Access User.age: Opens READ to payroll.
+    Access User.phone: Opens the field to every caller that the rules of User admit.
+    Access User.salary: Opens the field to every caller that the rules of User admit.
+    Access Post: Closes READ to public where { published: { eq: true } }.
+    Access Post: Closes UPDATE to editor.
+    Access Post: Opens READ to public where { views: { gt: 5 } }.
+    Access Post: Opens DELETE to editor.
     ");
 }
 

@@ -173,19 +173,21 @@ async fn a_plan_says_what_other_values_mean() {
 }
 
 #[tokio::test]
-async fn a_plan_says_once_that_two_fields_are_two_relations() {
+async fn a_plan_says_once_who_is_deleted_with_whom() {
+    let boards = r#"type Board @collection { id: ID! cards: [Card!]! @relation(inverse: "board", onDelete: CASCADE) }
+        type Card @collection { id: ID! board: Board @relation(inverse: "cards") copyOf: Card }"#;
     let Host { main: db, .. } = &Host::open(TASKS).await;
-    let boards = format!(
-        "{TASKS} type Board @collection {{ id: ID! cards: [Card!]! @relation }}
-         type Card @collection {{ id: ID! board: Board before: Card after: Card }}"
-    );
+    let boards = format!("{TASKS} {boards}");
     assert_snapshot!(plan(db, &boards).await, @r"
     Safe Board: Adds the collection.
     Safe Card: Adds the collection.
-    Safe schema: Board.cards and Card.board are two relations. If they are the sides of one, write @relation(inverse:) on both.
+    Safe Card.board: Deleting a record of Board also deletes every Card whose board refers to it.
     ");
     apply(db, &boards).await;
-    assert!(!plan(db, &boards.replace("board: Board", "board: Board size: Int")).await.contains("two relations"));
+
+    let fields =
+        "copyOf: Card @relation(onDelete: CASCADE) pin: Pin } type Pin { to: Board @relation(onDelete: CASCADE)";
+    assert_snapshot!(plan(db, &boards.replace("copyOf: Card", fields)).await, @"");
 }
 
 #[tokio::test]

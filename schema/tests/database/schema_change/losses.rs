@@ -2,7 +2,7 @@
 
 use crate::auth::fixture::{Host, apply, ask, mutate};
 use vivarium_schema::Database;
-use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_schema::database::{ApplyOptions, Change, Error};
 
 /// The changes for which `vivarium dev` refuses the schema. If there are none, the schema is applied.
 async fn losses(database: &Database, sdl: &str) -> Vec<String> {
@@ -125,5 +125,40 @@ async fn a_sequence_that_the_file_lacks_is_a_loss() {
         let refused = losses(&host.main, &sdl).await;
         let deleted = refused.iter().filter_map(|change| Some(change.split_once(": Deletes the sequence.")?.0));
         assert_eq!(Vec::from_iter(deleted), names);
+    }
+}
+
+#[tokio::test]
+async fn only_a_change_that_can_lose_nothing_says_so_and_a_forced_one_counts_its_losses() {
+    let before = r#"type Team @collection { id: ID! name: String }
+        type Seat @collection { id: ID! team: Team text: String code: String! note: String
+          label: String @computed(expr: "team.name") }"#;
+    let after = r#"type Team @collection { id: ID! name: String }
+        type Seat @collection { id: ID! team: Team text: Int code: Int! remark: String @rename(from: "note")
+          label: Int }"#;
+    let host = Host::open(before).await;
+    for text in ["a", "b", "7"] {
+        let team = r#"team: { create: { name: "red" } }"#;
+        mutate(&host.main, &format!(r#"createSeat(data: {{ text: "{text}", code: "1", {team} }})"#)).await;
+    }
+    let losses = |changes: Vec<Change>| {
+        let line = |it: &Change| {
+            format!("{} {} {} {:?}", it.coordinate, it.may_lose_data, it.force_can_discard, it.lost_values)
+        };
+        Vec::from_iter(changes.iter().map(line)).join(", ")
+    };
+
+    let plan = losses(host.main.diff_schema(after, None).await.unwrap());
+    assert_eq!(
+        plan,
+        "Seat.text true true None, Seat.code true false None, Seat.remark false false None, Seat.label true true None"
+    );
+    for dry_run in [true, false] {
+        let options = ApplyOptions { force: true, dry_run, ..ApplyOptions::default() };
+        assert_eq!(
+            losses(host.main.apply_schema(after, options).await.unwrap().changes),
+            "Seat.text true true Some(2), Seat.code true false None, Seat.remark false false None, Seat.label true true \
+             Some(3)"
+        );
     }
 }

@@ -10,10 +10,10 @@ impl Differ<'_> {
             self.add_with(change.coordinate, change.safety, change.sentence, change.effect);
         }
         for (coordinate, sentence) in rule_changes(self.previous, self.next) {
-            self.add(coordinate, Safety::Safe, sentence);
+            self.add(coordinate, Safety::Access, sentence);
         }
         for opening in link_openings(self.next).difference(&link_openings(self.previous)) {
-            self.add(&opening.field, Safety::Safe, opening.sentence());
+            self.add(&opening.field, Safety::Access, opening.sentence());
         }
     }
 }

@@ -60,11 +60,12 @@ impl<'a> Differ<'a> {
             } else {
                 ""
             };
-            self.add(coordinate, Safety::Safe, format!("Computes the field differently.{rules}"));
+            let safety = if rules.is_empty() { Safety::Safe } else { Safety::Access };
+            self.add(coordinate, safety, format!("Computes the field differently.{rules}"));
         }
         match (old.hidden, field.hidden) {
             (false, true) => self.add(coordinate, Safety::Breaking, "Hides the field."),
-            (true, false) => self.add(coordinate, Safety::Safe, "Shows the field."),
+            (true, false) => self.add(coordinate, Safety::Access, "Shows the field."),
             _ => {}
         }
         self.deprecation(coordinate, old.deprecated.as_deref(), field.deprecated.as_deref());

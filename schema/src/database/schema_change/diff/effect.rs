@@ -5,13 +5,14 @@
 
 use super::rounding::{Retyping, Rounding, any_at, is_rounded, paths};
 use super::{Change, Safety};
-use crate::catalog::{Collection, Field, Owner, Schedule, TypeId};
+use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, Schedule};
 use crate::database::schema_change::backfill::deadline;
 use crate::database::{Size, size};
 use crate::migrate::{LostValues, converted_time, is_altered};
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_catalog::reinstate;
 use vivarium_consensus::{Consistency, Node, RangeCursor, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
@@ -57,8 +58,8 @@ pub(super) enum Effect {
     DeletesLinks(IndexId),
     /// The field's values are converted to another type.
     ConvertsValues(CollectionId, FieldId),
-    /// Like `ConvertsValues`, in an embedded type.
-    ConvertsWithin(TypeId, FieldId),
+    /// Like `ConvertsValues`, where the values are not counted: in an embedded type, or those of a derived field.
+    ConvertsWithin(Owner, FieldId),
     /// The field is replaced by one of a type to which no conversion exists.
     EmptiesValues(CollectionId, FieldId),
     /// The field is computed from now on.
@@ -99,6 +100,26 @@ impl Effect {
             effect => effect == loss,
         }
     }
+
+    /// The field whose values are converted.
+    fn converted(self) -> Option<(Owner, FieldId)> {
+        match self {
+            Effect::ConvertsValues(id, field) => Some((Owner::Collection(id), field)),
+            Effect::ConvertsWithin(owner, field) => Some((owner, field)),
+            _ => None,
+        }
+    }
+}
+
+impl Difference {
+    /// Whether it can delete or alter a value, with any data and any options.
+    fn may_lose_data(&self) -> bool {
+        match self.effect {
+            Effect::None | Effect::Joins(_) | Effect::ReadsRecords(_) | Effect::ConcernsAll(_) => false,
+            Effect::ConcernsNulls(..) | Effect::Expires(..) => self.safety == Safety::Breaking,
+            _ => true,
+        }
+    }
 }
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
@@ -114,6 +135,8 @@ pub(in crate::database) fn describe<'f>(
     Box::pin(async move {
         let mut counter = DataCounter { node, database, next, sizes: BTreeMap::new(), lost };
         let mut changes = Vec::with_capacity(differences.len());
+        let lossy = differences.iter().filter(|difference| difference.may_lose_data());
+        let lossy = BTreeSet::from_iter(lossy.map(|difference| &difference.coordinate));
         for Difference { coordinate, safety, what, effect, successor, opposite, started } in differences {
             if matches!(effect, Effect::Rounds(_) | Effect::Alters(_)) && !counter.is_lossy(previous, *effect).await? {
                 continue;
@@ -136,8 +159,14 @@ pub(in crate::database) fn describe<'f>(
                 sentences.push(format!("Its next run is at {}.", schedule.first_run(now)));
             }
             sentences.retain(|sentence| !sentence.is_empty());
-            let (coordinate, successor) = (coordinate.clone(), successor.clone());
-            changes.push(Change { coordinate, description: sentences.join(" "), safety, successor });
+            let discardable = effect.converted().filter(|(owner, field)| takes_null(next, *owner, *field));
+            changes.push(Change {
+                successor: successor.clone(),
+                may_lose_data: lossy.contains(coordinate),
+                force_can_discard: discardable.is_some(),
+                lost_values: discardable.and_then(|(owner, field)| counter.lost_values(owner, field)),
+                ..Change::new(coordinate.clone(), safety, sentences.join(" "))
+            });
         }
         Ok(changes)
     })
@@ -202,7 +231,7 @@ impl DataCounter<'_> {
                 links => format!("Deletes {}.", sized(links, "link")),
             },
             Effect::ConvertsValues(id, field) => match self.value_count(previous, id, field).await? {
-                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                ValueCount { with: 0, whole: true, .. } => "No record has a value yet.".to_owned(),
                 value_count => {
                     format!(
                         "Converts the values of {value_count}; {}.",
@@ -210,15 +239,15 @@ impl DataCounter<'_> {
                     )
                 }
             },
-            Effect::ConvertsWithin(id, field) => {
-                format!("Converts its values; {}.", self.unconvertible(Owner::Embedded(id), field))
+            Effect::ConvertsWithin(owner, field) => {
+                format!("Converts its values; {}.", self.unconvertible(owner, field))
             }
             Effect::EmptiesValues(id, field) => match self.value_count(previous, id, field).await? {
-                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                ValueCount { with: 0, whole: true, .. } => "No record has a value yet.".to_owned(),
                 value_count => format!("No conversion exists: deletes its values in {value_count}. {BYTES_STAY}"),
             },
             Effect::ReplacesValues(id, field) => match self.value_count(previous, id, field).await? {
-                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                ValueCount { with: 0, whole: true, .. } => "No record has a value yet.".to_owned(),
                 value_count => format!("Replaces the values of {value_count}."),
             },
             Effect::Joins(entries) if self.all_have_pairs(entries).await? => {
@@ -309,12 +338,17 @@ impl DataCounter<'_> {
 
     /// Describes what happens to unconvertible values.
     fn unconvertible(&self, owner: Owner, field: FieldId) -> String {
-        match self.lost.map(|lost| lost.get(&(owner, field)).copied().unwrap_or_default()) {
+        match self.lost_values(owner, field) {
             None => "refused if one does not fit".to_owned(),
             Some(0) => "all fit".to_owned(),
             Some(1) => "1 does not fit and becomes null".to_owned(),
             Some(count) => format!("{count} do not fit and become null"),
         }
+    }
+
+    /// How many values of a field do not fit; `None` unless the change is forced.
+    fn lost_values(&self, owner: Owner, field: FieldId) -> Option<u64> {
+        self.lost.map(|lost| lost.get(&(owner, field)).copied().unwrap_or_default())
     }
 
     /// Whether both relation indexes contain at least one related pair.
@@ -429,6 +463,16 @@ impl std::fmt::Display for ValueCount {
             (false, _) => write!(out, "{with} of the first {of} records"),
         }
     }
+}
+
+/// Whether the field to which `from` is converted can hold null, at least in an element or a member.
+fn takes_null(next: &Catalog, owner: Owner, from: FieldId) -> bool {
+    let target = next.conversions.iter().find_map(|conversion| match conversion {
+        Conversion::Values { owner: at, from: source, to } if *at == owner && *source == from => Some(*to),
+        _ => None,
+    });
+    let field = target.and_then(|to| reinstate::field_of(next, (owner, to)));
+    field.is_none_or(|(_, it)| !it.required || it.list.is_some() || matches!(it.kind, FieldKind::Embedded(_)))
 }
 
 fn concerns(count: &ValueCount) -> String {

@@ -42,7 +42,7 @@ impl Differ<'_> {
                 _ => continue,
             };
             let sentence = format!("A rule reads the field, so {what}.");
-            self.add_with(format!("{}.{}", after.name, field.name), Safety::Safe, sentence, effect);
+            self.add_with(format!("{}.{}", after.name, field.name), Safety::Access, sentence, effect);
         }
     }
 
@@ -51,7 +51,7 @@ impl Differ<'_> {
         let members = self.revealed(old, field);
         if !members.is_empty() {
             let sentence = format!("Whoever reads the field can read what was hidden in it: {}.", members.join(", "));
-            self.add(coordinate, Safety::Safe, sentence);
+            self.add(coordinate, Safety::Access, sentence);
         }
     }
 

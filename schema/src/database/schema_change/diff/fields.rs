@@ -69,7 +69,7 @@ impl Differ<'_> {
                 let what = format!("Changes the type from {from} to {to}{renamed}.{missing}");
                 let effect = match self.stored(before) {
                     Some(catalog::Owner::Collection(id)) => Effect::ConvertsValues(id, old.id),
-                    Some(catalog::Owner::Embedded(id)) => Effect::ConvertsWithin(id, old.id),
+                    Some(embedded) => Effect::ConvertsWithin(embedded, old.id),
                     None => Effect::None,
                 };
                 self.add_with(&coordinate, Safety::Breaking, what, effect);
@@ -118,11 +118,14 @@ impl Differ<'_> {
         if from != to {
             what = format!("Changes the type from {from} to {to}.{} {what}", missing(old, field));
             safety = Safety::Breaking;
-            if old.is_derived() {
-                what += " Refused if a value does not fit.";
-            } else {
-                effect = before.records.map_or(Effect::None, |id| Effect::ConvertsValues(id, old.id));
-            }
+        }
+        let has_other_limits =
+            old.precision != field.precision || old.vector != field.vector || old.column_type() != field.column_type();
+        if from != to || has_other_limits {
+            effect = match self.stored(before) {
+                Some(catalog::Owner::Collection(id)) if !old.is_derived() => Effect::ConvertsValues(id, old.id),
+                owner => owner.map_or(Effect::None, |owner| Effect::ConvertsWithin(owner, old.id)),
+            };
         }
         if field.required && !field.can_be_filled() {
             what += " Creates must set it.";
@@ -180,7 +183,10 @@ impl Differ<'_> {
         let was_other_side = matches!(old.kind, FieldKind::OneToOne { .. });
         let holder = self.next.collection(owner).filter(|_| was_other_side);
         if let Some(rule) = holder.and_then(|holder| delete_rule_in_words(self.next, holder, field)) {
-            self.add(coordinate, Safety::Safe, format!("This side holds the reference from now on, so {rule}."));
+            // A cascade has a line of its own.
+            let is_cascade = matches!(field.kind, FieldKind::ToOne { on_delete: OnDelete::Cascade, .. });
+            let rule = if is_cascade { String::new() } else { format!(", so {rule}") };
+            self.add(coordinate, Safety::Safe, format!("This side holds the reference from now on{rule}."));
         }
     }
 
@@ -278,18 +284,18 @@ impl Differ<'_> {
     fn behaviour(&mut self, coordinate: &str, old: &Field, field: &Field) {
         self.deprecation(coordinate, old.deprecated.as_deref(), field.deprecated.as_deref());
         let switches = [
-            ("@hidden", old.hidden, field.hidden, Safety::Breaking),
-            ("@readOnly", old.read_only, field.read_only, Safety::Breaking),
-            ("@updatedAt", old.updated_at, field.updated_at, Safety::Breaking),
+            ("@hidden", old.hidden, field.hidden, Safety::Access),
+            ("@readOnly", old.read_only, field.read_only, Safety::Access),
+            ("@updatedAt", old.updated_at, field.updated_at, Safety::Safe),
         ];
-        for (directive, before, after, cost) in switches {
+        for (directive, before, after, removal) in switches {
             match (before, after) {
                 (false, true) => self.add(
                     coordinate,
-                    cost,
+                    Safety::Breaking,
                     format!("Adds {directive}: clients can no longer use the field as before."),
                 ),
-                (true, false) => self.add(coordinate, Safety::Safe, format!("Removes {directive}.")),
+                (true, false) => self.add(coordinate, removal, format!("Removes {directive}.")),
                 _ => {}
             }
         }
