@@ -155,7 +155,7 @@ impl Resolver<'_> {
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (writes.commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let relinked = Box::pin(self.relinked(plan, writes.links, version, purpose)).await?;
+        let relinked = Box::pin(self.relinked(writes.links, version, purpose)).await?;
         let writes = writes.records(&relinked);
         let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };

@@ -72,7 +72,6 @@ impl Resolver<'_> {
     /// `INVALID_CURSOR` for a stream, if not all of them can be found.
     pub(super) async fn relinked(
         &mut self,
-        plan: &ChangePlan,
         relations: &[RelationWrites],
         version: Version,
         purpose: Purpose<'_>,
