@@ -48,8 +48,8 @@ pub struct Export {
 /// The lines of a collection, as they come.
 struct Download {
     lines: Box<dyn Read>,
-    /// For a table: the members of accounts that get a column.
-    of_accounts: Vec<&'static str>,
+    /// For a table: the members that are no fields, and get a column.
+    extra_members: Vec<&'static str>,
 }
 
 #[derive(Deserialize)]
@@ -92,7 +92,7 @@ impl Export {
         }
     }
 
-    /// Begins the download of a collection. For a table of users, an earlier one finds the columns of their accounts.
+    /// Begins the download of a collection. For a table, an earlier one finds the columns that are no fields.
     fn download(
         &self,
         client: &Client,
@@ -100,41 +100,33 @@ impl Export {
         version: Option<u64>,
     ) -> Result<Download, CliError> {
         let path = self.path(collection, version);
-        let mut of_accounts = Vec::new();
         if catalog.has_users_in(collection) {
             warn_of_credentials(catalog, collection);
-            if self.csv || self.spreadsheet {
-                of_accounts = export_csv::account_members(client.download(&path)?)
-                    .map_err(|error| CopyError::Server(error).into_failure(&collection.name))?;
-            }
         }
-        Ok(Download { lines: Box::new(client.download(&path)?), of_accounts })
+        let mut extra_members = Vec::new();
+        if (self.csv || self.spreadsheet) && export_csv::may_have_extra_members(catalog, collection) {
+            extra_members = export_csv::extra_members(client.download(&path)?)
+                .map_err(|error| CopyError::Server(error).into_failure(&collection.name))?;
+        }
+        Ok(Download { lines: Box::new(client.download(&path)?), extra_members })
     }
 
     /// Copies lines unchanged, or converts them to CSV.
     fn copy(&self, download: Download, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
-        let Download { lines, of_accounts } = download;
+        let Download { lines, extra_members } = download;
         if !self.csv && !self.spreadsheet {
             return copy(lines, target);
         }
         let mut target = BufWriter::new(target);
         let audience = if self.spreadsheet { Audience::Spreadsheet } else { Audience::Program };
-        let written = export_csv::write(lines, &mut target, of, &of_accounts, audience).map_err(CopyError::Server)?;
-        let Written { records, formulas, simplified } = written.map_err(CopyError::Target)?;
+        let written = export_csv::write(lines, &mut target, of, &extra_members, audience).map_err(CopyError::Server)?;
+        let Written { records, formulas } = written.map_err(CopyError::Target)?;
         target.flush().map_err(CopyError::Target)?;
         if formulas > 0 {
             let cells = vivarium_schema::counted(formulas, "cell");
             output::print_info(&format!(
                 "Warning: a spreadsheet would evaluate {cells} of {} as a formula. To open the file in one, export it \
                  with --spreadsheet.",
-                of.1.name
-            ));
-        }
-        if simplified > 0 {
-            output::print_info(&format!(
-                "Warning: CSV does not keep JSON's null, the text of a json, the parts of an interval or -0, which SQL \
-                 has written in {} of {}. To keep them, export JSON lines.",
-                vivarium_schema::counted(simplified, "record"),
                 of.1.name
             ));
         }
@@ -168,7 +160,8 @@ impl Export {
         }
         warn_of_sequences(catalog);
         let option = if self.spreadsheet { "--spreadsheet " } else { "" };
-        output::print_info(&format!("Import them with:\n  vivarium import {option}{}", files.join(" ")));
+        let triggers = if catalog.logic.triggers.is_empty() { "" } else { "--without-triggers " };
+        output::print_info(&format!("Import them with:\n  vivarium import {option}{triggers}{}", files.join(" ")));
         Ok(())
     }
 

@@ -1,10 +1,11 @@
 //! Converts exported JSON lines to CSV in the form that `import` reads.
 
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use vivarium_import::read::{NULL, spreadsheet};
 use vivarium_schema::bulk::natural_key;
-use vivarium_schema::catalog::{ACCOUNT_MEMBERS, Collection, FieldKind, Scalar};
+use vivarium_schema::catalog::{ACCOUNT_MEMBERS, Collection, Field, FieldKind, Scalar};
 use vivarium_schema::{Catalog, spelling};
 
 /// The byte order mark.
@@ -26,26 +27,37 @@ pub struct Written {
     pub records: u64,
     /// The number of cells that a spreadsheet would evaluate.
     pub formulas: u64,
-    /// The number of records with something that only SQL tells apart, and that no cell holds.
-    pub simplified: u64,
 }
 
-/// The members of accounts that any line has. They need a column before the first row is written.
+/// The members of a line that are no fields: those of accounts, and what only SQL tells apart.
+fn all_extra_members() -> impl Iterator<Item = &'static str> {
+    ACCOUNT_MEMBERS.into_iter().chain([spelling::MEMBER])
+}
+
+/// Whether the lines of a collection can have [`extra_members`].
+pub fn may_have_extra_members(catalog: &Catalog, collection: &Collection) -> bool {
+    let may_have_spelling = |field: &Field| match field.kind {
+        FieldKind::Scalar(scalar) => matches!(scalar, Scalar::Json | Scalar::Duration | Scalar::Float),
+        FieldKind::Embedded(_) => !field.is_file(),
+        _ => false,
+    };
+    catalog.has_users_in(collection) || collection.fields.iter().any(may_have_spelling)
+}
+
+/// The members that are no fields, and that any line has. They need a column before the first row is written.
 ///
 /// # Errors
 /// From reading.
-pub fn account_members(lines: impl Read) -> io::Result<Vec<&'static str>> {
-    let mut is_used = ACCOUNT_MEMBERS.map(|_| false);
+pub fn extra_members(lines: impl Read) -> io::Result<Vec<&'static str>> {
+    let mut used: BTreeSet<&str> = BTreeSet::new();
     for line in BufReader::new(lines).lines() {
         let record: Map<String, Value> = serde_json::from_str(&line?)?;
-        for (name, is_used) in ACCOUNT_MEMBERS.iter().zip(&mut is_used) {
-            *is_used |= record.contains_key(*name);
-        }
+        used.extend(all_extra_members().filter(|name| record.contains_key(*name)));
     }
-    Ok(ACCOUNT_MEMBERS.into_iter().zip(is_used).filter_map(|(name, is_used)| is_used.then_some(name)).collect())
+    Ok(all_extra_members().filter(|name| used.contains(name)).collect())
 }
 
-/// Writes each line as a row. `of_accounts` are the [`account_members`] of these lines.
+/// Writes each line as a row. `extra` are the [`extra_members`] of these lines.
 ///
 /// # Errors
 /// The outer error is from reading, the inner one from writing.
@@ -53,21 +65,20 @@ pub fn write(
     lines: impl Read,
     target: &mut impl Write,
     (catalog, collection): (&Catalog, &Collection),
-    of_accounts: &[&str],
+    extra: &[&str],
     audience: Audience,
 ) -> io::Result<io::Result<Written>> {
     let mut table = Table { audience, titles: Vec::new(), row: String::new(), written: Written::default() };
     let mut columns: Option<Vec<(String, ColumnKind)>> = None;
     for line in BufReader::new(lines).lines() {
         let mut record: Map<String, Value> = serde_json::from_str(&line?)?;
-        table.written.simplified += u64::from(record.shift_remove(spelling::MEMBER).is_some());
-        for name in ACCOUNT_MEMBERS {
+        for name in all_extra_members() {
             let value = record.shift_remove(name);
-            if of_accounts.contains(&name) {
+            if extra.contains(&name) {
                 record.insert(name.to_owned(), value.unwrap_or_default());
             } else if value.is_some() {
                 return Err(io::Error::other(format!(
-                    "a user got {name} meanwhile, for which the table has no column"
+                    "a record got {name} meanwhile, for which the table has no column"
                 )));
             }
         }
@@ -75,11 +86,16 @@ pub fn write(
             table.header(record.keys().map(|name| title(catalog, collection, name)).collect());
             record.keys().map(|name| (name.clone(), ColumnKind::of(catalog, collection, name))).collect()
         });
+        // An import skips a row whose cells are all empty.
+        let is_blank = record.values().all(Value::is_null);
         for (at, (name, kind)) in columns.iter().enumerate() {
             if at > 0 {
                 table.row.push(',');
             }
-            table.cell(*kind, record.get(name).unwrap_or(&Value::Null));
+            table.cell(
+                ColumnKind { marks_null: kind.marks_null || (is_blank && at == 0), ..*kind },
+                record.get(name).unwrap_or(&Value::Null),
+            );
         }
         table.row.push_str("\r\n");
         table.written.records += 1;
@@ -115,8 +131,8 @@ fn title(catalog: &Catalog, collection: &Collection, name: &str) -> String {
 struct ColumnKind {
     /// The key of one record.
     is_key: bool,
-    /// The field has a default, which an empty cell would select.
-    has_default: bool,
+    /// An empty cell would not be read as null, as in a required field.
+    marks_null: bool,
     /// JSON, in which strings keep their own quotes.
     is_json: bool,
     /// Numbers, whose minus sign begins no formula.
@@ -132,7 +148,7 @@ impl ColumnKind {
         let scalar = if let (FieldKind::Scalar(scalar), None) = (held.kind, &held.list) { Some(scalar) } else { None };
         ColumnKind {
             is_key,
-            has_default: field.default.is_some(),
+            marks_null: field.required,
             is_json: scalar == Some(Scalar::Json),
             is_number: matches!(scalar, Some(Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal)),
         }
@@ -159,7 +175,7 @@ impl Table {
     /// Null is an empty cell; the empty string is a quoted empty cell.
     fn cell(&mut self, kind: ColumnKind, value: &Value) {
         let mut text = match value {
-            Value::Null if kind.has_default => return self.row.push_str(NULL),
+            Value::Null if kind.marks_null => return self.row.push_str(NULL),
             Value::Null => return,
             Value::Object(key) if kind.is_key => {
                 let kind = ColumnKind { is_key: false, ..kind };
@@ -223,6 +239,7 @@ mod tests {
             "name,note,team.slug,tags\r\n\"a, \"\"b\"\"\",,,\"[\"\"x\"\"]\"\r\n\" c\",\"\",red,\r\n"
         );
         assert_eq!(table(""), "name,note,team.slug,tags\r\n");
+        assert_eq!(table(r#"{"note":null,"tags":null}"#), "note,tags\r\n\\N,\r\n");
     }
 
     fn notes(texts: &[&str], audience: Audience) -> (String, Written) {
@@ -295,9 +312,7 @@ mod tests {
             let options = ReadOptions { spreadsheet: (audience == Audience::Spreadsheet).then_some(true), ..ReadOptions::default() };
             let open = || Ok(Box::new(Cursor::new(table.clone())) as Box<dyn Read + Send>);
             let mut rows = Reading::of(&open, "a.csv", (&catalog, person), &options).unwrap().rows(open().unwrap()).unwrap();
-            for mut line in lines {
-                // Null is equivalent to absent, except for fields with a default.
-                line.as_object_mut().unwrap().retain(|name, value| !value.is_null() || name == "note");
+            for line in lines {
                 prop_assert_eq!(Value::Object(rows.next().unwrap().unwrap().record), line);
             }
             prop_assert!(rows.next().is_none());

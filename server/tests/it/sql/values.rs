@@ -65,10 +65,13 @@ fn an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null() {
     let (server, rows) = spans();
     let run = |line: &str| cli(&server.dir, line).env("VIVARIUM_URL", &server.server.url).exit(0).1;
     run("export --all --out files");
-    assert!(run("export --all --csv --out tables").contains("which SQL has written in 2 records of Span"));
-    let mut session = server.session("DELETE FROM spans WHERE id > 1; UPDATE spans SET span = '1 day 12:00'");
-    run("import --on-conflict update files/Span.jsonl");
-    assert_eq!(session.rows(READ), rows);
+    run("export --all --csv --out tables");
+    let mut session = server.session("SELECT 1");
+    for file in ["files/Span.jsonl", "tables/Span.csv"] {
+        session.run("DELETE FROM spans WHERE id > 1; UPDATE spans SET span = '1 day 12:00'");
+        run(&format!("import --on-conflict update {file}"));
+        assert_eq!(session.rows(READ), rows, "{file}");
+    }
 
     for (statement, name) in [("ALTER TABLE spans DROP spans", "Span.spans"), ("DROP TABLE spans", "Span")] {
         session.run(statement);
