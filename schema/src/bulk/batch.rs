@@ -67,7 +67,7 @@ pub enum OnConflict {
     Refuse,
     /// The record is left unchanged.
     Ignore,
-    /// The record is updated with the row's values.
+    /// The record is updated with the row's values. Only such a row may take a link from another record.
     Update,
 }
 
@@ -103,22 +103,10 @@ pub struct BulkWritten {
     pub refused: Vec<BulkRefusal>,
     /// Rows that refer to records that do not exist yet, and later rows for the same records.
     pub waiting: Vec<BulkRefusal>,
-    /// The relations that other records have lost to the rows.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub displaced: Vec<BulkDisplacement>,
 }
 
 fn is_zero(count: &u64) -> bool {
     *count == 0
-}
-
-/// A row has connected a record that can have only one partner, and so has taken it from another record.
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
-pub struct BulkDisplacement {
-    /// Its index in the batch, from 0.
-    pub row: usize,
-    /// The reference that was cleared or pointed elsewhere, as `Type.field`.
-    pub reference: String,
 }
 
 /// Why a row was not written, or only partly.

@@ -56,7 +56,11 @@ impl Comparison<'_> {
         given: &Input,
     ) -> Result<bool, TransactionError> {
         let stored = document.field(field.id);
-        let Some(keys) = given.field("connect") else { return Ok(stored.is_null()) };
+        let Some(keys) = given.field("connect") else {
+            let FieldKind::OneToOne { target, index, .. } = field.kind else { return Ok(stored.is_null()) };
+            let there = self.view.relatives(IndexRef::new(index, target), &[id], 1).await?;
+            return Ok(there.iter().all(Vec::is_empty));
+        };
         let keys = if let Input::List(keys) = keys { keys.as_slice() } else { std::slice::from_ref(keys) };
         let (target, _) = field.relation().expect("only relations come here");
         let target = self.view.catalog().collection(target).expect("a relation leads to a collection");

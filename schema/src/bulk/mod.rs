@@ -22,12 +22,12 @@ mod sql_texts;
 mod write;
 
 pub use crate::catalog::natural_key;
-pub use batch::{BulkBatch, BulkDisplacement, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunToken, Stage};
+pub use batch::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunToken, Stage};
 pub use change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 pub use order::in_import_order;
 pub use read::{BulkRead, BulkReadOptions};
 pub use row::has_identity;
-pub use row_keys::RowKey;
+pub use row_keys::{RowKey, is_exclusive};
 pub use run::{RunFile, RunRequest, RunState, RunStep};
 
 #[doc(hidden)]

@@ -1,13 +1,15 @@
 //! Converts an imported line, a JSON object, to an input of the collection's Create type.
 //!
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
+//! Null under a dotted name, such as `home.city`, clears that member of a stored embedded value, and has no other effect.
 
 use super::sql_texts;
 use crate::catalog::{ACCOUNT_MEMBERS, Catalog, Collection, Field, FieldKind, PASSWORD_HASH_MEMBER, natural_key};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input, spelling};
 use serde_json::{Map, Value};
-use vivarium_storage::CollectionId;
+use std::borrow::Cow;
+use vivarium_storage::{CollectionId, Document, FieldId, ValueRef};
 
 /// Whether an id or a unique key identifies the record, so that it can be matched without its source.
 pub fn has_identity(collection: &Collection, record: &Map<String, Value>) -> bool {
@@ -49,6 +51,63 @@ pub(super) fn create(
     }
 }
 
+/// As [`create`], for a record that exists. Null then also removes the partner that holds a one-to-one reference.
+pub(super) fn update(catalog: &Catalog, collection: &Collection, record: &Value) -> Result<Input, ApiError> {
+    let mut input = create(catalog, collection, record, &InputPath::Root(&[]))?;
+
+    let is_cleared = |field: &&Field| {
+        let is_written = matches!(field.kind, FieldKind::OneToOne { .. }) && !field.is_by_value();
+        is_written && record.get(&field.name).is_some_and(names_none)
+    };
+    if let Input::Object(fields) = &mut input {
+        fields.extend(collection.fields.iter().filter(is_cleared).map(|field| (field.name.clone(), Input::Null)));
+    }
+    Ok(input)
+}
+
+/// A line in which each dotted name has become a null member of its embedded value, if the document has that value.
+pub(super) fn with_cleared_members<'r>(
+    catalog: &Catalog,
+    collection: &Collection,
+    record: &'r Value,
+    document: Document<'_>,
+) -> Cow<'r, Value> {
+    let mut cleared = Cow::Borrowed(record);
+    for name in record.as_object().into_iter().flat_map(Map::keys).filter(|name| name.contains('.')) {
+        clear_member(catalog, &collection.fields, &|field| document.field(field), name, cleared.to_mut());
+    }
+    cleared
+}
+
+fn clear_member<'d>(
+    catalog: &Catalog,
+    fields: &[Field],
+    stored: &dyn Fn(FieldId) -> ValueRef<'d>,
+    path: &str,
+    given: &mut Value,
+) {
+    let Value::Object(given) = given else { return };
+    let Some((name, rest)) = path.split_once('.') else {
+        given.entry(path).or_insert(Value::Null);
+        return;
+    };
+
+    let Some(field) = fields.iter().find(|field| field.name == name) else { return };
+    let FieldKind::Embedded(id) = field.kind else { return };
+    let ValueRef::Record(record) = stored(field.id) else { return };
+    let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
+    let inner = given.entry(name).or_insert_with(|| Value::Object(Map::new()));
+    clear_member(catalog, &embedded.fields, &|member| record.field(member), rest, inner);
+}
+
+/// Whether a name is the dotted path of a member of an embedded value.
+fn is_member_path(catalog: &Catalog, fields: &[Field], path: &str) -> bool {
+    let Some((name, rest)) = path.split_once('.') else { return fields.iter().any(|field| field.name == path) };
+    let Some(field) = fields.iter().find(|field| field.name == name) else { return false };
+    let FieldKind::Embedded(id) = field.kind else { return false };
+    field.list.is_none() && catalog.embedded(id).is_some_and(|inner| is_member_path(catalog, &inner.fields, rest))
+}
+
 /// As [`create`], for an object.
 pub(super) fn members(
     catalog: &Catalog,
@@ -65,6 +124,7 @@ pub(super) fn members(
                 value => Input::String(id(collection, value).ok_or_else(|| no_id(collection, value, &path))?),
             },
             None if name == spelling::MEMBER => continue,
+            None if value.is_null() && is_member_path(catalog, &collection.fields, name) => continue,
             None => return Err(unknown(&collection.name, &collection.fields, name, &path)),
             // The writer looks it up. The record that has its values here may have another id.
             Some(field) if field.is_by_value() => continue,
@@ -86,7 +146,12 @@ pub(super) fn members(
 }
 
 /// `None` if the value counts as absent.
-fn of_field(catalog: &Catalog, field: &Field, value: &Value, path: &InputPath<'_>) -> Result<Option<Input>, ApiError> {
+pub(super) fn of_field(
+    catalog: &Catalog,
+    field: &Field,
+    value: &Value,
+    path: &InputPath<'_>,
+) -> Result<Option<Input>, ApiError> {
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
         FieldKind::Scalar(_) | FieldKind::Enum(_) => plain(value),

@@ -4,7 +4,7 @@
 
 use super::row;
 use crate::Input;
-use crate::catalog::{Catalog, Collection, Index};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::input_path::InputPath;
 use crate::record_key::key_value;
 use serde_json::Value;
@@ -34,6 +34,33 @@ impl RowKey {
             RowKey(*digest.first_chunk().expect("SHA-256 has 32 bytes"))
         };
         values.chain(id).map(hash).collect()
+    }
+
+    /// The hashes of the links in a row's value of a relation, as they are written. An invalid value has none.
+    pub fn of_links(catalog: &Catalog, field: &Field, value: &Value) -> Vec<RowKey> {
+        let Ok(Some(input)) = row::of_field(catalog, field, value, &InputPath::Root(&[])) else { return Vec::new() };
+        let keys = match input.field("connect") {
+            Some(Input::List(keys)) => keys.as_slice(),
+            Some(key) => std::slice::from_ref(key),
+            None => &[],
+        };
+
+        let hash = |key: &Input| {
+            let digest = Sha256::digest(format!("{} {key:?}", field.name));
+            RowKey(*digest.first_chunk().expect("SHA-256 has 32 bytes"))
+        };
+        keys.iter().map(hash).collect()
+    }
+}
+
+/// Whether the records that a relation leads to can have only one partner, so that a row may take them from another.
+pub fn is_exclusive(collection: &Collection, field: &Field) -> bool {
+    let is_one_to_one = |id| collection.indexes.iter().any(|index| index.id == id && index.unique && index.relation);
+    match field.kind {
+        _ if field.is_by_value() => false,
+        FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } => true,
+        FieldKind::ToOne { index, .. } => index.is_some_and(is_one_to_one),
+        _ => false,
     }
 }
 

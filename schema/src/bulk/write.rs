@@ -2,7 +2,7 @@
 //!
 //! Rows are matched to records by id, unique key or source, so repeating a batch changes nothing.
 
-use super::batch::{BulkBatch, BulkDisplacement, BulkRefusal, BulkWritten, OnConflict, Stage};
+use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
 use super::compare::Comparison;
 use super::matching::{Found, Row, can_wait, waits};
 use super::row_keys::WaitingRows;
@@ -13,10 +13,9 @@ use crate::catalog::{BLOCKED_MEMBER, Catalog, Collection, Field, FieldKind};
 use crate::commit::TransactOptions;
 use crate::database::request::response;
 use crate::database::transact::Attempt;
-use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
-use crate::write::{Deferred, Displacement, Edit, Origin, Sequences, Writer};
+use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
 use crate::{ApiError, Code, Input, TransactionError, spelling};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -73,8 +72,6 @@ impl<'f> Bulk<'f> {
             written.unused_hashes += half.unused_hashes;
             written.refused.extend(half.refused.into_iter().map(moved));
             written.waiting.extend(half.waiting.into_iter().map(moved));
-            let displaced = half.displaced.into_iter();
-            written.displaced.extend(displaced.map(|each| BulkDisplacement { row: each.row + offset, ..each }));
         }
         Ok(written)
     }
@@ -269,10 +266,6 @@ impl<'a> BatchImport<'a> {
         for (row, id) in rows.iter().zip(&ids) {
             self.set_up_account(*id, &row.account).await?;
         }
-        for displacement in deferred.displaced {
-            let at = ids.iter().position(|id| *id == displacement.by).unwrap_or_default();
-            self.note_displacement(&rows[at], displacement);
-        }
         Ok(ids)
     }
 
@@ -322,12 +315,7 @@ impl<'a> BatchImport<'a> {
         self.roll_back_if_refused(created.map(|ids| ids[0]))
     }
 
-    async fn try_update(
-        &mut self,
-        row: &Row<'_>,
-        id: DocumentId,
-        data: Input,
-    ) -> Result<Result<(), Box<ApiError>>, TransactionError> {
+    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -336,14 +324,7 @@ impl<'a> BatchImport<'a> {
             Ok(()) => writer.check_deferred().await,
             refused => refused,
         };
-        if updated.is_ok() {
-            deferred.displaced.into_iter().for_each(|displacement| self.note_displacement(row, displacement));
-        }
         self.roll_back_if_refused(updated)
-    }
-
-    fn note_displacement(&mut self, row: &Row<'_>, displacement: Displacement) {
-        self.written.displaced.push(BulkDisplacement { row: row.at, reference: displacement.reference });
     }
 
     /// Rolls a refused row back to the savepoint.
@@ -374,7 +355,7 @@ impl<'a> BatchImport<'a> {
             sometimes("an import finishes what one before it has begun");
             // Values may have been corrected since.
             let rest = self.as_update(&self.part(&row.input, Part::Rest));
-            return match self.try_update(row, found.id, rest).await? {
+            return match self.try_update(found.id, rest).await? {
                 Ok(()) => {
                     self.written.created += 1;
                     self.complete(row, found.id).await
@@ -394,9 +375,11 @@ impl<'a> BatchImport<'a> {
         let at = key::document(database, collection.id, found.id);
         let Some(cell) = self.cells(Space::Document, vec![at]).await?.into_values().next() else { return Ok(()) };
         let continues = row.given.part > 0;
-        let mut comparison = Comparison { view: self.view(), continues };
         let document = Document::trusted(&cell.value);
-        let mut differences = comparison.differences(collection, found.id, document, &row.input).await?;
+        let record = row::with_cleared_members(catalog, collection, &row.given.record, document);
+        let input = row::update(catalog, collection, &record)?;
+        let mut comparison = Comparison { view: self.view(), continues };
+        let mut differences = comparison.differences(collection, found.id, document, &input).await?;
         // The pending relations belong to an earlier row.
         let is_pending = |field| found.begun && can_wait(catalog, collection, field);
         differences.retain(|name| !collection.field_named(name).is_some_and(is_pending));
@@ -418,7 +401,7 @@ impl<'a> BatchImport<'a> {
             self.refuse(row.at, &failure, false);
             return Ok(());
         }
-        let mut record = row.given.record.clone();
+        let mut record = record.into_owned();
         if let serde_json::Value::Object(members) = &mut record {
             fill_omitted(catalog, &collection.fields, &|field| document.field(field), members);
             for field in collection.fields.iter().filter(|field| field.updated_at) {
@@ -426,9 +409,8 @@ impl<'a> BatchImport<'a> {
                 members.entry(field.name.clone()).or_insert_with(now);
             }
         }
-        let input = row::create(catalog, collection, &record, &InputPath::Root(&[]));
-        let updated = match input {
-            Ok(input) => self.try_update(row, found.id, self.as_update(&input)).await?,
+        let updated = match row::update(catalog, collection, &record) {
+            Ok(input) => self.try_update(found.id, self.as_update(&input)).await?,
             Err(failure) => Err(Box::new(failure)),
         };
         match updated {
@@ -453,7 +435,7 @@ impl<'a> BatchImport<'a> {
     async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), TransactionError> {
         let relations = self.part(&row.input, Part::Relations);
         let mark = source::begun_key(self.database, self.collection.id, id);
-        let Err(mut failure) = self.try_update(row, id, relations).await? else {
+        let Err(mut failure) = self.try_update(id, relations).await? else {
             // The rest of a long list comes without it.
             if row.given.part <= 1 {
                 self.transaction.delete(Space::Meta, mark);
@@ -516,6 +498,10 @@ impl<'a> BatchImport<'a> {
             |name: &str| self.collection.field_named(name).filter(|it| waits(self.catalog, self.collection, it, input));
         let has_late_values = fields.iter().filter_map(|(name, _)| late(name)).any(|it| it.relation().is_none());
         let member = |(name, value): &(String, Input)| match (late(name), part) {
+            // Written later, null would remove a link that a row for the other side has made meanwhile.
+            (Some(field), _) if field.relation().is_some() && *value == Input::Null => {
+                (part == Part::Rest).then(|| (name.clone(), Input::Null))
+            }
             (Some(_), Part::Relations) | (None, Part::Rest) => Some((name.clone(), value.clone())),
             // Its default would be looked up too.
             (Some(field), Part::Rest) => field.relation().is_none().then(|| (name.clone(), Input::Null)),
@@ -552,6 +538,7 @@ impl<'a> BatchImport<'a> {
     }
 
     fn writer<'w>(&'w mut self, deferred: &'w mut Deferred) -> Writer<'w> {
+        deferred.keeps_links = self.batch.on_conflict != OnConflict::Update;
         Writer {
             runtime: self.node.runtime(),
             sequences: self.sequences,
@@ -574,7 +561,9 @@ impl<'a> BatchImport<'a> {
             names.skip_while(|name| name == "data" && self.collection.field_named(name).is_none()).collect();
         let fields = || extra("fields").and_then(|fields| fields.as_array()).into_iter().flatten().map(text);
         let field = if names.is_empty() { fields().collect::<Vec<_>>().join(", ") } else { names.join(".") };
-        let is_waiting = missing.is_some() && self.batch.stage != Stage::Last;
+        // Only the last stage removes a record that was created without its relations.
+        let is_incomplete = begun && self.batch.rows[row].part <= 1;
+        let is_waiting = (missing.is_some() || is_incomplete) && self.batch.stage != Stage::Last;
         let refusal = BulkRefusal { row, field, code: failure.code, message: failure.message.clone(), missing, begun };
         if is_waiting { self.defer(refusal) } else { self.written.refused.push(refusal) }
     }

@@ -266,8 +266,8 @@ async fn change_one(
     let stays = inverse_side.reference.required && (wanted.is_some() || matches!(one, One::Create(_) | One::Upsert(_)));
     let left = there.first().filter(|_| stays).copied();
     for holder in there.into_iter().filter(|_| !stays) {
+        working_set.check_displacement(inverse_side.collection, holder, inverse_side.reference, place);
         working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, None, place).await?;
-        working_set.note_displacement(id, inverse_side.collection, inverse_side.reference);
     }
     if let Some(holder) = wanted {
         connect_holder(working_set, inverse_side, holder, id, place).await?;
@@ -460,7 +460,7 @@ async fn connect_holder(
 ) -> Result<(), TransactionError> {
     match referenced_id(working_set, inverse_side, holder).await? {
         Some(earlier) if earlier == id => return Ok(()),
-        Some(_) => working_set.note_displacement(id, inverse_side.collection, inverse_side.reference),
+        Some(_) => working_set.check_displacement(inverse_side.collection, holder, inverse_side.reference, place),
         None => {}
     }
     working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, Some(id), place).await

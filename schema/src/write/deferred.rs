@@ -34,8 +34,8 @@ pub struct Deferred {
     pub(crate) drawn: BTreeMap<(CollectionId, FieldId), i64>,
     /// Numbers that SQL has drawn ahead, which new records take before any others.
     pub(crate) drawn_ahead: BTreeMap<(CollectionId, FieldId), VecDeque<i64>>,
-    /// For an import: the relations that other records have lost to the written ones.
-    pub(crate) displaced: Vec<Displacement>,
+    /// Whether it is an import that must not take a link from another record.
+    pub(crate) keeps_links: bool,
     /// The first keys of new records that another transaction may be inserting too.
     pub(crate) new_keys: Vec<(Space, Key)>,
     /// How many of those the caller wants.
@@ -46,15 +46,6 @@ pub struct Deferred {
     pub(super) is_unproved_sign_up: bool,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
-}
-
-/// A relation that a record has lost, because the write of another one has connected its partner.
-#[derive(Debug)]
-pub(crate) struct Displacement {
-    /// The record that was written.
-    pub(crate) by: DocumentId,
-    /// The reference that was cleared or pointed elsewhere, as `Type.field`.
-    pub(crate) reference: String,
 }
 
 /// A record that shares a key.

@@ -81,7 +81,6 @@ pub use coerce::NESTED_DEPTH_MAX;
 pub use conflict::{Conflict, Overwrite};
 pub use create::Created;
 pub use deferred::Deferred;
-pub(crate) use deferred::Displacement;
 pub use delete::CASCADE_MAX;
 pub(crate) use delete::Size;
 pub(crate) use dependents::{DEPENDENTS_MAX, Dependents, RecordId};

@@ -1,6 +1,6 @@
 //! Writing one record: its next document, its checks, and the index entries that change with it.
 
-use super::deferred::{Displacement, KeyRelease, suffixed_key};
+use super::deferred::{KeyRelease, suffixed_key};
 use super::file::{self, FileChange};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, key_change, violation};
@@ -213,8 +213,8 @@ impl<'a> WorkingSet<'a> {
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
+            self.check_displacement(collection, holder, field, &path.name(&field.name));
             self.set_reference(collection, holder, field, None, path).await?;
-            self.note_displacement(revision.id, collection, field);
         }
         if !revision.files.is_empty() {
             self.write_files(revision.collection, revision.id, &revision.files)?;
@@ -360,12 +360,27 @@ impl<'a> WorkingSet<'a> {
         self.view.charge(steps).await
     }
 
-    /// Notes for an import that the write of a record has taken a reference from another one.
-    pub(super) fn note_displacement(&mut self, by: DocumentId, holder: CollectionId, reference: &Field) {
-        if self.origin == Origin::Copy {
-            let reference = format!("{}.{}", self.collection(holder).name, reference.name);
-            self.deferred.displaced.push(Displacement { by, reference });
+    /// Rejects an import whose write is about to clear or replace the reference of another record.
+    pub(super) fn check_displacement(
+        &mut self,
+        collection: CollectionId,
+        holder: DocumentId,
+        reference: &Field,
+        path: &InputPath<'_>,
+    ) {
+        if !self.deferred.keeps_links {
+            return;
         }
+
+        let collection = self.collection(collection);
+        let message = format!(
+            "The line would take a link from another record, by changing the {} of {} {}. Remove the link from the \
+             line, or pass --on-conflict update to move it.",
+            reference.name,
+            collection.name,
+            violation::global(collection, holder)
+        );
+        self.deferred.refuse(path.fail(Code::UniqueViolation, message));
     }
 
     /// Sets or clears a record's reference.

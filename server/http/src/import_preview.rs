@@ -28,6 +28,9 @@ pub struct ImportParams {
     /// How an upload treats existing records with different values.
     #[serde(default)]
     pub on_conflict: OnConflict,
+    /// Whether an upload writes records that triggers watch. It never fires those.
+    #[serde(default)]
+    pub without_triggers: bool,
     /// Rows to skip.
     #[serde(default)]
     pub after: usize,
@@ -101,7 +104,7 @@ pub(crate) struct RowPreview {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Question {
-    /// The option that resolves it, named as in `options`; null when the file must be changed.
+    /// The option that resolves it, named as in `options` or in the query; null when the file must be changed.
     pub option: Option<String>,
     /// The error or ambiguity.
     pub message: String,

@@ -34,6 +34,9 @@ pub struct Import {
     /// What to do if a record with the same unique key has different values [default: reject the line]
     #[arg(long, value_name = "WHAT")]
     on_conflict: Option<Conflict>,
+    /// Import the records although triggers watch them. An import never fires triggers
+    #[arg(long)]
+    without_triggers: bool,
     /// Write rejected lines to FILE.rejects.jsonl and continue
     #[arg(long)]
     keep_going: bool,
@@ -124,9 +127,19 @@ impl Import {
 
     fn import_postgres(&self, client: &Client, selection: Selection, tell: OnSummary<'_>) -> Result<(), CliError> {
         use crate::import::postgres::{PostgresOptions, import_database, import_files};
-        let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
+        let Import { without_triggers, keep_going, dry_run, strict, follow, restart, .. } = *self;
         let (read, on_conflict) = (self.read.clone(), self.on_conflict());
-        let settings = PostgresOptions { read, on_conflict, keep_going, dry_run, strict, follow, restart, selection };
+        let settings = PostgresOptions {
+            read,
+            on_conflict,
+            without_triggers,
+            keep_going,
+            dry_run,
+            strict,
+            follow,
+            restart,
+            selection,
+        };
         match &self.from {
             Some(url) => import_database(client, url, &settings, tell),
             None => import_files(client, &self.files, &settings, tell),
@@ -141,7 +154,7 @@ impl Import {
             let name = self.collection_name(file, &catalog)?;
             match (read::collection(&catalog, &name), LinkTable::named(&catalog, &name)) {
                 (Some(collection), _) => {
-                    self.mention_second_name(file, collection, &catalog);
+                    self.check_file_name(file, collection, &catalog)?;
                     files.push((file, collection));
                 }
                 (None, Some(table)) => {
@@ -169,8 +182,12 @@ impl Import {
             known.push((source.name.clone(), source.identity.clone()));
             jobs.push(Job { collection: collection.id, source, rejects: self.rejects(file)?, parser: None });
         }
-        let options =
-            ImportOptions { read: self.read.clone(), on_conflict: self.on_conflict(), ..ImportOptions::default() };
+        let options = ImportOptions {
+            read: self.read.clone(),
+            on_conflict: self.on_conflict(),
+            without_triggers: self.without_triggers,
+            ..ImportOptions::default()
+        };
         let destination = Destination::Server(client);
         import(&destination, &catalog, jobs, &options, |summary, _| tell(summary))
             .map_err(|(ended, imported)| ended.failure(imported))?;
@@ -180,18 +197,19 @@ impl Import {
         Ok(())
     }
 
-    /// Says which collection a file such as `shop.tasks.json` fills, if its name has two.
-    fn mention_second_name(&self, file: &Path, chosen: &Collection, catalog: &Catalog) {
-        if self.collection.is_none()
-            && let Some(second) = read::second_stem(file).and_then(|name| read::collection(catalog, &name))
-            && second.id != chosen.id
-        {
-            let file = file.display();
-            output::print_info(&format!(
-                "{file} goes into {}. For {1}, pass --collection {1}.",
-                chosen.name, second.name
-            ));
-        }
+    /// Asks for `--collection` if the name of a file has two collections.
+    fn check_file_name(&self, file: &Path, first: &Collection, catalog: &Catalog) -> Result<(), CliError> {
+        let Some(second) = second_collection(file, first, catalog).filter(|_| self.collection.is_none()) else {
+            return Ok(());
+        };
+
+        let message = format!(
+            "{0} is named after both {1} and {2}. Pass --collection {1} or --collection {2}.",
+            file.display(),
+            first.name,
+            second.name
+        );
+        Err(CliError::new(Exit::Usage, message))
     }
 
     /// The message for a file that is named after no collection and no table of links.
@@ -273,6 +291,11 @@ impl Import {
         }
         Ok(())
     }
+}
+
+/// The other collection that a file such as `shop.tasks.json` may be named after.
+pub fn second_collection<'c>(file: &Path, first: &Collection, catalog: &'c Catalog) -> Option<&'c Collection> {
+    read::collection(catalog, &read::second_stem(file)?).filter(|second| second.id != first.id)
 }
 
 fn print_reading(summary: &Summary) {

@@ -1,8 +1,8 @@
 //! Imports CSV and JSON files, and PostgreSQL's databases. Idempotent: each line becomes one record, however often it is imported.
 
 mod batch;
+mod claims;
 mod deferred;
-mod displaced;
 mod error;
 mod links;
 mod order;

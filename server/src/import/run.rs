@@ -2,8 +2,8 @@
 //! references.
 
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
+use super::claims::LinkClaims;
 use super::deferred::DeferredRows;
-use super::displaced::Displacements;
 use super::error::{ImportError, Imported};
 use super::order::Order;
 use super::progress::{Progress, ProgressOutput};
@@ -37,6 +37,8 @@ pub struct ImportOptions {
     pub read: ReadOptions,
     /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
+    /// Write the records although triggers watch them. An import never fires those.
+    pub without_triggers: bool,
     /// Where to report progress.
     pub show: ProgressOutput,
     /// The jobs are sorted by their required references. A record with an unresolved optional reference is then created
@@ -90,7 +92,7 @@ pub struct Summary {
     /// The number of links, for a link table, which has no records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links: Option<u64>,
-    /// The guesses about the file, each checked against all of it, and what was left out, triggers included.
+    /// The guesses about the file, each checked against all of it, and what was left out.
     pub reading: Vec<String>,
     /// How long it took.
     pub seconds: f64,
@@ -131,8 +133,6 @@ struct File {
     summary: Summary,
     rejects: Option<Rejects>,
     order: Order,
-    triggers: SkippedTriggers,
-    displaced: Displacements,
 }
 
 /// A job whose file has one reading.
@@ -203,9 +203,7 @@ impl Run<'_> {
             files[at].summary.seconds = (took + began.elapsed()).as_secs_f64();
             // Deferred rows may still change any file's summary.
             if lock(&self.waiting).count == 0 {
-                for (file, collection) in files.iter_mut().zip(&self.coming).skip(reported) {
-                    let phrase = file.triggers.phrase(&file.summary, &file.displaced);
-                    file.summary.reading.extend(file.displaced.phrases().chain(phrase));
+                for (file, collection) in files.iter().zip(&self.coming).skip(reported) {
                     file.order.end(&self.sender(self.collection(*collection), &file.order))?;
                     tell(&file.summary, file.rejects.as_ref())?;
                 }
@@ -229,16 +227,20 @@ impl Run<'_> {
         }
     }
 
-    /// Reads all of a file to settle how it is written, unless the job has a parser.
+    /// Reads all of a file to settle how it is written and to check for triggers, unless the job has a parser.
     fn survey(&self, mut job: Job) -> Result<Surveyed, ImportError> {
         if job.parser.is_some() {
             return Ok(Surveyed { job, reading: None, took: Duration::ZERO });
         }
         let (began, name) = (Instant::now(), &job.source.name);
         let bytes = job.source.content.into_stored().map_err(|error| ImportError::of_file(error.into(), name))?;
-        let target = (self.catalog, self.collection(job.collection));
-        let reading = Reading::of(&|| Ok(bytes.reader()), name, target, &self.options.read);
+        let collection = self.collection(job.collection);
+        let reading = Reading::of(&|| Ok(bytes.reader()), name, (self.catalog, collection), &self.options.read);
         let reading = reading.map_err(|stop| ImportError::of_file(stop, name))?;
+        if !self.options.without_triggers {
+            let skipped = SkippedTriggers::of_file(self.catalog, collection, &reading.survey, self.options.on_conflict);
+            skipped.check().map_err(|question| ImportError::of_file(question.into(), name))?;
+        }
         job.source.content = SourceContent::Stored(bytes);
         Ok(Surveyed { job, reading: Some(reading), took: began.elapsed() })
     }
@@ -254,8 +256,7 @@ impl Run<'_> {
             order = Order::begin(&self.sender(collection, &order), collection, &identity, reading)?;
         }
         let needs_turns = order.needs_turns;
-        let triggers = SkippedTriggers::of(self.catalog, collection, reading.as_ref().map(|reading| &reading.survey));
-        lock(&self.files).push(File { summary, rejects, order, triggers, displaced: Displacements::default() });
+        lock(&self.files).push(File { summary, rejects, order });
         let progress = Progress::begin(&name, content.length(), self.options.show);
         let (reader, position) = with_position(content.into_reader());
         let rows = match (reading, parser) {
@@ -293,6 +294,7 @@ impl Run<'_> {
         mut identities: SourceKeyBuilder<'_>,
         queue: &SyncSender<Vec<BatchRow>>,
     ) -> Result<(), ImportError> {
+        let mut claims = LinkClaims::new(self.catalog, collection, self.options.on_conflict);
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for (place, next) in (0..).zip(rows) {
             if self.cancel.is_set() {
@@ -312,7 +314,12 @@ impl Run<'_> {
                     return Err(ImportError::Fatal(CliError::new(Exit::File, message)));
                 }
             };
-            for sent in parts(identities.sent(row, place), self.catalog, collection) {
+            let row = identities.sent(row, place);
+            if let Err(problem) = claims.add(&row) {
+                self.reject(file, problem, &row.record)?;
+                continue;
+            }
+            for sent in parts(row, self.catalog, collection) {
                 let is_full = batch.len() == BATCH_ROWS || bytes + sent.record.len() > BATCH_BYTES;
                 // A row's later parts must not overtake its record.
                 if !batch.is_empty() && is_full && !sent.begun {
@@ -427,8 +434,7 @@ impl Run<'_> {
     fn record_result(&self, rows: &[BatchRow], written: BatchResult, stage: Stage) -> Result<(), ImportError> {
         if let Some(first) = rows.first() {
             let mut files = lock(&self.files);
-            let File { summary, displaced, .. } = &mut files[first.file];
-            written.displaced.into_iter().for_each(|each| displaced.add(each.reference, rows[each.row].line));
+            let summary = &mut files[first.file].summary;
             summary.is_known_by_lines |= first.source.is_some();
             summary.created += written.created;
             summary.there += written.there;

@@ -11,8 +11,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_schema::bulk::{
-    Bulk, BulkBatch, BulkDisplacement, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep,
-    RunToken, Stage,
+    Bulk, BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep, RunToken, Stage,
 };
 use vivarium_schema::{ApiError, Code, Database};
 use vivarium_storage::runtime::mutant;
@@ -70,9 +69,6 @@ pub struct BatchResult {
     pub refused: Vec<RowRefusal>,
     /// Rows that refer to missing records.
     pub waiting: Vec<RowRefusal>,
-    /// The relations that other records have lost to the rows.
-    #[serde(default)]
-    pub displaced: Vec<BulkDisplacement>,
 }
 
 /// Why a row was not written, or only partly.
@@ -314,7 +310,7 @@ impl From<BatchError> for ImportError {
 impl From<BulkWritten> for BatchResult {
     fn from(written: BulkWritten) -> BatchResult {
         let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(RowRefusal::from).collect();
-        let BulkWritten { created, there, differ, updated, unused_hashes, refused, waiting, displaced } = written;
+        let BulkWritten { created, there, differ, updated, unused_hashes, refused, waiting } = written;
         BatchResult {
             created,
             there,
@@ -323,7 +319,6 @@ impl From<BulkWritten> for BatchResult {
             unused_hashes,
             refused: refusals(refused),
             waiting: refusals(waiting),
-            displaced,
         }
     }
 }

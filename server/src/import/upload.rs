@@ -22,6 +22,7 @@ pub async fn upload(Upload { file, params, database, session, catalog }: Upload)
     let options = ImportOptions {
         read: params.options(database.limits()).map_err(bad_input)?,
         on_conflict: params.on_conflict,
+        without_triggers: params.without_triggers,
         show: ProgressOutput::Silent,
         is_ordered: false,
     };

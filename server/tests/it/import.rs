@@ -605,7 +605,7 @@ fn a_line_behind_a_waiting_one_is_compared_with_it_or_takes_its_place() {
 }
 
 #[test]
-fn the_summary_names_the_relations_that_other_records_lose() {
+fn a_line_takes_a_link_only_in_an_update_and_never_from_an_earlier_line() {
     let test_dir = TestDir::new();
     let schema = r#"
         type Desk @collection { id: ID! code: String! @unique clerk: Clerk @relation(inverse: "desk", holdsReference: true) }
@@ -614,19 +614,33 @@ fn the_summary_names_the_relations_that_other_records_lose() {
           boss: Clerk @relation(inverse: "staff") staff: [Clerk!]! @relation(inverse: "boss")
         }"#;
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", schema)]);
-    let losses = |name: &str, text: &str| {
-        let summary = import(&server, &["--on-conflict", "update", &test_dir.write(name, text)]);
-        let phrases = summary["reading"].as_array().unwrap().iter().filter_map(Value::as_str);
-        Vec::from_iter(phrases.filter_map(|phrase| phrase.strip_prefix("earlier links of "))).join("; ")
+    let run = |arguments: &str, text: &str| {
+        test_dir.write(arguments.split(' ').next().unwrap(), text);
+        cli(&test_dir, &format!("import {arguments}")).env("VIVARIUM_URL", &server.url)
     };
-    assert_eq!(losses("Clerk.csv", "name\nann\nbob\n"), "");
-    assert_eq!(losses("Desk.csv", "code,clerk\na,ann\nb,bob\nc,ann\n"), "Desk.clerk removed (1), first by line 4");
-    assert_eq!(losses("Desk.csv", "code,clerk\nc,ann\nd,bob\n"), "Desk.clerk removed (1), first by line 3");
-    assert_eq!(losses("Clerk.csv", "name,desk\ncy,c\n"), "Desk.clerk removed (1), first by line 2");
-    assert_eq!(losses("Clerk.csv", "name,desk\nann,d\n"), "Desk.clerk removed (1), first by line 2");
-    assert_eq!(losses("Clerk.csv", "name,staff\nann,cy\nbob,cy\n"), "Clerk.boss removed (1), first by line 3");
-    let clerks = Vec::from_iter(lines(&server, "Desk").iter().map(|desk| desk["clerk"]["name"].clone()));
-    assert_eq!(json!(clerks), json!([null, null, "cy", "ann"]));
+    let values = |collection: &str, field: &str| {
+        Value::from_iter(lines(&server, collection).iter().map(|record| record[field]["name"].clone()))
+    };
+    let moved = "pass --on-conflict update to move it";
+    run("Clerk.csv", "name\nann\nbob\ncy\n").succeed();
+
+    run("Desk.csv", "code,clerk\na,ann\nb,bob\nc,ann\n").fail(4, "line 4, field clerk: The line would take a link");
+    run("Clerk.csv --on-conflict ignore", "name,desk\ndi,a\n").fail(4, moved);
+    run("Desk.csv --on-conflict update", "code,clerk\na,ann\nb,ann\n").fail(4, "line 3, field clerk: Line 2 links");
+    assert_eq!(values("Desk", "clerk"), json!(["ann", "bob"]));
+    run("Desk.csv --on-conflict update", "code,clerk\na,bob\nb,ann\n").succeed();
+    assert_eq!(values("Desk", "clerk"), json!(["bob", "ann"]));
+    run("Desk.csv --on-conflict update", "code,clerk\na,cy\na,ann\nb,cy\n").succeed();
+    run("Clerk.csv --on-conflict update", "name,desk\ncy,\n").succeed();
+    assert_eq!(values("Desk", "clerk"), json!(["ann", null]));
+
+    run("Clerk.csv --on-conflict update --keep-going", "name,staff\nann,cy\nbob,cy\n").fail(4, "1 line was rejected");
+    run("Clerk.csv", "name,staff\ndi,cy\n").fail(4, moved);
+    // A record that refers to itself is created before its links, and is removed again.
+    run("Clerk.csv", "name,staff\ndi,\"{di,cy}\"\n").fail(4, moved);
+    assert_eq!(values("Clerk", "boss"), json!([null, null, "ann"]));
+    run("Clerk.csv --on-conflict update", "name,staff\nann,\n").succeed();
+    assert_eq!(values("Clerk", "boss"), json!([null, null, null]));
 }
 
 #[test]
@@ -872,17 +886,38 @@ fn a_line_with_too_many_values_is_rejected_alone_on_every_route() {
 }
 
 #[test]
-fn an_empty_member_is_counted_only_if_its_embedded_value_gets_the_default() {
+fn an_empty_cell_is_null_or_a_required_default_and_a_missing_column_changes_nothing() {
     let test_dir = TestDir::new();
-    let sdl = r#"type Link @collection { id: ID! slug: String! look: Look }
+    let sdl = r#"
+        type Link @collection { id: ID! slug: String! @unique rank: Int! @default(value: 1) note: String @default(value: "new") look: Look }
         type Look { theme: String @default(value: "dark") width: Int }"#;
     let schema = test_dir.write("schema.graphql", sdl);
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
-    test_dir.write("Link.csv", "slug,look.theme,look.width\nw,,1\nx,,\ny,light,\n");
+    let update = |text: &str| {
+        import(&server, &["--on-conflict", "update", &test_dir.write("Link.csv", text)]);
+        let cells = |link: &Value| json!([link["rank"], link["note"], link["look"]]);
+        Value::from_iter(lines(&server, "Link").iter().map(cells))
+    };
 
-    let command = cli(&test_dir, "import Link.csv").env("VIVARIUM_URL", &server.url);
-    command.fail(0, "the default for empty cells (--null '' stores null) in look.theme (1).");
-    let links = server.data("{ links(orderBy: { slug: ASC }) { nodes { look { theme } } } }", json!({}));
-    let looks = json!([{ "look": { "theme": "dark" } }, { "look": null }, { "look": { "theme": "light" } }]);
-    assert_eq!(links["links"]["nodes"], looks);
+    let first = json!([[1, null, { "theme": null, "width": 1 }], [2, "a", null]]);
+    assert_eq!(update("slug,rank,note,look.theme,look.width\nw,,,,1\nx,2,a,,\n"), first);
+    let exported = succeed(&["export", "--url", &server.url, "--collection", "Link", "--csv"]);
+
+    let second = json!([[3, "b", { "theme": "light", "width": 1 }], [1, null, { "theme": "light", "width": null }]]);
+    assert_eq!(update("slug,rank,note,look.theme\nw,3,b,light\nx,,,light\n"), second);
+    assert_eq!(update(&exported), first);
+
+    let third = json!([[1, null, { "theme": null, "width": null }], [2, "a", null], [1, "new", null]]);
+    assert_eq!(update("slug,look.width\nw,\nx,\ny,\n"), third);
+}
+
+#[test]
+fn a_file_that_is_named_after_two_collections_needs_the_option() {
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let file = test_dir.write("cat.tags.json", r#"{"slug":"red"}"#);
+
+    let words = fail(2, &["import", "--url", &server.url, &file]);
+    assert!(words.contains("Pass --collection Cat or --collection Tag."), "{words}");
+    assert_eq!(import(&server, &["--collection", "Tag", &file])["collection"], "Tag");
 }

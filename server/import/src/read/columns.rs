@@ -5,11 +5,13 @@ use super::cell::{CellType, normalize_name};
 use super::links::LinkTable;
 use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference, unique_fields};
+use serde_json::Value;
 use std::collections::BTreeMap;
-use vivarium_catalog::Catalog;
-use vivarium_catalog::catalog::{ACCOUNT_MEMBERS, Collection, Field, FieldKind, PASSWORD_HASH_MEMBER};
-use vivarium_catalog::spelling;
+use vivarium_catalog::catalog::{
+    ACCOUNT_MEMBERS, Collection, Default as FieldDefault, Field, FieldKind, PASSWORD_HASH_MEMBER,
+};
 use vivarium_catalog::suggest::nearest;
+use vivarium_catalog::{Catalog, Input, spelling};
 
 /// The deepest embedded value that a column can address.
 const DEPTH_MAX: usize = 4;
@@ -26,27 +28,50 @@ pub struct Target {
     pub kind: CellType,
 }
 
-/// A field that is not null when a record leaves it out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Defaulted {
-    /// It could also be null, so an empty cell has two readings.
-    Optional,
-    /// As `Optional`, in an embedded value. The default applies only if the record has that value.
-    Member,
-    /// It is a list that cannot be null. Prisma stores a missing list as NULL, and reads that as an empty one.
-    RequiredList,
+/// What an empty cell gives a field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EmptyValue {
+    /// The field is optional.
+    Null,
+    /// The constant default of a required field. That of a list of related records is the empty list.
+    Default(Value),
+    /// The server generates the value of a new record, such as the time. An existing record keeps its value.
+    Generated,
+    /// The field is required and has no default.
+    Invalid,
 }
 
-impl Defaulted {
-    fn of(field: &Field) -> Option<Defaulted> {
-        if field.default.is_none() && !field.updated_at && field.auto_increment.is_none() {
-            None
-        } else if field.required {
-            field.list.map(|_| Defaulted::RequiredList)
-        } else {
-            Some(Defaulted::Optional)
+impl EmptyValue {
+    fn of(field: &Field) -> EmptyValue {
+        match &field.default {
+            _ if field.is_to_many() => EmptyValue::Default(Value::Array(Vec::new())),
+            _ if !field.required => EmptyValue::Null,
+            _ if field.updated_at => EmptyValue::Generated,
+            // A value in a line would not get the spelling that SQL has declared for the default.
+            Some(FieldDefault::Value(input) | FieldDefault::Key(input)) if spelling::of_default(field).is_none() => {
+                json_of(input).filter(|value| !value.is_null()).map_or(EmptyValue::Generated, EmptyValue::Default)
+            }
+            None if field.auto_increment.is_none() => EmptyValue::Invalid,
+            _ => EmptyValue::Generated,
         }
     }
+}
+
+/// A constant of the schema as a line would have it.
+fn json_of(input: &Input) -> Option<Value> {
+    Some(match input {
+        Input::Null => Value::Null,
+        Input::Bool(value) => Value::Bool(*value),
+        Input::Int(value) => Value::from(*value),
+        Input::Number(digits) => Value::Number(digits.parse().ok()?),
+        Input::String(text) | Input::Enum(text) => Value::String(text.clone()),
+        Input::List(items) => Value::Array(items.iter().map(json_of).collect::<Option<_>>()?),
+        Input::Object(members) => {
+            let members = members.iter().map(|(name, value)| Some((name.clone(), json_of(value)?)));
+            Value::Object(members.collect::<Option<_>>()?)
+        }
+        Input::Coerced(_) => return None,
+    })
 }
 
 /// All fields of a collection that columns can map to.
@@ -75,7 +100,7 @@ pub struct Targets {
     /// The normalized names of the required fields.
     required: Vec<String>,
     /// By the path of the field.
-    defaulted: BTreeMap<Vec<String>, Defaulted>,
+    empty_values: BTreeMap<Vec<String>, EmptyValue>,
     /// Each record must have a value in the column `id` or `_id`.
     needs_key: bool,
     /// The field of `@ttl`, if it holds the time of expiry itself.
@@ -110,8 +135,8 @@ impl Targets {
     /// The targets of a collection.
     pub fn of(catalog: &Catalog, collection: &Collection, options: &ReadOptions) -> Targets {
         let mut all = vec![Target { path: vec!["id".to_owned()], kind: CellType::OwnId }];
-        let mut defaulted = BTreeMap::new();
-        below(catalog, &collection.fields, &mut Vec::new(), &mut all, &mut defaulted);
+        let mut empty_values = BTreeMap::new();
+        below(catalog, &collection.fields, &mut Vec::new(), &mut all, &mut empty_values);
         let mut targets = Targets::new(&collection.name, all, options);
         for field in &collection.fields {
             targets.add_relation(catalog, field);
@@ -133,7 +158,7 @@ impl Targets {
         let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
         let is_key = |field: &Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
         Targets {
-            defaulted,
+            empty_values,
             needs_key: collection.fields.iter().any(|field| is_key(field) && field.required && field.default.is_none()),
             spellings: spellings_of(collection),
             aliases: written.filter_map(alias).collect(),
@@ -236,10 +261,9 @@ impl Targets {
         if let CellType::Record(reference) = &self.foreign.get(relation)?.kind { Some(reference) } else { None }
     }
 
-    /// Whether a target is a field or a member that has a default, or the key of such a relation.
-    pub fn defaulted(&self, target: &Target) -> Option<Defaulted> {
-        let path = if self.relation_of_key(target).is_some() { &target.path[..1] } else { &target.path[..] };
-        self.defaulted.get(path).copied()
+    /// What an empty cell gives each field and each member of an embedded value, by its path.
+    pub fn empty_values(&self) -> &BTreeMap<Vec<String>, EmptyValue> {
+        &self.empty_values
     }
 
     /// Whether records expire at the time in this target.
@@ -410,21 +434,16 @@ fn below(
     fields: &[Field],
     path: &mut Vec<String>,
     all: &mut Vec<Target>,
-    defaulted: &mut BTreeMap<Vec<String>, Defaulted>,
+    empty_values: &mut BTreeMap<Vec<String>, EmptyValue>,
 ) {
     for field in fields.iter().filter(|field| field.computed.is_none()) {
         path.push(field.name.clone());
         all.push(Target { path: path.clone(), kind: CellType::of(catalog, field) });
-        let default = match Defaulted::of(field) {
-            default if path.len() == 1 => default,
-            Some(Defaulted::Optional) => Some(Defaulted::Member),
-            _ => None,
-        };
-        defaulted.extend(default.map(|it| (path.clone(), it)));
+        empty_values.insert(path.clone(), EmptyValue::of(field));
         match field.kind {
             FieldKind::Embedded(id) if field.list.is_none() && !field.is_file() && path.len() < DEPTH_MAX => {
                 if let Some(embedded) = catalog.embedded(id) {
-                    below(catalog, &embedded.fields, path, all, defaulted);
+                    below(catalog, &embedded.fields, path, all, empty_values);
                 }
             }
             FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {

@@ -14,7 +14,7 @@ type Row @collection {
 type User @collection { id: ID! key: String @unique @column(name: "_id") name: String }
 type Link @collection {
   id: ID! slug: String! @default(value: "a") note: String @default(value: "b") notify: Boolean @default(value: true)
-  seen: DateTime @updatedAt tags: [String!]! @default(value: []) plain: Int
+  seen: DateTime @updatedAt tags: [String!]! @default(value: []) plain: Int made: DateTime! @default(now: true)
 }
 type Size { low: Decimal high: Decimal }
 type One @collection { id: ID! slug: String! @unique }
@@ -396,23 +396,32 @@ fn marks_that_are_removed_inside_a_cell_are_counted() {
 }
 
 #[test]
-fn empty_cells_that_get_a_default_in_place_of_null_are_counted() {
-    let file = "slug,note,notify,seen,tags,plain\nw,,,,,\nx,\"\",,,{},\n";
-    let found = read("Link.csv", file, json!({}));
-    let named = "the default for empty cells (--null '' stores null) in note (1), notify (2), seen (2)";
-    assert_eq!(found, format!("{{slug:w}} {{slug:x,note:,tags:[]}} | commas; header in line 1; {named}"));
+fn an_empty_cell_is_null_in_an_optional_field_and_the_default_in_a_required_one() {
+    for options in [json!({}), json!({ "null": [""] })] {
+        check(
+            "Link.csv",
+            &options,
+            &[
+                (
+                    "plain,slug,note,notify,seen,tags\n1,,,,,\n",
+                    "{plain:1,slug:a,note:null,notify:null,seen:null,tags:[]} |",
+                ),
+                ("slug,note,made,plain\nx,\"\",,\n", "{slug:x,note:,plain:null} |"),
+                (
+                    "slug,note\nw,\\N\nx,\"\\N\"\n",
+                    "{slug:w,note:null} {slug:x,note:\\\\N} | commas; header in line 1; \"\\N\" as null in note (1)",
+                ),
+            ],
+        );
+    }
+    check("Link.csv", &json!({ "shortRows": true }), &[("slug,note\nw,a\nx\n", "{slug:x,note:null} |")]);
     check(
-        "Link.csv",
-        &json!({ "null": [""] }),
+        "a.csv",
+        &json!({}),
         &[
-            (
-                "slug,notify,tags\nw,,\n",
-                "{slug:w,notify:null} | commas; header in line 1; the default for null lists in tags (1)",
-            ),
-            (
-                "slug,note\nw,\\N\nx,\"\\N\"\n",
-                "{slug:w,note:null} {slug:x,note:\\\\N} | commas; header in line 1; \"\\N\" as null in note (1)",
-            ),
+            ("n,one.slug,ones\n1,,\n", "{n:1,one:null,ones:[]} |"),
+            ("n,size.low,size.high\n1,2,\n2,,\n", "{n:1,size:{low:2,high:null}} {n:2,size:null} |"),
+            ("n,size.low\n1,\n", "{n:1,size.low:null} |"),
         ],
     );
 }

@@ -25,10 +25,6 @@ pub struct Losses {
 pub enum Loss {
     /// A word such as `None` becomes null.
     Word(&'static str),
-    /// An empty cell, which may mean null, gets the default of its field.
-    Default,
-    /// A null gets the default, because its list cannot be null.
-    NullList,
     /// An amount is stored without its currency.
     Currency(&'static str),
     /// A number becomes the nearest double.
@@ -108,8 +104,6 @@ impl Losses {
         for (loss, count) in &self.counts {
             let phrase = match loss {
                 Loss::Word(word) => format!("\"{word}\" as null"),
-                Loss::Default => "the default for empty cells (--null '' stores null)".to_owned(),
-                Loss::NullList => "the default for null lists".to_owned(),
                 Loss::Currency(currency) => format!("the currency {currency} left out"),
                 Loss::Digits => "numbers rounded".to_owned(),
                 Loss::Height => "heights left out".to_owned(),

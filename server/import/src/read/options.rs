@@ -18,7 +18,7 @@ pub struct ReadOptions {
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter, help_heading = "File format")]
     #[serde(deserialize_with = "delimiter_of_text")]
     pub list_separator: Option<char>,
-    /// A cell value that means null; '' for empty cells. May be repeated
+    /// A cell value that means null, such as NA. May be repeated
     #[arg(long, value_name = "WORD", help_heading = "File format")]
     pub null: Vec<String>,
     /// The decimal separator: `.` or `,`. The other character then separates thousands

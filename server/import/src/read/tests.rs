@@ -439,7 +439,11 @@ proptest! {
         prop_assert_eq!((&outcome.end, outcome.refused.len()), (&None, 0), "{:?}", outcome);
         prop_assert_eq!(outcome.rows.len(), records.len());
         for (row, record) in outcome.rows.iter().zip(&records) {
-            let expected = expected(record);
+            let mut expected = expected(record);
+            // An empty cell is null. `home` has a member without a column, which a null `home` would clear.
+            for (name, _) in FIELDS.iter().zip(record).filter(|(_, notations)| notations.is_none()) {
+                expected.insert(name.trim_end_matches(".slug").to_owned(), Value::Null);
+            }
             prop_assert_eq!(sorted(&row.record), sorted(&expected));
         }
     }

@@ -210,7 +210,8 @@ fn load_shop(client: Client) -> Result<(), CliError> {
         Job { collection: collection.id, source, rejects: None, parser: None }
     };
     let jobs = RECORDS.iter().map(job).collect();
-    import(&Destination::Server(client), &catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
+    let options = ImportOptions { without_triggers: true, ..ImportOptions::default() };
+    import(&Destination::Server(client), &catalog, jobs, &options, |_, _| Ok(()))
         .map_err(|(ended, _)| ended.without_advice())
 }
 

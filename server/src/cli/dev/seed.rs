@@ -1,7 +1,7 @@
 //! The first records of a project's database: the files `seed/*.jsonl`, and then the operations of `seed.graphql`.
 
 use crate::cli::demo::count;
-use crate::cli::import::fetch_catalog;
+use crate::cli::import::{fetch_catalog, second_collection};
 use crate::cli::query::Response;
 use crate::client::Client;
 use crate::import::{Destination, ImportOptions, ImportSource, Job, import};
@@ -76,8 +76,8 @@ impl Seed {
         let mut jobs = self.records.iter().map(|file| job(catalog, file)).collect::<Result<Vec<_>, _>>()?;
         let order = in_import_order(catalog);
         jobs.sort_by_key(|job| order.iter().position(|collection| collection.id == job.collection));
-        import(destination, catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
-            .map_err(|(ended, _)| ended.without_advice())?;
+        let options = ImportOptions { without_triggers: true, ..ImportOptions::default() };
+        import(destination, catalog, jobs, &options, |_, _| Ok(())).map_err(|(ended, _)| ended.without_advice())?;
         self.operations.iter().try_for_each(|file| run_operations(destination, file))
     }
 }
@@ -110,6 +110,15 @@ fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
         let message = format!("{} must have the name of a collection: {}.", file.display(), names.join(", "));
         return Err(CliError::new(Exit::Refused, message));
     };
+    if let Some(second) = second_collection(file, collection, catalog) {
+        let message = format!(
+            "{0} is named after both {1} and {2}. Rename it to {1}.jsonl or {2}.jsonl.",
+            file.display(),
+            collection.name,
+            second.name
+        );
+        return Err(CliError::new(Exit::Refused, message));
+    }
     Ok(Job { collection: collection.id, source: ImportSource::open(file, "")?, rejects: None, parser: None })
 }
 

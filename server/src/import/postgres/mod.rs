@@ -23,6 +23,7 @@ mod spool;
 mod url;
 
 use super::OnSummary;
+use super::triggers::SkippedTriggers;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use dump::Dump;
@@ -32,7 +33,8 @@ use std::sync::Arc;
 use url::DatabaseUrl;
 use vivarium_import::read::{self, ReadOptions};
 use vivarium_schema::bulk::OnConflict;
-use vivarium_sql::dump::Selection;
+use vivarium_schema::catalog::ChangeKind;
+use vivarium_sql::dump::{Mapping, Selection, Shape};
 
 /// How a database is imported.
 pub struct PostgresOptions {
@@ -40,6 +42,8 @@ pub struct PostgresOptions {
     pub read: ReadOptions,
     /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
+    /// Write the rows although triggers watch their collections.
+    pub without_triggers: bool,
     /// Collect invalid rows and continue.
     pub keep_going: bool,
     /// Only write the SDL to a file.
@@ -118,5 +122,23 @@ impl PostgresOptions {
     fn zone(&self) -> Result<TimeZone, CliError> {
         let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::zone);
         zone.map_err(|error| CliError::new(Exit::Usage, error.reason))
+    }
+
+    /// Checks that no trigger watches the changes that this import makes, or that the user has accepted that.
+    fn check_triggers(&self, mapping: &Mapping) -> Result<(), CliError> {
+        let kinds: &[ChangeKind] = match self.on_conflict {
+            _ if self.without_triggers => &[],
+            _ if self.follow => &[ChangeKind::Created, ChangeKind::Updated, ChangeKind::Deleted],
+            OnConflict::Update => &[ChangeKind::Created, ChangeKind::Updated],
+            OnConflict::Refuse | OnConflict::Ignore => &[ChangeKind::Created],
+        };
+
+        let mut skipped = SkippedTriggers::default();
+        for table in mapping.tables.iter().filter(|table| table.shape != Shape::Links) {
+            for kind in kinds {
+                skipped.add(mapping.catalog(), table.collection_id, *kind);
+            }
+        }
+        skipped.check().map_err(|question| CliError::new(Exit::Refused, question.reason))
     }
 }

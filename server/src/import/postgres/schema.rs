@@ -146,13 +146,15 @@ fn timestamps(settings: &PostgresOptions) -> Timestamps {
 }
 
 fn map(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
-    Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
+    let mapping = Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
         let advice = "Import into an empty database, or apply a matching schema: --dry-run writes one.";
         CliError::new(
             Exit::Refused,
             format!("The database has tables of the source, but its schema does not match. {reason}\n{advice}"),
         )
-    })
+    })?;
+    settings.check_triggers(&mapping)?;
+    Ok(mapping)
 }
 
 fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {

@@ -14,7 +14,7 @@ fn with_sql() -> (Application, Client) {
 }
 
 #[test]
-fn rest_fires_triggers_and_an_import_does_not() {
+fn rest_fires_triggers_and_an_import_skips_them_only_on_request() {
     let app = Application::start();
     let create = |text| app.server.post("/rest/notes", Some(&app.admin), &json!({ "text": text }));
     assert_eq!(create("a").status, 201);
@@ -25,13 +25,17 @@ fn rest_fires_triggers_and_an_import_does_not() {
         json!([500, "FUNCTION_FAILED", false])
     );
     app.dir.write("Note.jsonl", r#"{"text":"rude"}"#);
-    let reading = || {
-        let summary: serde_json::Value = serde_json::from_str(&app.cli("import --json Note.jsonl").succeed()).unwrap();
-        summary["reading"].clone()
+    app.cli("import Note.jsonl").fail(4, "noteChanged would not run. Pass --without-triggers");
+    app.cli("import Note.jsonl --without-triggers").succeed();
+
+    let credential = format!("Bearer {}", app.admin);
+    let headers = [("authorization", credential.as_str()), ("content-type", "application/octet-stream")];
+    let upload = |parameters: &str| {
+        let path = format!("/admin/import/file?collection=Note&file=a.csv{parameters}");
+        app.server.request("POST", &path, &headers, b"text\nbroken\n").json()
     };
-    assert_eq!(reading(), json!(["triggers not fired: noteChanged"]));
-    // The second run writes nothing.
-    assert_eq!(reading(), json!([]));
+    assert_eq!(upload("")["question"]["option"], "withoutTriggers");
+    assert_eq!(upload("&withoutTriggers=true")["created"], 1);
     assert_eq!(app.entries(), ["CREATED a"]);
 }
 

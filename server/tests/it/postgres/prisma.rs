@@ -313,7 +313,7 @@ fn moved(postgres: &Postgres, project: &Project) -> Target {
     }
     postgres.run(&copies);
 
-    let mut arguments = vec!["--null", "", "--time-zone", "UTC"];
+    let mut arguments = vec!["--time-zone", "UTC"];
     arguments.extend(files.iter().map(String::as_str));
     target.import(0, &arguments);
     target

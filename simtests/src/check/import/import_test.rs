@@ -30,6 +30,17 @@ fn a_circle_is_written_in_two_passes_and_a_row_that_leads_nowhere_is_refused() {
 }
 
 #[test]
+fn only_an_update_takes_a_station_from_another() {
+    let rows = [row(0, 1, None), row(1, 1, Some(0)), row(2, 1, Some(0))];
+    let mut tenant = Tenant::default();
+    let rejecting = batch(Collection::Station, Stage::Whole, &rows);
+    assert_eq!(tenant.import(&rejecting).refused, BTreeMap::from([(2, "UNIQUE_VIOLATION".into())]));
+
+    tenant.import(&Batch { on_conflict: OnConflict::Update, ..rejecting });
+    assert_eq!([tenant.stations[&1].to, tenant.stations[&2].to], [None, Some(0)]);
+}
+
+#[test]
 fn what_a_broken_off_import_has_begun_is_finished_by_the_next() {
     let rows = [row(0, 5, Some(7))];
     let mut tenant = Tenant::default();

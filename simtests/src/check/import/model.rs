@@ -126,6 +126,13 @@ impl Import<'_> {
         row.to.is_some_and(|to| !self.tenant.stations.contains_key(&to))
     }
 
+    /// True when a row would take its station from another one, which only an update may do.
+    fn is_taken(&self, row: &Row) -> bool {
+        let mut others = self.tenant.stations.iter().filter(|(number, _)| **number != row.number);
+        let is_exclusive = self.batch.collection == Collection::Station && row.to.is_some();
+        is_exclusive && self.batch.on_conflict != OnConflict::Update && others.any(|(_, other)| other.to == row.to)
+    }
+
     fn refuse(&mut self, at: u64, code: &str) {
         self.result.refused.insert(at, code.to_owned());
     }
@@ -150,6 +157,9 @@ impl Import<'_> {
         let begun = self.is_dangling(row);
         if begun && self.batch.stage != Stage::Partial {
             return self.defer(at, false);
+        }
+        if self.is_taken(row) {
+            return self.refuse(at, DUPLICATE);
         }
         self.tenant.all(self.batch.collection).insert(row.number, Record { value, to: None, begun });
         self.tenant.refer((self.batch.collection, row.number), row.to.filter(|_| !begun));
@@ -195,7 +205,8 @@ impl Import<'_> {
     /// Sets a record's reference from its row. At the end, a record that cannot be completed is deleted, unless others
     /// refer to it.
     fn complete(&mut self, at: u64, row: &Row) {
-        if !self.is_dangling(row) {
+        let is_taken = self.is_taken(row);
+        if !self.is_dangling(row) && !is_taken {
             self.record(row).begun = false;
             return self.tenant.refer((self.batch.collection, row.number), row.to);
         }
@@ -208,6 +219,9 @@ impl Import<'_> {
                 self.tenant.rides.remove(&row.number);
             } else if !is_needed {
                 self.tenant.close(row.number);
+            }
+            if is_taken {
+                return self.refuse(at, DUPLICATE);
             }
         }
         self.defer(at, true);

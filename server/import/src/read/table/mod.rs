@@ -1,9 +1,10 @@
 //! Reads a table with a header row: each record becomes a JSON object, and its cells become field values.
 
+mod empty;
 mod survey;
 
 use super::cell::{CellType, normalize_name};
-use super::columns::{Defaulted, Targets};
+use super::columns::Targets;
 use super::delimited::{self, CellError, Record, Syntax};
 use super::dialect;
 use super::header::{self, Column, ColumnMapping};
@@ -14,12 +15,13 @@ use super::open::Text;
 use super::options::{InputError, ReadOptions};
 use super::size::TreeSize;
 use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, amplify, spreadsheet};
+use empty::EmptyCells;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use survey::Backslashes;
 use vivarium_catalog::counted;
 
-/// The null marker of database dumps, and of Vivarium's exports where an empty cell would mean the default.
+/// The null marker of database dumps, and of Vivarium's exports where an empty cell would not mean null.
 pub const NULL: &str = "\\N";
 
 /// How the records of a table are read.
@@ -30,8 +32,7 @@ pub struct Table {
     columns: Vec<Column>,
     /// The notation of each column.
     notations: Vec<Notation>,
-    /// For each column, whether its field has a default.
-    defaulted: Vec<Option<Defaulted>>,
+    empty_cells: EmptyCells,
     /// The untitled columns that count the rows.
     counters: Vec<bool>,
     /// Each column's name in [`Row::content`] and its index, in an order that does not depend on the file's column
@@ -95,15 +96,11 @@ impl Table {
         let named = columns.iter().filter(|column| !column.title.is_empty());
         let mut sorted_titles: Vec<String> = named.map(|column| column.title.to_ascii_lowercase()).collect();
         sorted_titles.sort_unstable();
-        let defaulted = |column: &Column| match &column.to {
-            ColumnMapping::Field(target) => targets.defaulted(target),
-            ColumnMapping::Nothing | ColumnMapping::Untitled => None,
-        };
         let mut table = Table {
             syntax: Syntax { spaced: !escaped && titles.iter().skip(1).any(|title| title.starts_with(' ')), ..syntax },
             above: found.above,
             notations: Vec::new(),
-            defaulted: columns.iter().map(defaulted).collect(),
+            empty_cells: EmptyCells::of(&columns, &targets),
             counters: Vec::new(),
             currencies: vec![None; columns.len()],
             deleted,
@@ -279,6 +276,7 @@ impl Table {
             return wrong(String::new(), reason);
         }
         let mut tree = Map::with_capacity(self.columns.len());
+        let mut empty_columns = Vec::new();
         for (at, (column, (text, is_quoted))) in self.columns.iter().zip(record.cells()).enumerate() {
             let target = match &column.to {
                 ColumnMapping::Field(target) => target,
@@ -291,15 +289,14 @@ impl Table {
             let without_marks = unmarked(text, &self.options);
             let (text, is_quoted) = without_marks.as_deref().map_or((text, is_quoted), |text| (text, true));
             let is_text = is_quoted && self.quotes_mean_text(&target.kind, text);
-            if text.is_empty() && self.defaulted[at] == Some(Defaulted::RequiredList) {
+            if text.is_empty() && !is_text {
+                empty_columns.push(at);
                 continue;
             }
             let value = if self.is_null(text) && !(is_text && (text.is_empty() || text == NULL)) {
                 Ok(Value::Null)
             } else if is_text {
                 Ok(Value::String(text.to_owned()))
-            } else if text.is_empty() {
-                continue;
             } else if target.kind.is_number() {
                 amount(text, &mut self.currencies[at])
                     .and_then(|amount| target.kind.read(&amount, &self.options, &self.notations[at]))
@@ -315,6 +312,9 @@ impl Table {
                 }
             }
         }
+
+        empty_columns.extend(record.len()..self.columns.len());
+        self.empty_cells.fill(&mut tree, &empty_columns);
         Ok(tree)
     }
 

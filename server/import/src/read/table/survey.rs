@@ -2,11 +2,11 @@
 
 use super::{Line, NULL, Table, unmarked};
 use crate::read::cell::CellType;
-use crate::read::columns::{Defaulted, Targets};
+use crate::read::columns::Targets;
 use crate::read::delimited::{self, Record};
 use crate::read::dialect::{self, Dialect};
 use crate::read::findings::Findings;
-use crate::read::header::{Column, ColumnMapping};
+use crate::read::header::ColumnMapping;
 use crate::read::lines::Lines;
 use crate::read::losses::{Loss, Losses};
 use crate::read::notation::{Evidence, Notation, Surroundings};
@@ -117,11 +117,6 @@ impl Table {
         }
         for (at, (cells, (text, is_quoted))) in seen.cells.iter_mut().zip(record.cells()).enumerate() {
             let column = &self.columns[at];
-            if let Some(loss) = self.loss_of_null(at, text, is_quoted)
-                && !(loss == Loss::Default && self.is_in_absent_value(at, &record))
-            {
-                cells.losses.add(loss);
-            }
             let target = match &column.to {
                 ColumnMapping::Field(target) if !text.is_empty() => target,
                 ColumnMapping::Untitled => {
@@ -135,6 +130,9 @@ impl Table {
             };
             cells.filled += 1;
             if self.is_null(text) {
+                if self.may_be_text(&target.kind, text, is_quoted) {
+                    cells.losses.add(Loss::Word(NULL));
+                }
                 continue;
             }
             if start.backslashes == Backslashes::Unknown && !is_quoted && delimited::has_escapes(text) == Some(true) {
@@ -159,34 +157,10 @@ impl Table {
         seen.last = Some(record);
     }
 
-    /// What is lost if this cell is NULL, or a text, as PostgreSQL writes them in CSV.
-    fn loss_of_null(&self, column: usize, text: &str, is_quoted: bool) -> Option<Loss> {
-        let ColumnMapping::Field(target) = &self.columns[column].to else { return None };
-        if !matches!(text, "" | NULL) || is_quoted && self.quotes_mean_text(&target.kind, text) {
-            return None;
-        }
-
-        let empty_is_null = self.is_null("");
-        if text == NULL {
-            let is_text = matches!(target.kind, CellType::Text { .. });
-            return (is_text && empty_is_null && !self.syntax.escaped).then_some(Loss::Word(NULL));
-        }
-        match self.defaulted[column]? {
-            Defaulted::Optional | Defaulted::Member => (!empty_is_null).then_some(Loss::Default),
-            Defaulted::RequiredList => empty_is_null.then_some(Loss::NullList),
-        }
-    }
-
-    /// Whether a column is a member of an embedded value whose cells are all empty, so that no default applies.
-    fn is_in_absent_value(&self, column: usize, record: &Record) -> bool {
-        let ColumnMapping::Field(target) = &self.columns[column].to else { return false };
-        if self.defaulted[column] != Some(Defaulted::Member) {
-            return false;
-        }
-
-        let (_, parent) = target.path.split_last().expect("a member has a name");
-        let is_inside = |other: &Column| matches!(&other.to, ColumnMapping::Field(it) if it.path.starts_with(parent));
-        self.columns.iter().zip(record.cells()).all(|(other, (text, _))| text.is_empty() || !is_inside(other))
+    /// Whether a cell is read as null although PostgreSQL writes the text `\N` in the same way in CSV.
+    fn may_be_text(&self, kind: &CellType, text: &str, is_quoted: bool) -> bool {
+        let is_null = text == NULL && !(is_quoted && self.quotes_mean_text(kind, text));
+        is_null && matches!(kind, CellType::Text { .. }) && !self.syntax.escaped && !self.syntax.backslashed
     }
 
     /// Names or questions the guesses about the file as a whole.

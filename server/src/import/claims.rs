@@ -1,0 +1,81 @@
+//! Finds two lines of a file that give one link to different records, such as one desk to two people.
+//!
+//! With `--on-conflict update` the server lets a line take a link from a stored record, and cannot tell whether an
+//! earlier batch has written that link. Memory grows by a hash and a line number for each such link.
+
+use super::batch::BatchRow;
+use std::collections::BTreeMap;
+use vivarium_import::read::RowProblem;
+use vivarium_schema::Catalog;
+use vivarium_schema::bulk::{OnConflict, RowKey, is_exclusive};
+use vivarium_schema::catalog::{Collection, Field};
+use vivarium_storage::FieldId;
+
+/// The links that the lines of one file have claimed so far.
+pub struct LinkClaims<'c> {
+    catalog: &'c Catalog,
+    collection: &'c Collection,
+    /// The relations whose targets can have only one partner. It is empty if the server does the check.
+    fields: Vec<&'c Field>,
+    claims: BTreeMap<RowKey, Claim>,
+    /// The place of the last row that gives a field of a record. That row replaces the claims of earlier ones.
+    last_places: BTreeMap<(RowKey, FieldId), u64>,
+}
+
+#[derive(Clone, Copy)]
+struct Claim {
+    line: u64,
+    place: u64,
+    /// The first key of the line's record, if it has one.
+    record: Option<RowKey>,
+}
+
+impl<'c> LinkClaims<'c> {
+    /// For a file of this collection.
+    pub fn new(catalog: &'c Catalog, collection: &'c Collection, on_conflict: OnConflict) -> LinkClaims<'c> {
+        let is_checked = |field: &&Field| on_conflict == OnConflict::Update && is_exclusive(collection, field);
+        let fields = collection.fields.iter().filter(is_checked).collect();
+        LinkClaims { catalog, collection, fields, claims: BTreeMap::new(), last_places: BTreeMap::new() }
+    }
+
+    /// Adds the links of the next row.
+    ///
+    /// # Errors
+    /// When an earlier line gives one of them to another record. Nothing is added then.
+    pub fn add(&mut self, row: &BatchRow) -> Result<(), RowProblem> {
+        if self.fields.is_empty() {
+            return Ok(());
+        }
+
+        let values: serde_json::Value = serde_json::from_str(&row.record).expect("a row on its way is JSON");
+        let record = RowKey::all(self.catalog, self.collection, &values).first().copied();
+        let mut given = Vec::new();
+        for field in self.fields.iter().filter(|field| values.get(&field.name).is_some()) {
+            let links = RowKey::of_links(self.catalog, field, &values[&field.name]);
+            if let Some(line) = links.iter().find_map(|link| self.rival_line(link, field.id, record)) {
+                let reason = format!(
+                    "Line {line} links the same record, which can have only one partner. Remove the link from one of \
+                     the two lines."
+                );
+                return Err(RowProblem { line: row.line, field: field.name.clone(), reason });
+            }
+            given.push((field.id, links));
+        }
+
+        let claim = Claim { line: row.line, place: row.place, record };
+        for (field, links) in given {
+            self.last_places.extend(record.map(|record| ((record, field), row.place)));
+            self.claims.extend(links.into_iter().map(|link| (link, claim)));
+        }
+        Ok(())
+    }
+
+    /// The line that gives a link to another record than this one.
+    fn rival_line(&self, link: &RowKey, field: FieldId, record: Option<RowKey>) -> Option<u64> {
+        let claim = self.claims.get(link)?;
+        let is_rival = claim.record.is_none_or(|holder| {
+            Some(holder) != record && self.last_places.get(&(holder, field)) == Some(&claim.place)
+        });
+        is_rival.then_some(claim.line)
+    }
+}
