@@ -123,7 +123,9 @@ impl<'a> Continuity<'a> {
         page: &mut ChangePage,
         transaction: &mut Transaction,
     ) -> Result<(), TransactionError> {
-        self.check_lost_record(transaction).await?;
+        if self.caller.principal.user.is_none() {
+            self.check_subject(transaction).await?;
+        }
         if self.is_unchanged() {
             return Ok(());
         }
@@ -132,6 +134,7 @@ impl<'a> Continuity<'a> {
         let viewer = Viewer { principal: &self.caller.principal, user: user.as_ref().map(Record::document) };
         if let Some(written) = written.filter(|_| !mutant("stream-outlives-its-rights")) {
             self.check_user(viewer, written, transaction).await?;
+            self.check_subject(transaction).await?;
         }
         if mutant("stream-ignores-schema-change") {
             return Ok(());
@@ -142,12 +145,12 @@ impl<'a> Continuity<'a> {
         ending.filter(|_| page.commits.is_empty()).map_or(Ok(()), |ending| Err(ending.into()))
     }
 
-    /// A JWT stays valid when its user's record is deleted, and no version tells that there was one. The digest does.
-    async fn check_lost_record(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
-        let principal = &self.caller.principal;
+    /// A JWT stays valid when its user's record is deleted, or its subject moves to another record. No version tells
+    /// which record it had at the token, but the digest tells its rights.
+    async fn check_subject(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
         let has_subjects = self.caller.schema.catalog.account.is_some_and(|account| account.subject.is_some());
-        let may_have_lost = has_subjects && principal.claims.is_some() && principal.user.is_none();
-        let Some(digest) = self.rights.filter(|_| may_have_lost) else { return Ok(()) };
+        let has_jwt = self.caller.principal.claims.is_some();
+        let Some(digest) = self.rights.filter(|_| has_subjects && has_jwt) else { return Ok(()) };
 
         if (digest ^ self.rights_at(self.token, transaction).await?) & !ORIGIN_BITS == 0 {
             return Ok(());

@@ -12,8 +12,8 @@ use vivarium_schema::control::Accounts;
 const BLOG: &str = r#"
     type User @collection @account(login: "name", subject: "sub")
       @access(to: [READ], role: "public") @access(to: [CREATE, UPDATE], role: "user") {
-      id: ID! name: String! @unique @access(to: [READ, CREATE, UPDATE])
-      team: String sub: String @unique @access(to: [READ]) mentor: User @relation
+      id: ID! name: String! @unique @access(to: [CREATE, READ]) team: String
+      sub: String @unique @access(to: [READ]) mentor: User @relation
     }
     type Like @collection @unique(fields: ["user", "topic"]) @access(to: [READ, CREATE, SUBSCRIBE], role: "public") {
       id: ID! @readOnly user: User @relation topic: String! owner: ID note: String
@@ -115,6 +115,32 @@ async fn the_stream_of_a_jwt_ends_with_the_record_that_its_rules_read() {
     create(db, "Doc", "later", r#"team: "red""#).await;
 
     assert_eq!(changes.end().await.1, Code::InvalidCursor);
+}
+
+#[tokio::test]
+async fn the_stream_of_a_jwt_ends_when_its_subject_moves_to_a_record_with_other_rights() {
+    let users = BLOG.replace("team: String", "team: String @access(to: [READ])");
+    for condition in [r#"team: { eq: "$user.team" }"#, r#"owner: { id: { eq: "$user.id" } }"#] {
+        let docs = format!(
+            "type Doc @collection @access(to: [READ, SUBSCRIBE], where: {{ {condition} }}) {{
+                id: ID! name: String team: String owner: User
+            }}"
+        );
+        let Host { main: db, .. } = &Host::open(&format!("{users} {docs}")).await;
+        create(db, "User", "ann", r#"sub: "s" team: "red""#).await;
+        create(db, "User", "bob", r#"team: "blue""#).await;
+        let mut changes = subscribe_as(db, &with_jwt("s"), "docChanges { kind }", "").await;
+
+        // In one commit, so that the subject is never without a record.
+        let moved = r#"mutation {
+            from: updateUser(by: { name: "ann" }, data: { sub: null }) { __typename }
+            to: updateUser(by: { name: "bob" }, data: { sub: "s" }) { __typename }
+        }"#;
+        assert_eq!(ask(db, &Session::admin(), moved).await.get("errors"), None);
+        create(db, "Doc", "later", r#"team: "blue" owner: { connect: { name: "bob" } }"#).await;
+
+        assert_eq!(changes.end().await.1, Code::InvalidCursor, "{condition}");
+    }
 }
 
 #[tokio::test]
