@@ -7,7 +7,7 @@
 use super::cells::CellKind;
 use super::time::{DAY, HOUR, MINUTE, SECOND};
 use super::token::Salt;
-use super::unproved::{SignUpData, Unproved};
+use super::unproved::Unproved;
 use super::user::User;
 use super::{Digest, LinkedIdentity, Mail, MailKind, Passkey, Secret, Token, TokenKind, activity, invalid_token};
 use crate::meta::{self, Marker};
@@ -106,11 +106,6 @@ pub(crate) struct AccountState {
     pub passkeys: Vec<Passkey>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unproved: Option<Unproved>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sign_up_data: Option<SignUpData>,
-    /// A second sign-up has named its unverified address, so the address's owner may not know the stored password.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub contested: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -246,18 +241,8 @@ impl Account {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let AccountState {
-            password,
-            blocked,
-            sessions,
-            mails,
-            identities,
-            passkeys,
-            unproved,
-            created: _,
-            sign_up_data: _,
-            contested: _,
-        } = &self.state;
+        let AccountState { password, blocked, sessions, mails, identities, passkeys, unproved, created: _ } =
+            &self.state;
         let has_links = !identities.is_empty() || !passkeys.is_empty();
         password.is_none() && !blocked && sessions.is_empty() && mails.is_empty() && !has_links && unproved.is_none()
     }
@@ -278,25 +263,13 @@ impl Account {
     /// Sets the password, and invalidates all mailed tokens. The account is then no longer that of an earlier sign-up.
     pub(crate) fn set_password(&mut self, hash: &Secret) {
         self.state.password = Some(hash.expose().to_owned());
-        self.set_mark(None);
+        self.state.unproved = None;
         self.state.mails.clear();
-    }
-
-    /// Replaces the mark of an unproved address, and forgets the data of the sign-up that the earlier one was for.
-    pub(super) fn set_mark(&mut self, mark: Option<Unproved>) {
-        self.state.unproved = mark;
-        self.state.sign_up_data = None;
-    }
-
-    /// Whether it is marked as a sign-up whose data has this digest.
-    pub(crate) fn has_sign_up_data(&self, digest: Digest) -> bool {
-        self.state.sign_up_data.is_some_and(|data| data.digest == digest)
     }
 
     /// Removes every way in but `kept`. Whoever set them up had not proved the address, and its owner now has.
     pub(crate) fn evict(&mut self, transaction: &mut Transaction, kept: Kept) -> Result<(), Error> {
-        self.set_mark(None);
-        self.state.contested = false;
+        self.state.unproved = None;
         if kept != Kept::Password && !mutant("first-proof-keeps-password") {
             self.state.password = None;
         }
@@ -318,7 +291,7 @@ impl Account {
         runtime: &Runtime,
     ) -> Result<SignedIn, Error> {
         // From now on the user can write data of their own.
-        self.set_mark(None);
+        self.state.unproved = None;
         if self.state.sessions.len() >= SESSIONS_MAX {
             let first = self.session_expiries(transaction)?.into_iter().min().map(|(_, id)| id);
             self.end_sessions(transaction, |id| Some(id) == first);
@@ -431,20 +404,6 @@ impl Account {
 
     pub(crate) fn invalidate_all_mails(&mut self) {
         self.state.mails.clear();
-    }
-
-    /// Removes its mails, for [`Account::adopt_mails`].
-    pub(crate) fn take_mails(&mut self) -> Vec<SentMail> {
-        std::mem::take(&mut self.state.mails)
-    }
-
-    /// Takes over the mails of the account that it replaces.
-    pub(crate) fn adopt_mails(&mut self, transaction: &mut Transaction, mails: Vec<SentMail>) {
-        for mail in &mails {
-            let key = CellKind::MailToken.key(self.user.database, &mail.token.0);
-            meta::put(transaction, key, &self.user.id.to_string());
-        }
-        self.state.mails = mails;
     }
 
     fn session(&self, id: u64) -> Option<&UserSession> {

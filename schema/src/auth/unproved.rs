@@ -1,9 +1,8 @@
-//! The mark of an account whose address was only typed in: by a sign-up, or by a caller with a JWT.
+//! The mark of an account whose address was only typed in: by a caller with a JWT, or by a stored early sign-up.
 //!
 //! Invariant: only a commit that creates a user writes the mark. A session, a proof, or an admin's change of the address
 //! or the password removes it for good.
 
-use super::Digest;
 use super::account::{Account, AccountState};
 use super::cells::CellKind;
 use super::user::User;
@@ -16,18 +15,10 @@ use vivarium_storage::{DatabaseId, FieldId};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Unproved {
-    /// A sign-up with a password, whose `data` had these fields.
+    /// A sign-up of release 0.5.0 or earlier that created its record before the proof. Its `data` had these fields.
     SignUp(Vec<FieldId>),
     /// A caller with a JWT has created its own record, and can use it without a proof.
     Jwt,
-}
-
-/// What the mark of a sign-up keeps of its `data`. Earlier releases wrote none.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct SignUpData {
-    pub digest: Digest,
-    /// Whether a trigger has seen the new record.
-    pub has_met_trigger: bool,
 }
 
 impl Unproved {
@@ -54,7 +45,7 @@ impl Unproved {
     ) -> Result<(), Error> {
         if let Some(user) = User::read(transaction, database, user).await? {
             let mut account = Account::of(transaction, user)?;
-            account.set_mark(mark);
+            account.state.unproved = mark;
             account.save(transaction);
         }
         Ok(())

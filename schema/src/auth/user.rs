@@ -75,11 +75,6 @@ impl User {
         Document::trusted(&self.cell.value).created().unwrap_or(self.cell.version)
     }
 
-    /// Whether a later commit than its first has written the record.
-    pub(crate) fn was_changed(&self) -> bool {
-        self.cell.version != self.created()
-    }
-
     pub(crate) fn login(&self, catalog: &Catalog) -> Option<&str> {
         self.text(catalog.account?.login?)
     }

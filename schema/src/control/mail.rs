@@ -1,15 +1,13 @@
 //! The mailed tokens that prove ownership of an address.
 //!
-//! Verification starts no session, because a stranger may have registered the address and chosen its password. The
-//! owner then gets in by another proof, which evicts the stranger: see `proof.rs`. Where there are other ways in, or
-//! pending sign-ups, verification needs the password or a JWT too.
+//! Verification needs the password or a JWT beside the token, because a stranger may have entered the address. The
+//! owner of the address then gets in by another proof: see `proof.rs`.
 
 use super::Accounts;
 use super::proof::Proof;
 use crate::auth::account::Account;
 use crate::auth::{Claim, Mail, MailKind, Secret, SignedIn, StoredPassword, Token, wrong_password};
 use crate::catalog::SignInMethod;
-use crate::database::sign_up_data;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
 use vivarium_storage::DocumentId;
@@ -18,7 +16,6 @@ use vivarium_storage::runtime::{BoxFuture, mutant};
 /// What comes with the token of a `VERIFY` mail.
 #[derive(Clone, Copy)]
 enum Companion<'a> {
-    Nothing,
     /// A password that the server has verified.
     Password(&'a StoredPassword),
     Jwt(&'a Session),
@@ -48,32 +45,31 @@ impl<'f> Accounts<'f> {
         })
     }
 
-    /// Marks a login as verified, in a schema whose only method is the password, and that has no pending sign-ups.
+    /// Marks a login as verified, for a caller with a JWT of the token's user.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address;
-    /// `BAD_USER_INPUT` in any other schema, or for the user of an issuer; as [`Accounts::request_mail`].
-    pub fn verify_login(self, token: Token) -> BoxFuture<'f, Result<GlobalId, TransactionError>> {
-        Box::pin(self.verify(token, Companion::Nothing))
-    }
-
-    /// As [`Accounts::verify_login`], and in any schema if the caller has a JWT of the token's user.
-    ///
-    /// # Errors
-    /// The same; `UNAUTHENTICATED` for the JWT of another user.
+    /// `BAD_USER_INPUT` without a JWT; `UNAUTHENTICATED` for the JWT of another user, and for a token that is unknown,
+    /// used, expired, of another kind or for an earlier address; as [`Accounts::request_mail`].
     pub fn verify_login_as(
         self,
         session: &'f Session,
         token: Token,
     ) -> BoxFuture<'f, Result<GlobalId, TransactionError>> {
-        let has_jwt = matches!(session.claim, Claim::Jwt(_));
-        Box::pin(self.verify(token, if has_jwt { Companion::Jwt(session) } else { Companion::Nothing }))
+        Box::pin(async move {
+            if !matches!(session.claim, Claim::Jwt(_)) {
+                self.database.begin_read().await?.require_logins()?;
+                let message = "The token alone does not verify an address: send \"password\" with it, or the user's \
+                               JWT as the bearer token.";
+                return Err(ApiError::new(Code::BadUserInput, message).into());
+            }
+            self.verify(token, Companion::Jwt(session)).await
+        })
     }
 
     /// The password hash of the user or the pending sign-up that a token would verify.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` as for [`Accounts::verify_login`]; node errors.
+    /// `UNAUTHENTICATED` as for [`Accounts::verify_login_as`]; node errors.
     pub fn password_of_mail(self, token: Token) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.database.begin_read().await?;
@@ -87,24 +83,11 @@ impl<'f> Accounts<'f> {
         })
     }
 
-    /// The password hash of the user whose password a token would reset, if that user is only an unproved sign-up.
+    /// Marks a login as verified, after the server has verified the password. For a pending sign-up, it creates the user.
     ///
     /// # Errors
-    /// As [`Accounts::password_of_mail`].
-    pub fn password_of_reset(self, token: Token) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
-        Box::pin(async move {
-            let mut attempt = self.database.begin_read().await?;
-            attempt.require_method(SignInMethod::Password)?;
-            let holder = attempt.redeem(token, MailKind::Reset).await?;
-            Ok(if attempt.is_unproved(&holder) { holder.stored_password() } else { None })
-        })
-    }
-
-    /// As [`Accounts::verify_login`] in any schema, after the server has verified the password. For a pending sign-up,
-    /// it creates the user.
-    ///
-    /// # Errors
-    /// The same; `UNAUTHENTICATED` if the password has changed; for a pending sign-up, those of creating a record.
+    /// As [`Accounts::password_of_mail`]; `UNAUTHENTICATED` if the password has changed; for a pending sign-up, those of
+    /// creating a record.
     pub fn verify_login_with_password(
         self,
         token: Token,
@@ -122,7 +105,7 @@ impl<'f> Accounts<'f> {
     /// Sets the password, marks the login as verified, and replaces all of the user's sessions by a new one.
     ///
     /// # Errors
-    /// As [`Accounts::verify_login`].
+    /// As [`Accounts::password_of_mail`].
     pub fn reset_password(
         self,
         token: Token,
@@ -131,8 +114,7 @@ impl<'f> Accounts<'f> {
         self.reset_password_with_data(token, new_hash, None)
     }
 
-    /// As [`Accounts::reset_password`]. If the login had only an unproved sign-up, `data_json` replaces that sign-up's data.
-    /// Without data, a `new_hash` that equals that of [`Accounts::password_of_reset`] confirms the sign-up.
+    /// As [`Accounts::reset_password`]. If an unproved user has the login, the owner gets a new record with `data_json`.
     ///
     /// # Errors
     /// The same; those of creating a record.
@@ -149,10 +131,7 @@ impl<'f> Accounts<'f> {
                     Box::pin(async move {
                         attempt.require_method(SignInMethod::Password)?;
                         let holder = attempt.redeem(token, MailKind::Reset).await?;
-                        let confirms =
-                            attempt.has_signed_up_with(&holder, new_hash.expose()) && sign_up_data::is_empty(data_json);
-                        let proof = if confirms { Proof::TokenAndPassword } else { Proof::Mailbox { data_json } };
-                        let mut account = attempt.prove_address(holder, proof).await?.account;
+                        let mut account = attempt.prove_address(holder, Proof::Mailbox { data_json }).await?.account;
                         account.set_password(new_hash);
                         account.end_sessions(&mut attempt.transaction, |_| true);
                         let signed_in = attempt.start_session(account)?;
@@ -173,7 +152,6 @@ impl<'f> Accounts<'f> {
 impl Attempt<'_> {
     async fn verify(&mut self, token: Token, companion: Companion<'_>) -> Result<GlobalId, TransactionError> {
         self.require_logins()?;
-        let is_token_enough = self.is_token_enough() && self.pending_form(token)?.is_none();
         let (mut account, proof) = match companion {
             Companion::Password(matched) => {
                 self.require_method(SignInMethod::Password)?;
@@ -186,25 +164,10 @@ impl Attempt<'_> {
             Companion::Jwt(session) => {
                 let account = self.redeem(token, MailKind::Verify).await?;
                 // The owner of an address would otherwise verify the record that another subject has given it to.
-                let must_be_caller = !is_token_enough || account.user.subject(&self.catalog).is_some();
-                if must_be_caller && self.identify(session).await?.user != Some(account.user.id) {
+                if self.identify(session).await?.user != Some(account.user.id) {
                     return Err(invalid_verification().into());
                 }
-                (account, if is_token_enough { Proof::Token } else { Proof::TokenAndJwt })
-            }
-            Companion::Nothing if is_token_enough => {
-                let account = self.redeem(token, MailKind::Verify).await?;
-                // Any subject of the issuer may have typed this address.
-                if account.state.password.is_none() && account.user.subject(&self.catalog).is_some() {
-                    let message = "The token alone does not say whose account this is: send the user's JWT with it.";
-                    return Err(ApiError::new(Code::BadUserInput, message).into());
-                }
-                (account, Proof::Token)
-            }
-            // One click would confirm a stranger's password, and the owner would later join that account.
-            Companion::Nothing => {
-                let message = "The token alone does not say whose sign-up this is: send \"password\" with it.";
-                return Err(ApiError::new(Code::BadUserInput, message).into());
+                (account, Proof::TokenAndJwt)
             }
         };
 
@@ -213,10 +176,6 @@ impl Attempt<'_> {
         }
         account.save(&mut self.transaction);
         Ok(account.user.id)
-    }
-
-    fn is_token_enough(&self) -> bool {
-        self.catalog.account.is_some_and(|account| account.verifies_by_token_alone())
     }
 
     /// Whether a user signs in only with the JWTs of an outside issuer, whose second factor a mail must not bypass.
@@ -239,7 +198,7 @@ impl Attempt<'_> {
         let applies = match kind {
             MailKind::Verify => {
                 let can_send_password = has_passwords && state.password.is_some();
-                self.is_token_enough() || can_send_password || account.user.subject(&self.catalog).is_some()
+                can_send_password || account.user.subject(&self.catalog).is_some()
             }
             MailKind::Reset => {
                 has_passwords
@@ -254,9 +213,6 @@ impl Attempt<'_> {
     /// Issues a token and saves the account, if the user may have one of this kind.
     pub(super) fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
         let is_needed = kind != MailKind::Verify || account.user.verified(&self.catalog) == Some(false);
-        // A token alone would confirm the password of the first sign-up, which may be a stranger's.
-        let is_unsafe = kind == MailKind::Verify && self.is_token_enough() && account.state.contested;
-        let kind = if is_unsafe { MailKind::Reset } else { kind };
         let to = account.user.recipient(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
         let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
         account.save(&mut self.transaction);

@@ -1,11 +1,11 @@
 //! Signing up with a password.
 //!
-//! With `pendingSignUps`:
+//! If the schema verifies logins:
 //! 1. The sign-up is rehearsed, so that the form gets its errors. Then only the form is stored, and a token is mailed.
 //! 2. The token and the form's password create the user, and end all sign-ups of the address. If the schema refuses the
 //!    form by then, nothing changes.
 //!
-//! Without it, the sign-up creates the user at once, and marks it as [`Unproved`]. `proof.rs` says what becomes of it.
+//! Otherwise the sign-up creates the user at once, and starts a session.
 //!
 //! Invariant: if the schema verifies logins, a taken address gets the answer that a free one gets.
 
@@ -15,15 +15,14 @@ use super::mail::invalid_verification;
 use super::proof::Proof;
 use crate::auth::account::Account;
 use crate::auth::pending_sign_ups::{PendingSignUps, SignUpForm};
-use crate::auth::unproved::{SignUpData, Unproved};
 use crate::auth::user::logins_unindexed;
 use crate::auth::{Mail, MailKind, Secret, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
 use crate::catalog::{ChangeKind, SignInMethod};
 use crate::database::account_record::{NewRecord, new_user};
 use crate::database::request::execution::Execution;
-use crate::database::sign_up_data;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, GlobalId, TransactionError};
+use crate::{ApiError, Code, GlobalId, TransactionError, feature_level};
+use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, Space};
 
@@ -41,11 +40,10 @@ enum Rehearsal {
 
 impl<'f> Accounts<'f> {
     /// Signs a user up with a password, under the schema's CREATE rules. `data_json` holds the record's other fields.
-    /// A `hash` that equals that of [`Accounts::password_of_sign_up`] shows that the same person signs up again.
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
-    /// verifies logins; those of creating a record.
+    /// verifies logins; `PRECONDITION_FAILED` during an upgrade, if it does; those of creating a record.
     pub fn sign_up(
         self,
         login: &'f str,
@@ -54,33 +52,13 @@ impl<'f> Accounts<'f> {
     ) -> BoxFuture<'f, Result<SignedUp, TransactionError>> {
         Box::pin(async move {
             let form = &SignUpForm {
-                login: normalize_login(login),
+                login: check_login(login)?,
                 password_hash: hash.expose().to_owned(),
                 data_json: data_json.map(str::to_owned),
             };
-            if !(1..=LOGIN_BYTES_MAX).contains(&form.login.len()) || form.login.contains(char::is_control) {
-                let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
-                return Err(ApiError::new(Code::BadUserInput, message).into());
-            }
             self.database
                 .transact(self.database.control_options(), |attempt| Box::pin(attempt.sign_up(login, form)))
                 .await
-        })
-    }
-
-    /// The password hash of a login, if its user is only an unproved sign-up.
-    ///
-    /// # Errors
-    /// As [`Accounts::password_of_login`].
-    pub fn password_of_sign_up(
-        self,
-        login: &'f str,
-    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
-        Box::pin(async move {
-            let mut attempt = self.database.begin_read().await?;
-            attempt.require_method(SignInMethod::Password)?;
-            let holder = attempt.account_by_login(login).await?;
-            Ok(holder.filter(|holder| attempt.is_unproved(holder)).and_then(Account::stored_password))
         })
     }
 
@@ -97,7 +75,7 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
-    /// The form of the pending sign-up that a token was mailed for. It outlasts the removal of `pendingSignUps`.
+    /// The form of the pending sign-up that a token was mailed for.
     pub(super) fn pending_form(&mut self, token: Token) -> Result<Option<SignUpForm>, TransactionError> {
         let now = self.now;
         let (directory, transaction) = self.directory();
@@ -126,21 +104,10 @@ impl Attempt<'_> {
         Ok(PendingSignUps::end(transaction, directory, login)?)
     }
 
-    /// Whether a user is only an unproved sign-up, and has the password with this hash.
-    pub(super) fn has_signed_up_with(&self, holder: &Account, hash: &str) -> bool {
-        self.is_unproved(holder) && holder.state.password.as_deref() == Some(hash)
-    }
-
-    /// Whether a trigger watches this kind of change of users.
-    pub(super) fn has_user_trigger(&self, kind: ChangeKind) -> bool {
-        let users = self.catalog.account.map(|account| account.collection);
-        self.catalog.logic.triggers.iter().any(|it| Some(it.collection) == users && it.on.contains(&kind))
-    }
-
-    /// Creates a user, who is verified if its address is proved.
+    /// Creates a user. If the schema verifies logins, the caller must have proved the address.
     pub(super) async fn create_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
         let account = self.create_unverified_user(record).await?;
-        if record.is_proved {
+        if self.verifies_logins() {
             let document = account.user.id.document;
             self.database.mark_verified(&mut self.transaction, document).await?;
             self.fire_triggers_as(document).await?;
@@ -148,14 +115,11 @@ impl Attempt<'_> {
         Ok(account)
     }
 
+    /// Creates a user, who is also the caller of this commit's triggers, and returns its empty account.
     async fn create_unverified_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
         let document = self.database.node().runtime().document_id();
         self.database.create_account(&mut self.transaction, document, record).await?;
-        self.new_account(document).await
-    }
 
-    /// The empty account of a user that this transaction has created, who is also the caller of its triggers.
-    pub(super) async fn new_account(&mut self, document: DocumentId) -> Result<Account, TransactionError> {
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
         let account = self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?;
@@ -178,36 +142,42 @@ impl Attempt<'_> {
     /// `spelling` is the login as it was typed.
     async fn sign_up(&mut self, spelling: &str, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
         self.require_method(SignInMethod::Password)?;
-        let is_pending = self.has_pending_sign_ups();
-        let Some(mut holder) = self.account_by_login(spelling).await? else {
+        let is_pending = self.verifies_logins();
+        // The stored level spares each sign-up a probe of all members.
+        if is_pending && self.transaction.required_level()? < FeatureLevel::PENDING_SIGN_UPS {
+            let reason = "Sign-ups are not possible yet, because older releases cannot keep one pending until its \
+                          address is verified.";
+            let node = self.database.node();
+            feature_level::require(node, &mut self.transaction, FeatureLevel::PENDING_SIGN_UPS, reason).await?;
+        }
+
+        let Some(holder) = self.account_by_login(spelling).await? else {
             if is_pending && !mutant("pending-sign-up-creates-record") {
                 self.rehearse(form, &form.login).await?;
                 return self.add_pending(form).await;
             }
-            let mut account = self.create_user(unproved_record(form)).await?;
-            self.mark_sign_up(&mut account, form);
-            return self.welcome(account);
+            let mut account = self.create_user(record_of(form)).await?;
+            account.set_password(&Secret::new(form.password_hash.clone()));
+            return self.start_session(account).map(SignedUp::SignedIn);
         };
 
-        if self.has_signed_up_with(&holder, &form.password_hash) && !holder.state.blocked {
-            let data_json = form.data_json.as_deref();
-            if sign_up_data::is_empty(data_json) || holder.has_sign_up_data(sign_up_data::digest(data_json)) {
-                return self.welcome(holder);
-            }
-            if !is_pending {
-                return Box::pin(self.correct_sign_up(holder, form)).await;
-            }
-        }
-
         self.rehearse_over(form, &holder).await?;
-        if is_pending && self.is_unproved(&holder) && !holder.state.blocked {
+        if self.is_unproved(&holder) && !holder.state.blocked {
             return self.add_pending(form).await;
         }
-        Ok(self.offer_reset(&mut holder)?)
+        Ok(self.offer_reset(holder)?)
     }
 
-    fn has_pending_sign_ups(&self) -> bool {
-        self.catalog.account.is_some_and(|account| account.pending_sign_ups)
+    /// Whether the schema has `@account(verified:)`.
+    pub(super) fn verifies_logins(&self) -> bool {
+        self.catalog.account.is_some_and(|account| account.verified.is_some())
+    }
+
+    /// Whether a trigger runs for new users.
+    fn has_sign_up_trigger(&self) -> bool {
+        let users = self.catalog.account.map(|account| account.collection);
+        let triggers = &self.catalog.logic.triggers;
+        triggers.iter().any(|it| Some(it.collection) == users && it.on.contains(&ChangeKind::Created))
     }
 
     /// Fails if creating the user would fail even if the login were free, which may be taken in the spelling `stored`.
@@ -216,10 +186,10 @@ impl Attempt<'_> {
     /// The triggers of a pending sign-up run as the address's owner, so their rejection may quote what only the owner can
     /// read. It is reported only if an unverified user gets the same one. Any other waits for the proof.
     async fn rehearse(&mut self, form: &SignUpForm, stored: &str) -> Result<(), TransactionError> {
-        let is_proved = self.has_pending_sign_ups();
-        let record = NewRecord { is_proved, ..unproved_record(form) };
+        let is_pending = self.verifies_logins();
+        let record = record_of(form);
         let rejection = match self.rehearse_record(record, stored, Rehearsal::Whole).await {
-            Err(TransactionError::Failed(refusal)) if is_proved && refusal.code == Code::Rejected => refusal,
+            Err(TransactionError::Failed(refusal)) if is_pending && refusal.code == Code::Rejected => refusal,
             outcome => return outcome,
         };
 
@@ -263,7 +233,7 @@ impl Attempt<'_> {
             outcome => return outcome,
         };
         let is_duplicate = is_duplicate(&refusal);
-        if !is_duplicate && !self.has_user_trigger(ChangeKind::Created) {
+        if !is_duplicate && !self.has_sign_up_trigger() {
             return Err(TransactionError::Failed(refusal));
         }
 
@@ -292,7 +262,7 @@ impl Attempt<'_> {
 
         let data_json = form.data_json.as_deref();
         let mut account = match self.account_by_login(&form.login).await? {
-            None => self.create_user(NewRecord { login: &form.login, data_json, is_proved: true }).await?,
+            None => self.create_user(record_of(&form)).await?,
             Some(holder) if self.is_unproved(&holder) => {
                 refuse_blocked(&holder)?;
                 self.prove_address(holder, Proof::Mailbox { data_json }).await?.account
@@ -308,54 +278,29 @@ impl Attempt<'_> {
         Ok(account.user.id)
     }
 
-    /// Gives the new user of a sign-up its password and its mark.
-    fn mark_sign_up(&self, account: &mut Account, form: &SignUpForm) {
-        let data_json = form.data_json.as_deref();
-        account.set_password(&Secret::new(form.password_hash.clone()));
-        account.state.unproved = Some(Unproved::SignUp(sign_up_data::given_fields(&self.catalog, data_json)));
-        account.state.sign_up_data = Some(SignUpData {
-            digest: sign_up_data::digest(data_json),
-            has_met_trigger: self.has_user_trigger(ChangeKind::Created),
-        });
-    }
-
-    /// Replaces the data of a sign-up that its sender has sent again. The mails that it has got stay valid, and still
-    /// count towards their limit.
-    async fn correct_sign_up(&mut self, mut holder: Account, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
-        let mails = holder.take_mails();
-        let contested = holder.state.contested;
-        let mut account = self.replace_user(holder, unproved_record(form)).await?;
-        self.mark_sign_up(&mut account, form);
-        account.adopt_mails(&mut self.transaction, mails);
-        account.state.contested = contested;
-        self.welcome(account)
-    }
-
-    /// Completes the sign-up of a user that has a record.
-    fn welcome(&mut self, mut account: Account) -> Result<SignedUp, TransactionError> {
-        if account.user.verified(&self.catalog).is_none() {
-            return self.start_session(account).map(SignedUp::SignedIn);
-        }
-        account.save(&mut self.transaction);
-        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Verify)))
-    }
-
     /// Completes a sign-up with a taken login.
-    fn offer_reset(&mut self, account: &mut Account) -> Result<SignedUp, ApiError> {
-        if account.user.verified(&self.catalog).is_none() {
+    fn offer_reset(&mut self, mut account: Account) -> Result<SignedUp, ApiError> {
+        if !self.verifies_logins() {
             return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
         }
-        account.state.contested = account.user.verified(&self.catalog) == Some(false);
         // Saved even without a mail, so that the response waits for a commit, as it does for a new login.
         account.save(&mut self.transaction);
-        // The owner must not confirm the earlier sign-up's password by following the wrong mail.
-        account.invalidate_mails(MailKind::Verify);
-        Ok(SignedUp::Pending(self.issue_mail(account, MailKind::Reset)))
+        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Reset)))
     }
 }
 
-fn unproved_record(form: &SignUpForm) -> NewRecord<'_> {
-    NewRecord { login: &form.login, data_json: form.data_json.as_deref(), is_proved: false }
+/// The normal form of a login that a user has chosen.
+pub(super) fn check_login(spelling: &str) -> Result<String, ApiError> {
+    let login = normalize_login(spelling);
+    if !(1..=LOGIN_BYTES_MAX).contains(&login.len()) || login.contains(char::is_control) {
+        let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
+        return Err(ApiError::new(Code::BadUserInput, message));
+    }
+    Ok(login)
+}
+
+fn record_of(form: &SignUpForm) -> NewRecord<'_> {
+    NewRecord { login: &form.login, data_json: form.data_json.as_deref() }
 }
 
 /// Whether a unique value has caused a refusal, also one that a trigger has written.

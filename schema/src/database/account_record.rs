@@ -4,7 +4,6 @@
 use super::Database;
 use super::authorize::Authorization;
 use super::compiled_schema::CompiledSchema;
-use super::sign_up_data;
 use crate::access::{Principal, USER, field_input};
 use crate::auth::user::User;
 use crate::catalog::{AccessOperation, Collection, Field};
@@ -13,11 +12,11 @@ use crate::filter::Filter;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
-use serde_json::json;
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, untrusted_json};
+use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
-use vivarium_storage::{Document, DocumentId, FieldId, Value, ValueRef};
+use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
 /// The caller of a sign-up.
 pub(crate) fn new_user(id: DocumentId) -> Arc<Principal> {
@@ -30,8 +29,6 @@ pub(crate) struct NewRecord<'a> {
     pub login: &'a str,
     /// Its other fields.
     pub data_json: Option<&'a str>,
-    /// Whether the sender has proved the address.
-    pub is_proved: bool,
 }
 
 /// How a user's record fares under the `CREATE` rules that apply to a sign-up.
@@ -63,68 +60,10 @@ impl Database {
         let field = caller.api.catalog.account.and_then(|account| users.field(account.login?)).ok_or_else(closed)?;
         let mut data = self.sign_up_data(&caller, users, (field, record.login), record.data_json)?;
         data.push(("id".to_owned(), Input::String(GlobalId { collection: users.id, document: id }.to_string())));
-        let awaits_proof = !record.is_proved && caller.schema.catalog.account.is_some_and(|it| it.verified.is_some());
-        let mut deferred = if awaits_proof { Deferred::for_unproved_sign_up() } else { Deferred::default() };
+        let mut deferred = Deferred::default();
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
         writer.check_deferred().await
-    }
-
-    /// Signs a user up again under the same id, so that references to it stay. The fields in `replaced` are taken from
-    /// `record` or get their defaults, and all others keep their values.
-    pub(crate) async fn recreate_account(
-        &self,
-        transaction: &mut Transaction,
-        user: &User,
-        record: NewRecord<'_>,
-        replaced: &[FieldId],
-    ) -> Result<(), TransactionError> {
-        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
-        let users = catalog.users().expect("the user has a record");
-        let id = user.id.document;
-        let before = Document::trusted(&user.cell.value);
-        let mut kept = Vec::new();
-        let mut kept_files = Vec::new();
-        for field in &users.fields {
-            if field.is_stored() && field.computed.is_none() && !replaced.contains(&field.id) {
-                kept.push((field.id, before.field(field.id).to_value()));
-                kept_files.extend(field.is_file().then_some((field.id, Value::Null)));
-            }
-        }
-
-        // This state is never committed, so its checks do not count.
-        let mut unchecked = Deferred::default();
-        let view = View::new(self.node(), self.id(), &catalog, transaction);
-        let mut writer = self.writer(view, &mut unchecked, Origin::Application);
-        // The record is discarded without the files that stay, which leaves their bytes.
-        writer.set_stored(users, id, kept_files).await?;
-        writer.discard(users, id).await?;
-        self.create_account(transaction, id, record).await?;
-
-        let mut deferred = Deferred::default();
-        let view = View::new(self.node(), self.id(), &catalog, transaction);
-        let mut writer = self.writer(view, &mut deferred, Origin::Application);
-        writer.set_stored(users, id, kept).await?;
-        writer.check_deferred().await
-    }
-
-    /// Deletes a user's record, unless that would change another record. Returns whether it has.
-    pub(crate) async fn delete_unreferenced_user(
-        &self,
-        transaction: &mut Transaction,
-        user: &User,
-    ) -> Result<bool, TransactionError> {
-        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
-        let users = catalog.users().expect("the user has a record");
-        let mut deferred = Deferred::default();
-        let view = View::new(self.node(), self.id(), &catalog, transaction);
-        let mut writer = self.writer(view, &mut deferred, Origin::Application);
-        if writer.is_referenced(users, user.id.document).await? {
-            return Ok(false);
-        }
-        writer.delete(users, &[user.id.document], &[]).await?;
-        writer.check_deferred().await?;
-        Ok(true)
     }
 
     /// Sets a user's login or subject to null. A required field gets a random text instead, which keeps the domain of an
@@ -170,8 +109,8 @@ impl Database {
         writer.check_deferred().await
     }
 
-    /// Sets a user's login to an address that they have proved. The address must also pass the rules of a sign-up, because
-    /// a schema in which users cannot write their login has its conditions on the login there alone.
+    /// Sets a user's login, which they have confirmed with a token or their password. The address must also pass the
+    /// rules of a sign-up, because a schema in which users cannot write their login has its conditions on it there alone.
     pub(crate) async fn change_login(
         &self,
         transaction: &mut Transaction,
@@ -196,7 +135,7 @@ impl Database {
         let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(user));
         let catalog = &*caller.schema.catalog;
         let users = catalog.users().expect("the user has a record");
-        let login = catalog.login_of(users.id).expect("the schema verifies logins");
+        let login = catalog.login_of(users.id).expect("the user has a login");
         let policy = caller.policy().expect("a new user is no admin");
         let mut rules = Vec::from_iter(&policy.of(users.id).rules);
         rules.retain(|rule| rule.operations.contains(&AccessOperation::Create));
@@ -235,13 +174,13 @@ impl Database {
         let record = self.user_record(&catalog, &principal, transaction).await?;
         let caller = self.authorize_new_login(schema, principal, record.as_ref());
         let (account, users) = catalog.account.zip(catalog.users()).expect("the user has a record");
-        let [login_field, verified] = [account.login, account.verified]
-            .map(|id| id.and_then(|id| users.field(id)).expect("the schema verifies logins"));
+        let login_field = account.login.and_then(|id| users.field(id)).expect("the user has a login");
+        let verified = account.verified.and_then(|id| users.field(id));
         let mut deferred = Deferred::default();
         // As in an import, `verified` may be read-only, and update times are given.
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Copy);
         let mut data = vec![(login_field.name.clone(), Input::String(login.to_owned()))];
-        for field in users.fields.iter().filter(|field| field.updated_at).chain([verified]) {
+        for field in users.fields.iter().filter(|field| field.updated_at).chain(verified) {
             data.push((field.name.clone(), field_input(&catalog, field, ValueRef::DateTime(writer.now_micros))));
         }
         writer.update(users, &[user], &Edit::of(Input::Object(data))).await?;
@@ -257,7 +196,8 @@ impl Database {
         data_json: Option<&str>,
     ) -> Result<Vec<(String, Input)>, ApiError> {
         let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
-        let mut data = sign_up_data::parse(data_json).ok_or_else(|| refuse("data must be a JSON object."))?;
+        let parsed = untrusted_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
+        let mut data = parsed.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
         if let Some(name) = ["id", &field.name].into_iter().find(|name| data.contains_key(*name)) {
             return Err(refuse(&format!("Sign-up sets {name} itself: leave it out of data.")));
         }

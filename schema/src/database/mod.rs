@@ -32,7 +32,6 @@ mod renamed;
 pub(crate) mod request;
 mod sandbox;
 pub(crate) mod schema_change;
-pub(crate) mod sign_up_data;
 mod size;
 mod sweep;
 pub(crate) mod transact;

@@ -117,11 +117,6 @@ impl Database {
         Accounts::of(self).request_mail(login, kind)
     }
 
-    #[deprecated = "use `Accounts::verify_login`"]
-    pub fn verify_login(&self, token: Token) -> BoxFuture<'_, Result<GlobalId, TransactionError>> {
-        Accounts::of(self).verify_login(token)
-    }
-
     #[deprecated = "use `Accounts::reset_password`"]
     pub fn reset_password<'f>(
         &'f self,

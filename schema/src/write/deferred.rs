@@ -42,8 +42,6 @@ pub struct Deferred {
     pub(crate) new_keys_max: usize,
     /// Whether a function has sent the mutation.
     pub(crate) is_for_function: bool,
-    /// Whether it is a sign-up whose address has yet to be proved.
-    pub(super) is_unproved_sign_up: bool,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
 }
@@ -71,11 +69,6 @@ impl Deferred {
     /// For a call of an SQL transaction, whose errors also name their `record` and their `check`.
     pub(crate) fn for_sql(placeholders: Arc<BTreeSet<(CollectionId, DocumentId)>>) -> Deferred {
         Deferred { placeholders: Some(placeholders), ..Deferred::default() }
-    }
-
-    /// For a sign-up whose address has yet to be proved.
-    pub(crate) fn for_unproved_sign_up() -> Deferred {
-        Deferred { is_unproved_sign_up: true, ..Deferred::default() }
     }
 
     /// The state for the next operation of a transaction, after this one has passed its checks.

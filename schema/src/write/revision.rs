@@ -397,7 +397,6 @@ impl<'a> WorkingSet<'a> {
 
             let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
             let permit = self.permit(AccessOperation::Update, (collection.id, id), &[field.id], path).await?;
-            self.refuse_unproved_change(collection, field, &cell, path)?;
             if to.is_none() && field.required {
                 self.deferred.refuse(path.blame(violation::orphaned(collection, field, id)));
                 return Ok(());

@@ -2,7 +2,8 @@
 
 use crate::workload::access::{Grant, GrantKind};
 use vivarium_schema::auth::{
-    Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, Secret, SignedIn, SignedUp, Token,
+    Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, Secret, SignedIn, SignedUp, StoredPassword,
+    Token,
 };
 use vivarium_schema::control::{Accounts, ProviderOutcome, Users};
 use vivarium_schema::{ApiError, Code, Database, GlobalId, Session, TransactionError};
@@ -70,11 +71,13 @@ pub(super) async fn reuse(database: &Database, grant: &Grant) -> Result<Option<G
 async fn by_password(accounts: Accounts<'_>, address: &str) -> Result<SignedIn, TransactionError> {
     let mail = match accounts.sign_up(address, &Secret::new("hash".into()), None).await? {
         SignedUp::Pending(Some(mail)) if mail.kind == MailKind::Verify => mail,
-        _ => return Err(taken()),
+        // Beside an older release, the schema does not verify logins.
+        SignedUp::SignedIn(session) => return Ok(session),
+        SignedUp::Pending(_) => return Err(taken()),
     };
     let stored = accounts.password_of_mail(parsed(&mail.token)).await?.expect("the user has signed up with one");
-    accounts.verify_login_with_password(parsed(&mail.token), &stored).await?;
-    accounts.sign_in(&stored).await
+    let user = accounts.verify_login_with_password(parsed(&mail.token), &stored).await?;
+    accounts.sign_in(&StoredPassword { user, ..stored }).await
 }
 
 async fn by_code(accounts: Accounts<'_>, address: &str) -> Result<(SignedIn, Mail), TransactionError> {

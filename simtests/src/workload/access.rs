@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 /// The schema that it begins with.
 pub const SCHEMA: &str = include_str!("access.graphql");
-/// What [`SCHEMA`] loses in a run with an older release, which has only passwords.
-pub const METHODS: &str = ", methods: [PASSWORD, CODE, PROVIDER, PASSKEY]";
+/// What [`SCHEMA`] loses in a run with an older release, which has only passwords and no pending sign-ups.
+pub const METHODS: &str = r#", verified: "verifiedAt", methods: [PASSWORD, CODE, PROVIDER, PASSKEY]"#;
 
 /// How a grant is revoked. Its user signs in with a password, unless the kind names another way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! `@account(methods:)`: the ways in which users sign in, and what an export keeps of them.
 
-use super::{Account, Catalog, Collection};
+use super::{Catalog, Collection};
 use serde::{Deserialize, Serialize};
 
 /// The member of an exported line that tells that its user is blocked.
@@ -34,13 +34,6 @@ impl Catalog {
     /// Whether a collection is the one with `@account`.
     pub fn has_users_in(&self, collection: &Collection) -> bool {
         self.account.is_some_and(|account| account.collection == collection.id)
-    }
-}
-
-impl Account {
-    /// Whether the token of a `VERIFY` mail proves an address without a password.
-    pub fn verifies_by_token_alone(&self) -> bool {
-        self.methods.is_default() && !self.pending_sign_ups
     }
 }
 

@@ -43,8 +43,7 @@ fn an_invited_user_joins_as_a_member_and_gains_nothing_more() {
 
 #[test]
 fn rules_cannot_trust_an_unverified_address() {
-    let errors =
-        sdl::declare(&TEAMS.replace(r#", verified: "verifiedAt", pendingSignUps: true"#, ""), None).unwrap_err();
+    let errors = sdl::declare(&TEAMS.replace(r#", verified: "verifiedAt""#, ""), None).unwrap_err();
     assert!(
         matches!(&errors[..], [error] if error.rule == "access-escalation" && error.message.contains("verified")),
         "{errors:?}"

@@ -104,18 +104,3 @@ fn a_user_of_an_issuer_proves_their_address_with_their_own_jwt() {
         }
     });
 }
-
-#[test]
-fn a_user_of_an_issuer_needs_their_own_jwt_also_where_the_token_alone_verifies() {
-    run(async {
-        let host = Host::open(&ALL_METHODS.replace("PASSWORD, CODE, PROVIDER, PASSKEY", "PASSWORD")).await;
-        mutate(&host.main, &format!(r#"createUser(data: {{ email: "{ANN}", subject: "eve" }})"#)).await;
-        let mailed = token(&host.mail(ANN, MailKind::Verify).await.unwrap().token);
-
-        assert_eq!(code(host.accounts().verify_login_as(&issue(&host, "ann"), mailed).await), Code::Unauthenticated);
-        assert_eq!(code(host.accounts().verify_login(mailed).await), Code::BadUserInput);
-        assert!(!host.accounts().is_verified(ANN).await.unwrap());
-
-        host.accounts().verify_login_as(&issue(&host, "eve"), mailed).await.unwrap();
-    });
-}

@@ -7,7 +7,8 @@ use vivarium_schema::control::{Accounts, Users};
 use vivarium_schema::{Code, GlobalId, Session};
 
 const PLAIN: &str = r#"type User @collection @history @access(to: [CREATE, READ], role: "user") {
-    id: ID! name: String! @unique age: Int number: Int @unique verifiedAt: DateTime @access(to: [READ])
+    id: ID! name: String! @unique @access(to: [CREATE, READ]) age: Int number: Int @unique
+    verifiedAt: DateTime @access(to: [READ])
 }"#;
 
 /// Users whose logins were stored before the collection had `@account`.

@@ -1,6 +1,7 @@
 //! Verification and password reset.
 
 use super::fixture::*;
+use super::ways::visitor;
 use std::time::Duration;
 use vivarium_schema::auth::{Mail, MailKind, SignedUp, Token};
 use vivarium_schema::control::{Accounts, Users};
@@ -32,60 +33,34 @@ fn a_verification_token_works_once_and_for_nothing_else() {
         let host = Host::open(VERIFIED).await;
         let mail = sign_up(&host, "first").await;
         assert_eq!((&*mail.to, mail.kind), (ANN, MailKind::Verify));
-        assert_eq!(code(host.sign_in(ANN).await), Code::Forbidden);
         assert!(!host.accepts(&bearer(&mail.token)).await);
         assert_eq!(
             code(Accounts::of(&host.main).reset_password(token(&mail.token), &hash("x")).await),
             Code::Unauthenticated
         );
         host.databases.clean_up().await.unwrap();
-        Accounts::of(&host.main).verify_login(token(&mail.token)).await.unwrap();
-        assert_eq!(code(Accounts::of(&host.main).verify_login(token(&mail.token)).await), Code::Unauthenticated);
+        let stored = host.accounts().password_of_mail(token(&mail.token)).await.unwrap().unwrap();
+        let verify = async || host.accounts().verify_login_with_password(token(&mail.token), &stored).await;
+        verify().await.unwrap();
+        assert_eq!(code(verify().await), Code::Unauthenticated);
         assert!(host.accepts(&host.sign_in(ANN).await.unwrap()).await);
     });
 }
 
 #[test]
-fn an_owner_who_has_signed_up_second_cannot_confirm_the_first_password() {
+fn no_mail_to_the_owner_of_an_address_confirms_a_strangers_password() {
     run(async {
         let host = Host::open(VERIFIED).await;
-        sign_up(&host, "stranger").await;
-        sign_up(&host, "owner").await;
-        host.travel_to(DAY);
-        let mail = Accounts::of(&host.main).request_mail(ANN, MailKind::Verify).await.unwrap().unwrap();
-        assert_eq!(mail.kind, MailKind::Reset);
-        assert_eq!(code(Accounts::of(&host.main).verify_login(token(&mail.token)).await), Code::Unauthenticated);
-        Accounts::of(&host.main).reset_password(token(&mail.token), &hash("chosen")).await.unwrap();
-        assert_eq!(host.password(ANN).await.unwrap(), "chosen");
-    });
-}
+        let strangers = token(&sign_up(&host, "stranger").await.token);
+        assert_eq!(reset_token(&host, ANN).await, None);
+        let own = token(&sign_up(&host, "owner").await.token);
+        assert_eq!(code(host.accounts().verify_login_as(&visitor(), strangers).await), Code::BadUserInput);
 
-#[test]
-fn the_owner_of_an_address_takes_over_an_earlier_sign_up() {
-    run(async {
-        let host = Host::open(VERIFIED).await;
-        let (earlier, own) = (sign_up(&host, "stranger").await, sign_up(&host, "owner").await);
-        assert_eq!(code(Accounts::of(&host.main).verify_login(token(&earlier.token)).await), Code::Unauthenticated);
-        Accounts::of(&host.main).reset_password(token(&own.token), &hash("chosen")).await.unwrap();
-        sign_up(&host, "stranger").await;
-        assert_eq!(host.password(ANN).await.unwrap(), "chosen");
-        assert!(host.sign_in(ANN).await.is_ok());
-        assert_eq!(Users::of(&host.main).list(&Session::admin(), None, 10).await.unwrap().len(), 1);
-    });
-}
-
-#[test]
-fn sign_up_errors_are_the_same_for_new_and_taken_addresses() {
-    run(async {
-        let host = Host::open(VERIFIED).await;
-        sign_up(&host, "first").await;
-        mutate(&host.main, r#"createUser(data: { email: "bob@example.com", name: "taken" })"#).await;
-        for data in [r#"{"name": "taken"}"#, r#"{"name": 1}"#, r#"{"verifiedAt": "2026-01-01T00:00:00Z"}"#] {
-            let refusal = async |login| {
-                Accounts::of(&host.main).sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure()
-            };
-            assert_eq!(refusal(ANN).await, refusal("new@example.com").await);
-        }
+        let stored = host.accounts().password_of_mail(own).await.unwrap().unwrap();
+        host.accounts().verify_login_with_password(own, &stored).await.unwrap();
+        assert_eq!(code(host.accounts().password_of_mail(strangers).await), Code::Unauthenticated);
+        assert_eq!(sign_up(&host, "stranger").await.kind, MailKind::Reset);
+        assert_eq!(host.password(ANN).await.unwrap(), "owner");
     });
 }
 

@@ -160,14 +160,13 @@ fn the_first_proof_of_an_address_evicts_whoever_held_it() {
 }
 
 #[test]
-fn beside_other_methods_a_verification_needs_the_password() {
+fn a_code_after_a_verification_keeps_the_password() {
     run(async {
         let host = Host::open(ALL_METHODS).await;
         let SignedUp::Pending(Some(mail)) = host.accounts().sign_up(ANN, &hash("own"), None).await.unwrap() else {
             panic!("no mail")
         };
         let mailed = token(&mail.token);
-        assert_eq!(code(host.accounts().verify_login(mailed).await), Code::BadUserInput);
         let stored = host.accounts().password_of_mail(mailed).await.unwrap().unwrap();
         host.accounts().verify_login_with_password(mailed, &stored).await.unwrap();
         host.enter(ANN).await;

@@ -26,8 +26,6 @@ mod planted_bugs {
         first_proof_keeps_identity: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
         first_proof_keeps_passkey: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
         first_proof_drops_what_admin_changed: "first_proof::a_sign_up_that_an_admin_has_handed_over_keeps_its_data",
-        first_proof_deletes_changed_record: "first_proof::a_sign_up_that_an_admin_has_changed_is_replaced_and_never_deleted",
-        unproved_sign_up_takes_records: "first_proof::an_unproved_sign_up_creates_related_records_and_takes_none",
         cached_jwt_keeps_roles: "jwt::a_token_that_the_server_reads_differently_is_not_taken_from_the_cache",
         wrong_code_is_not_counted: "methods::after_ten_wrong_codes_in_a_day_only_links_work",
         new_mail_forgets_wrong_codes: "methods::after_ten_wrong_codes_in_a_day_only_links_work",

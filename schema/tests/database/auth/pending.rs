@@ -5,14 +5,14 @@ use super::ways::*;
 use serde_json::json;
 use vivarium_consensus::FeatureLevel;
 use vivarium_schema::auth::{Mail, MailKind, SignedUp, StoredPassword};
-use vivarium_schema::control::Users;
-use vivarium_schema::database::{ApplyOptions, Error, Quotas};
+use vivarium_schema::control::{Accounts, Users};
+use vivarium_schema::database::Quotas;
 use vivarium_schema::{Code, Databases, GlobalId, Session, TransactionError};
 use vivarium_storage::Space;
 
 const BOB: &str = "bob@example.com";
 const PENDING: &str = r#"
-    type User @collection @account(login: "email", verified: "verifiedAt", pendingSignUps: true)
+    type User @collection @account(login: "email", verified: "verifiedAt")
       @access(to: [CREATE, READ], role: "user", where: { id: { eq: "$user.id" } }) {
       id: ID!
       email: Email! @unique
@@ -20,10 +20,6 @@ const PENDING: &str = r#"
       handle: String @unique
       verifiedAt: DateTime @access(to: [READ])
     }"#;
-
-fn early() -> String {
-    PENDING.replace(", pendingSignUps: true", "")
-}
 
 /// Signs up with a name that is also the password.
 async fn sign_up(host: &Host, address: &str, name: &str) -> Option<Mail> {
@@ -63,7 +59,7 @@ fn a_token_needs_the_password_of_its_own_sign_up_and_the_proof_ends_the_others()
         assert!(names(&host).await.is_empty() && host.password(ANN).await.is_none());
 
         let stored = host.accounts().password_of_mail(token(&own.token)).await.unwrap().unwrap();
-        assert_eq!(code(host.accounts().verify_login(token(&own.token)).await), Code::BadUserInput);
+        assert_eq!(code(host.accounts().verify_login_as(&visitor(), token(&own.token)).await), Code::BadUserInput);
         let mixed = host.accounts().verify_login_with_password(token(&strangers.token), &stored).await;
         assert_eq!(code(mixed), Code::Unauthenticated);
 
@@ -151,22 +147,19 @@ fn a_rejection_that_quotes_the_records_of_an_address_waits_for_its_proof() {
 
 #[test]
 fn another_unique_index_on_the_login_reveals_no_user() {
-    for schema in [PENDING.to_owned(), early()] {
-        let schema = schema
-            .replace("@collection", r#"@collection @unique(fields: ["org", "email"])"#)
-            .replace("name: String", r#"name: String org: String @default(value: "a")"#);
-        run(async move {
-            let host = Host::open(&schema).await;
-            mutate(&host.main, &format!(r#"createUser(data: {{ email: "{ANN}", handle: "taken" }})"#)).await;
-            assert_eq!(sign_up(&host, ANN, "eve").await.unwrap().kind, MailKind::Reset);
+    let schema = PENDING
+        .replace("@collection", r#"@collection @unique(fields: ["org", "email"])"#)
+        .replace("name: String", r#"name: String org: String @default(value: "a")"#);
+    run(async {
+        let host = Host::open(&schema).await;
+        mutate(&host.main, &format!(r#"createUser(data: {{ email: "{ANN}", handle: "taken" }})"#)).await;
+        assert_eq!(sign_up(&host, ANN, "eve").await.unwrap().kind, MailKind::Reset);
 
-            let data = r#"{"handle": "taken"}"#;
-            let refusal = async |login| {
-                host.accounts().sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure()
-            };
-            assert_eq!(refusal(ANN).await, refusal(BOB).await);
-        });
-    }
+        let data = r#"{"handle": "taken"}"#;
+        let refusal =
+            async |login| host.accounts().sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure();
+        assert_eq!(refusal(ANN).await, refusal(BOB).await);
+    });
 }
 
 #[test]
@@ -290,36 +283,17 @@ fn a_full_database_takes_neither_a_sign_up_nor_its_proof() {
 }
 
 #[test]
-fn a_schema_switches_both_ways_while_sign_ups_are_open() {
-    run(async {
-        let host = Host::open(&early()).await;
-        let anns = sign_up(&host, ANN, "ann").await.unwrap();
-        let strangers = sign_up(&host, BOB, "eve").await.unwrap();
-        apply(&host.main, PENDING).await;
-        let bobs = sign_up(&host, BOB, "bob").await.unwrap();
-        let carls = sign_up(&host, "carl@example.com", "carl").await.unwrap();
-        assert_eq!(names(&host).await, ["ann", "eve"]);
-        verify(&host, &anns).await.unwrap();
-        verify(&host, &bobs).await.unwrap();
-        assert!(!is_valid(&host, &strangers).await);
-
-        apply(&host.main, &early()).await;
-        assert_eq!(code(host.accounts().verify_login(token(&carls.token)).await), Code::BadUserInput);
-        verify(&host, &carls).await.unwrap();
-        assert_eq!(names(&host).await, ["ann", "bob", "carl"]);
-        assert_eq!(host.password(BOB).await.unwrap(), "bob");
-    });
-}
-
-#[test]
 fn pending_sign_ups_wait_for_a_member_that_would_ignore_them() {
     run(async {
         let mut cluster = crate::schema_change::cluster::Cluster::of(3).await;
         let (node, _) = stop_member_below(&mut cluster, FeatureLevel::PENDING_SIGN_UPS).await;
         let databases = Databases::new(node, Default::default());
-        let refused = databases.main().apply_schema(PENDING, ApplyOptions::default()).await;
-        assert!(matches!(refused, Err(Error::Refused(reason)) if reason.contains("pendingSignUps")));
-        apply(databases.main(), &early()).await;
+        apply(databases.main(), PENDING).await;
+        mutate(databases.main(), &format!(r#"createUser(data: {{ email: "{ANN}" }})"#)).await;
+        for login in [ANN, BOB] {
+            let refused = Accounts::of(databases.main()).sign_up(login, &hash("x"), None).await;
+            assert_eq!(code(refused), Code::PreconditionFailed);
+        }
     });
 }
 

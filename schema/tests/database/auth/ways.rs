@@ -1,10 +1,12 @@
 //! Signs in by each method. The test plays the mailbox, the provider and the authenticator.
 
 use super::fixture::*;
+use serde_json::{Value, json};
 use std::time::Duration;
 use vivarium_schema::auth::{Entered, Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, SignedIn};
-use vivarium_schema::control::{Accounts, ProviderOutcome};
+use vivarium_schema::control::{Accounts, ProviderOutcome, Users};
 use vivarium_schema::{GlobalId, Session, TransactionError};
+use vivarium_storage::Space;
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const ALL_METHODS: &str = r#"
@@ -100,6 +102,28 @@ impl Host {
     pub async fn by_passkey(&self, user: GlobalId, signed: Passkey) -> Result<SignedIn, TransactionError> {
         let flow = self.flow(&visitor(), FlowPurpose::GetPasskey).await?;
         self.accounts().sign_in_by_passkey(&flow, user, &signed).await
+    }
+
+    /// Stores what a sign-up of 0.5.0 left without `pendingSignUps`: a record with these fields, and an account that is
+    /// marked as unproved.
+    pub async fn early_sign_up(&self, address: &str, password: &str, fields: &str) -> GlobalId {
+        mutate(&self.main, &format!(r#"createUser(data: {{ email: "{address}" {fields} }})"#)).await;
+        let users = Users::of(&self.main);
+        let user = users.get(&Session::admin(), address).await.unwrap().id;
+        // This stores an empty account.
+        users.sign_out(&Session::admin(), address).await.unwrap();
+
+        let mut cells = self.cells(Space::Meta, &[0x0b]).into_iter();
+        let (key, value) = cells.find(|(key, _)| key.ends_with(user.to_string().as_bytes())).unwrap();
+        let mut account: Value = serde_json::from_slice(&value).unwrap();
+        account["password"] = json!(password);
+        account["unproved"] = json!({ "sign_up": [] });
+        account["contested"] = json!(true);
+
+        let (mut transaction, _) = begin(&self.main).await;
+        transaction.put(Space::Meta, key, account.to_string().into_bytes());
+        assert!(commits(transaction).await);
+        user
     }
 
     /// As an admin, which leaves the new address unverified.

@@ -3,7 +3,7 @@
 //! Several actors use the same addresses, and each address has one owner, who alone reads its mail and never confirms a
 //! stranger's sign-up. Admins change users and the schema meanwhile. No model predicts the answers: the law only asserts
 //! that no other actor reads what is the owner's, that the owner can get in, and that real accounts keep their data.
-//! `proved_sign_ups.rs` has the stronger law that holds with pending sign-ups alone.
+//! `proved_sign_ups.rs` has the stronger law that holds without JWTs and early records.
 
 use crate::auth::fixture::*;
 use crate::auth::ways::*;
@@ -70,8 +70,6 @@ mod planted_bugs {
         in "laws::addresses::";
         unproved_address_passes_rules: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         first_proof_keeps_strangers_data: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
-        first_proof_keeps_strangers_records: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
-        first_proof_keeps_what_trigger_made: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         verification_evicts_nobody: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         jwt_holds_unproved_address: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
         unproved_address_keeps_provider_out: "only_the_owner_gets_an_address_and_nobody_locks_them_out",
@@ -92,8 +90,6 @@ enum Mode {
     Plain,
     /// A trigger shares a new user's notes with the actor that their `invite` names.
     Trigger,
-    /// That trigger, and `pendingSignUps` in most versions of the schema.
-    Pending,
 }
 
 struct World {
@@ -121,8 +117,7 @@ fn owner_of(address: &str) -> &'static str {
 
 fn schema(mode: Mode, methods: &str) -> String {
     let trigger = if mode == Mode::Plain { "" } else { r#"@trigger(run: "share", on: [CREATED])"# };
-    let pending = if mode == Mode::Pending { "pendingSignUps: true, methods:" } else { "methods:" };
-    SCHEMA.replace("METHODS", methods).replace("TRIGGER", trigger).replace("methods:", pending)
+    SCHEMA.replace("METHODS", methods).replace("TRIGGER", trigger)
 }
 
 fn schema_without_verified(mode: Mode) -> String {
@@ -207,6 +202,14 @@ impl World {
         let signed_up = self.host.accounts().sign_up(address, &hash(actor), Some(&data.to_string())).await;
         if let Ok(SignedUp::SignedIn(session)) = signed_up {
             self.keep(actor, session).await;
+        }
+    }
+
+    /// An actor has signed up under a release that created the record at once.
+    async fn sign_up_early(&mut self, actor: &str, address: &str) {
+        if self.verifies && self.holder(address).await.is_none() {
+            let fields = format!(r#"name: "{actor}", delegate: "{actor}", invite: "{actor}""#);
+            self.host.early_sign_up(address, actor, &fields).await;
         }
     }
 
@@ -413,9 +416,7 @@ impl World {
     async fn change_schema(&mut self) {
         self.verifies = !self.verifies || self.rng.percent(60);
         self.methods = *self.rng.pick(&METHODS);
-        let is_switched_off = self.mode == Mode::Pending && (!self.verifies || self.rng.percent(40));
-        let mode = if is_switched_off { Mode::Trigger } else { self.mode };
-        let next = if self.verifies { schema(mode, self.methods) } else { schema_without_verified(mode) };
+        let next = if self.verifies { schema(self.mode, self.methods) } else { schema_without_verified(self.mode) };
         apply(&self.host.main, &next).await;
     }
 
@@ -436,7 +437,8 @@ impl World {
             self.delete(holder.id).await;
         }
         match self.rng.below(24) {
-            0..=5 => self.sign_up(actor, address).await,
+            0..=2 => self.sign_up(actor, address).await,
+            3..=5 => self.sign_up_early(actor, address).await,
             6..=7 => self.sign_up_by_jwt(actor, address).await,
             8..=12 => self.get_in(address).await,
             13..=14 => _ = self.confirm(address).await,
@@ -492,7 +494,7 @@ impl World {
 
 #[test]
 fn only_the_owner_gets_an_address_and_nobody_locks_them_out() {
-    let modes = [Mode::Plain, Mode::Trigger, Mode::Pending];
+    let modes = [Mode::Plain, Mode::Trigger];
     for (seed, mode) in law_seeds(2, STEPS).flat_map(|seed| modes.map(|mode| (seed, mode))) {
         println!("seed {seed}, {mode:?}");
         run(async {

@@ -1,4 +1,4 @@
-//! With `pendingSignUps`, the export of a database equals that of one which has seen only the proved sign-ups.
+//! With `verified`, the export of a database equals that of one which has seen only the proved sign-ups.
 //!
 //! The first database gets every form, with relations, nested writes and a trigger. The second has no passwords, and gets
 //! the data of each proved form by a mailed code. A list of the open sign-ups predicts which tokens are valid.
@@ -246,7 +246,7 @@ fn only_proved_sign_ups_leave_a_trace() {
         println!("seed {seed}");
         run(async {
             let mut world = World {
-                host: open("pendingSignUps: true, methods: [PASSWORD, CODE]").await,
+                host: open("methods: [PASSWORD, CODE]").await,
                 reference: open("methods: [CODE]").await,
                 rng: Rng::new(seed),
                 minute: 0,

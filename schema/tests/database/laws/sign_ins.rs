@@ -38,8 +38,6 @@ mod planted_bugs {
 struct Person {
     address: String,
     is_verified: bool,
-    /// A sign-up that nobody has proved, and no admin has changed or imported.
-    is_unproved: bool,
     is_blocked: bool,
     has_password: bool,
     identities: BTreeSet<String>,
@@ -185,12 +183,10 @@ impl World {
     async fn sign_up(&mut self, address: &str) {
         let signed_up = self.host.accounts().sign_up(address, &hash("stranger"), None).await.unwrap();
         let SignedUp::Pending(mail) = signed_up else { panic!("an unverified user has a session") };
+        // The sign-up of a free address stays pending, which changes nothing that the model has.
         if let Some(owner) = self.owner(address) {
-            return self.post(mail, Some(owner));
+            self.post(mail, Some(owner));
         }
-        let user = self.host.accounts().password_of_login(address).await.unwrap().unwrap().user;
-        let person = Person { address: address.to_owned(), is_unproved: true, has_password: true, ..Person::default() };
-        self.people.push((user, person));
     }
 
     async fn guess(&mut self, address: &str) {
@@ -222,7 +218,7 @@ impl World {
         let is_valid = *is_live && !(is_typed && self.wrong_codes.get(&address) >= Some(&10));
         let owner = self.owner(&address);
         let entered = agree(actual, if is_valid { self.blocked(owner) } else { Some(Code::Unauthenticated) })?;
-        assert_eq!(entered.is_created, owner.is_none_or(|owner| self.person(owner).is_unproved));
+        assert_eq!(entered.is_created, owner.is_none());
         let user = entered.session.user;
         self.void_codes(&address);
         self.prove(&address, user);
@@ -255,15 +251,13 @@ impl World {
         let (visit, user, session, _) = self.draw_visit()?;
         let letter = &self.letters[at];
         let address = letter.mail.to.clone();
-        let gives_way = self.find(|person| person.address == address && person.is_unproved && !person.is_blocked);
         let refusal = if !(self.visits[visit].is_live && letter.is_live && letter.user == Some(user)) {
             Some(Code::Unauthenticated)
         } else {
-            self.owner(&address).filter(|owner| *owner != user && gives_way.is_none()).map(|_| Code::UniqueViolation)
+            self.owner(&address).filter(|owner| *owner != user).map(|_| Code::UniqueViolation)
         };
         agree(self.host.accounts().change_address(&session, token(&letter.mail.token)).await, refusal)?;
         let old = std::mem::replace(&mut self.person(user).address, address.clone());
-        self.people.retain(|(id, _)| Some(*id) != gives_way);
         if !self.person(user).is_verified {
             *self.person(user) = Person { address: address.clone(), is_verified: true, ..Person::default() };
         }
@@ -357,7 +351,6 @@ impl World {
             self.host.rename(user, address).await;
             self.person(user).address = address.to_owned();
             self.person(user).is_verified = false;
-            self.person(user).is_unproved = false;
         } else {
             let removals =
                 [format!(r#"eraseUsers(ids: ["{user}"])"#), format!(r#"deleteUser(by: {{ id: "{user}" }})"#)];
@@ -409,7 +402,6 @@ impl World {
         assert_eq!(import(&copy, &lines, "REFUSE").await.created, self.people.len() as u64);
         assert_eq!(export(&copy, BulkReadOptions { with_ids: true, ..BulkReadOptions::default() }).await, lines);
         for (_, person) in &mut self.people {
-            person.is_unproved = false;
             person.has_password = false;
             person.passkeys.clear();
         }

@@ -119,10 +119,7 @@ impl Accounts<'_> {
 
     async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
-        let hash = self.hash("password", password.clone()).await?;
-        let earlier = self.stored().password_of_sign_up(&email).await;
-        let earlier = earlier.inspect_err(|_| self.context.audit("sign-up.failed", ""))?;
-        let hash = self.matching_hash(password, earlier).await?.unwrap_or(hash);
+        let hash = self.hash("password", password).await?;
         let signed_up = self.stored().sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
         match signed_up.inspect_err(|_| self.context.audit("sign-up.failed", ""))? {
             SignedUp::SignedIn(session) => Ok(self.signed_in("sign-up", &session)),
@@ -194,10 +191,7 @@ impl Accounts<'_> {
             }
             (None, Some(token), data) => {
                 let token = self.mailed_token(&token)?;
-                let hash = self.hash("new", new.clone()).await?;
-                let earlier =
-                    self.stored().password_of_reset(token).await.map_err(|abort| self.token_refused(abort))?;
-                let hash = self.matching_hash(new, earlier).await?.unwrap_or(hash);
+                let hash = self.hash("new", new).await?;
                 let reset =
                     self.stored().reset_password_with_data(token, &hash, data.as_deref().map(RawValue::get)).await;
                 Ok(self.signed_in("password.reset", &reset.map_err(|abort| self.token_refused(abort))?))
@@ -286,18 +280,6 @@ impl Accounts<'_> {
             Code::BadUserInput => failure.with("inputPath", vec![member]),
             _ => failure,
         })
-    }
-
-    /// The hash of an earlier sign-up, if it has this password. By it the database knows the same person.
-    async fn matching_hash(
-        &self,
-        password: Secret,
-        earlier: Option<StoredPassword>,
-    ) -> Result<Option<Secret>, ApiError> {
-        let Some(StoredPassword { hash, .. }) = earlier else { return Ok(None) };
-        let matches =
-            self.context.service.passwords().verify(self.caller.class(), password, Some(hash.clone())).await?;
-        Ok(matches.then_some(hash))
     }
 
     async fn check_password(

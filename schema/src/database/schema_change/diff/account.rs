@@ -4,9 +4,7 @@ use super::Safety;
 use super::effect::Effect;
 use crate::access::grants;
 use crate::api::literal;
-use crate::catalog::{
-    AccessOperation, Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner, SignInMethod,
-};
+use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner, SignInMethod};
 use std::collections::BTreeSet;
 use vivarium_storage::FieldId;
 
@@ -50,7 +48,7 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
         (Some(known), Some(collection)) if known.id == collection.id => {
             let users = Users { previous, next, known, collection };
             let all = [users.login(), users.verified(), users.subject(), users.role(), users.default_role()];
-            let all = all.into_iter().flatten().chain(users.methods()).chain(users.pending_sign_ups());
+            let all = all.into_iter().flatten().chain(users.methods());
             let all = all.map(|(sentence, effect)| Consequence::safe(&collection.name, sentence, effect));
             all.chain(users.broken_requests()).chain(users.renamed_roles()).collect()
         }
@@ -69,20 +67,6 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
             removed.into_iter().chain(added).collect()
         }
     }
-}
-
-/// The warning for a schema whose sign-ups create their records before the address is proved.
-pub(super) fn early_records(catalog: &Catalog) -> Option<String> {
-    let (account, users) = catalog.account.zip(catalog.users())?;
-    let is_open = users.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Create));
-    let is_proved_later = account.verified.is_some() && account.methods.has(SignInMethod::Password);
-    (is_open && is_proved_later && !account.pending_sign_ups).then(|| {
-        format!(
-            "Warning: a sign-up creates its {} before the address is proved, so a stranger can create one for any \
-             address. Add pendingSignUps: true to @account.",
-            users.name
-        )
-    })
 }
 
 impl<'a> Users<'a> {
@@ -104,7 +88,7 @@ impl<'a> Users<'a> {
             Argument::Absent | Argument::Kept(..) => None,
             Argument::Removed => {
                 let sentence = "Removes verified from @account: logins need no verification. /auth/sign-up answers with a \
-                                session, and /auth/email with 404.";
+                                session, and /auth/email needs the password.";
                 Some((sentence.to_owned(), Effect::None))
             }
             Argument::Set(field) => self.for_nulls(
@@ -134,32 +118,16 @@ impl<'a> Users<'a> {
         SignInMethod::ALL.into_iter().filter_map(change).collect()
     }
 
-    fn pending_sign_ups(self) -> Option<(String, Effect)> {
-        let (old, new) = self.previous.account.zip(self.next.account)?;
-        let sentence = match (old.pending_sign_ups, new.pending_sign_ups) {
-            (false, true) => "Adds pendingSignUps: a sign-up creates its record only when its address is proved.",
-            (true, false) => "Removes pendingSignUps: a sign-up creates its record at once.",
-            _ => return None,
-        };
-        Some((format!("{sentence} Open sign-ups can still be finished."), Effect::None))
-    }
-
     /// The change of `/auth` that the sign-up pages of an existing app cannot follow, if there is one.
     fn broken_requests(self) -> Option<Consequence> {
         let (old, new) = self.previous.account.zip(self.next.account)?;
         let has_passwords = |account: Account| account.login.is_some() && account.methods.has(SignInMethod::Password);
-        if !has_passwords(old) || !has_passwords(new) || new.verified.is_none() {
+        if !has_passwords(old) || !has_passwords(new) || old.verified.is_some() || new.verified.is_none() {
             return None;
         }
-        let sentence = if old.verified.is_none() {
-            "/auth/sign-up answers 202 without a session from now on. The app needs a page that posts the mailed token to \
-             /auth/verify."
-        } else if old.verifies_by_token_alone() && !new.verifies_by_token_alone() {
-            "/auth/verify needs the user's password beside the token from now on. A page that posts only the token gets \
-             400, and no new user can finish a sign-up there."
-        } else {
-            return None;
-        };
+        let sentence = "/auth/sign-up responds with 202 and no session from now on. The app needs a page that posts the \
+                        emailed token and the password to /auth/verify. /auth/email takes such a token in place of the \
+                        password.";
         let coordinate = self.collection.name.clone();
         Some(Consequence { coordinate, safety: Safety::Breaking, sentence: sentence.to_owned(), effect: Effect::None })
     }
