@@ -35,7 +35,8 @@ pub(crate) struct AuthSection {
     pub providers: BTreeMap<String, Provider>,
     pub passkeys: Option<PasskeySettings>,
     pub mail_hook: Option<Arc<Destination>>,
-    pub mail_notices: bool,
+    /// `mail_notices = false`. A database without a table gets notices.
+    pub omits_notices: bool,
 }
 
 impl AuthServices {
@@ -161,7 +162,7 @@ impl AuthSection {
             providers: oauth::load(&settings.providers)?,
             passkeys: settings.passkeys.clone(),
             mail_hook,
-            mail_notices: settings.mail_notices,
+            omits_notices: !settings.mail_notices,
         })
     }
 }

@@ -13,14 +13,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The settings of one database, or of those that match a pattern.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServiceSettings {
     /// The URL that receives tokens to be mailed.
     pub mail_hook: Option<String>,
     /// The file with the secret that signs calls to the hook.
     pub mail_hook_secret_file: Option<PathBuf>,
-    /// Whether the hook or the mail function also gets notices. Code that does not know their kinds might word them wrongly.
+    /// Whether the hook or the mail function also gets notices. They tell a user of an intruder.
     pub mail_notices: bool,
     /// The issuer of JWTs.
     pub issuer: Option<IssuerSettings>,
@@ -30,6 +30,20 @@ pub struct ServiceSettings {
     pub providers: BTreeMap<String, ProviderSettings>,
     /// The site of the passkeys.
     pub passkeys: Option<PasskeySettings>,
+}
+
+impl Default for ServiceSettings {
+    fn default() -> ServiceSettings {
+        ServiceSettings {
+            mail_hook: None,
+            mail_hook_secret_file: None,
+            mail_notices: true,
+            issuer: None,
+            issuers: Vec::new(),
+            providers: BTreeMap::new(),
+            passkeys: None,
+        }
+    }
 }
 
 /// The services of all databases.

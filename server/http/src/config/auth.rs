@@ -16,7 +16,7 @@ pub(super) struct AuthFile {
     pub admin_key_file: Option<PathBuf>,
     mail_hook: Option<String>,
     mail_hook_secret_file: Option<PathBuf>,
-    mail_notices: bool,
+    mail_notices: Option<bool>,
     issuer: Option<IssuerSettings>,
     issuers: Vec<IssuerSettings>,
     providers: BTreeMap<String, ProviderSettings>,
@@ -39,16 +39,17 @@ impl AuthFile {
     /// The services by database name.
     pub(super) fn services(self) -> Result<BTreeMap<String, ServiceSettings>, &'static str> {
         let mut databases = self.databases;
+        let defaults = ServiceSettings::default();
         let main = ServiceSettings {
             mail_hook: self.mail_hook,
             mail_hook_secret_file: self.mail_hook_secret_file,
-            mail_notices: self.mail_notices,
+            mail_notices: self.mail_notices.unwrap_or(defaults.mail_notices),
             issuer: self.issuer,
             issuers: self.issuers,
             providers: self.providers,
             passkeys: self.passkeys,
         };
-        if main != ServiceSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
+        if main != defaults && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
             return Err("Both [auth] and [auth.databases.main] configure the database main. Keep one of them.");
         }
         Ok(databases)

@@ -1,6 +1,6 @@
 //! Mailed tokens through a hook, and the absence of all secrets from logs and files.
 
-use super::outside::{ALL_METHODS, Outside};
+use super::outside::{ALL_METHODS, NO_NOTICES, Outside};
 use crate::app::*;
 use crate::harness::cluster::until;
 use crate::harness::provider::{Provider, Received, serve};
@@ -63,11 +63,14 @@ fn mailed_tokens_verify_and_reset_once_and_reveal_no_address() {
     accepted("sign-up", login(ADA, PASSWORD));
     let mailed = receive(&hook, "VERIFY", 500);
     assert_eq!(receive(&hook, "VERIFY", 200), mailed, "a failed call is repeated");
-    refused(&post("sign-in", &login(ADA, PASSWORD)), 403, "FORBIDDEN");
+    unauthenticated(&post("sign-in", &login(ADA, PASSWORD)));
     unauthenticated(&app.get("/auth/session", Some(&mailed)));
     unauthenticated(&post("password", &json!({ "token": mailed, "new": PASSWORD })));
-    assert_eq!(post("verify", &json!({ "token": mailed })).status, 200);
-    unauthenticated(&post("verify", &json!({ "token": mailed })));
+    refused(&post("verify", &json!({ "token": mailed })), 400, "BAD_USER_INPUT");
+    unauthenticated(&post("verify", &json!({ "token": mailed, "password": "another password" })));
+    let verification = json!({ "token": mailed, "password": PASSWORD });
+    assert_eq!(post("verify", &verification).status, 200);
+    unauthenticated(&post("verify", &verification));
     let session = token(&post("sign-in", &login(ADA, PASSWORD)));
 
     for email in ["eve@example.com", ADA] {
@@ -82,44 +85,22 @@ fn mailed_tokens_verify_and_reset_once_and_reveal_no_address() {
 }
 
 #[test]
-fn a_repeated_form_keeps_its_data_and_only_an_early_one_has_a_record() {
-    for is_pending in [true, false] {
-        let outside = Outside::start();
-        let dir = TestDir::new();
-        let config = outside.config(&dir);
-        let app = App::start_in(
-            dir,
-            &ALL_METHODS.replace("methods", &format!("pendingSignUps: {is_pending}, methods")),
-            &config,
-        );
-        let post = |route: &str, body: &Value| app.post(&format!("/auth/{route}"), None, body);
-        let users = || {
-            data(&app.post("/graphql", Some(&app.admin), &query("{ users { nodes { name } } }")))["users"]["nodes"]
-                .take()
-        };
-        let form = json!({ "email": ADA, "password": PASSWORD, "data": { "name": "Ada" } });
-        assert_eq!(post("sign-up", &form).status, 202);
-        let mailed = outside.mail()["token"].take();
-        assert_eq!(post("sign-up", &form).status, 202);
-        assert_eq!(users() == json!([]), is_pending);
+fn a_repeated_form_creates_one_record_at_its_proof() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let post = |route: &str, body: &Value| app.post(&format!("/auth/{route}"), None, body);
+    let users = || {
+        data(&app.post("/graphql", Some(&app.admin), &query("{ users { nodes { name } } }")))["users"]["nodes"].take()
+    };
+    let form = json!({ "email": ADA, "password": PASSWORD, "data": { "name": "Ada" } });
+    assert_eq!(post("sign-up", &form).status, 202);
+    let mailed = outside.mail()["token"].take();
+    assert_eq!(post("sign-up", &form).status, 202);
+    assert_eq!(users(), json!([]));
 
-        refused(&post("verify", &json!({ "token": mailed })), 400, "BAD_USER_INPUT");
-        unauthenticated(&post("verify", &json!({ "token": mailed, "password": "another password" })));
-        assert_eq!(post("verify", &json!({ "token": mailed, "password": PASSWORD })).status, 200);
-        token(&post("sign-in", &login(ADA, PASSWORD)));
-        assert_eq!(users(), json!([{ "name": "Ada" }]));
-    }
-}
-
-#[test]
-fn a_reset_to_the_same_password_keeps_the_data_of_a_sign_up() {
-    let (app, hook) = start("info");
-    app.post("/auth/sign-up", None, &json!({ "email": ADA, "password": PASSWORD, "data": { "name": "Ada" } }));
-    receive(&hook, "VERIFY", 200);
-    app.post("/auth/mail", None, &json!({ "email": ADA, "kind": "RESET" }));
-    let reset = json!({ "token": receive(&hook, "RESET", 200), "new": PASSWORD });
-    let session = token(&app.post("/auth/password", None, &reset));
-    assert_eq!(data(&app.post("/graphql", Some(&session), &query("{ me { name } }")))["me"]["name"], "Ada");
+    assert_eq!(post("verify", &json!({ "token": mailed, "password": PASSWORD })).status, 200);
+    token(&post("sign-in", &login(ADA, PASSWORD)));
+    assert_eq!(users(), json!([{ "name": "Ada" }]));
 }
 
 #[test]
@@ -127,7 +108,7 @@ fn no_secret_reaches_the_log_the_data_folder_or_a_backup() {
     let (app, hook) = start("trace");
     app.post("/auth/sign-up", None, &login(ADA, PASSWORD));
     let mailed = receive(&hook, "VERIFY", 200);
-    app.post("/auth/verify", None, &json!({ "token": mailed }));
+    app.post("/auth/verify", None, &json!({ "token": mailed, "password": PASSWORD }));
     let session = token(&app.post("/auth/sign-in", None, &login(ADA, PASSWORD)));
     let key = create_key(&app, "", Some(&app.admin), r#"name: "ci", roles: ["admin"]"#);
     data(&app.post("/graphql", Some(&session), &query(ADD_TODO)));
@@ -182,11 +163,11 @@ fn enter(app: &App, outside: &Outside, email: &str) -> String {
 }
 
 #[test]
-fn notices_reach_only_an_app_that_has_asked_for_them() {
+fn notices_reach_an_app_unless_it_has_turned_them_off() {
     for has_notices in [true, false] {
         let outside = Outside::start();
         let dir = TestDir::new();
-        let config = outside.config(&dir).replace("[auth]", &format!("[auth]\nmail_notices = {has_notices}"));
+        let config = outside.config(&dir).replace(NO_NOTICES, if has_notices { "" } else { NO_NOTICES });
         let app = App::start_in(dir, ALL_METHODS, &config);
         let session = enter(&app, &outside, ADA);
         let notice =
@@ -233,7 +214,7 @@ fn sign_ups_that_get_429_use_up_no_mail_of_their_address() {
     let outside = Outside::start();
     let dir = TestDir::new();
     let config = outside.config(&dir).replace("[rate_limits]", "[rate_limits]\naddress_mails_per_day = 1");
-    let app = App::start_in(dir, &ALL_METHODS.replace("methods", "pendingSignUps: true, methods"), &config);
+    let app = App::start_in(dir, ALL_METHODS, &config);
     assert_eq!(app.post("/auth/sign-up", None, &login("bob@example.com", PASSWORD)).status, 202);
     assert_eq!(outside.mail()["to"], "bob@example.com");
     for _ in 0..10 {
@@ -305,5 +286,6 @@ fn a_mail_that_cannot_wait_long_enough_is_given_up_and_can_be_requested_again() 
     until("it is counted", || (app.get("/metrics", Some(&app.admin)).metric(series) == Some(1)).then_some(()));
 
     app.post("/auth/mail", None, &json!({ "kind": "VERIFY", "email": ADA }));
-    assert_eq!(app.post("/auth/verify", None, &json!({ "token": receive(&hook, "VERIFY", 200) })).status, 200);
+    let verification = json!({ "token": receive(&hook, "VERIFY", 200), "password": PASSWORD });
+    assert_eq!(app.post("/auth/verify", None, &verification).status, 200);
 }

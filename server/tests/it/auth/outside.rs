@@ -19,6 +19,8 @@ type User @collection @account(login: "email", verified: "verifiedAt", methods: 
   name: String
   verifiedAt: DateTime @access(to: [READ])
 }"#;
+/// In [`Outside::config`], so that no notice comes between the mails that a test awaits.
+pub const NO_NOTICES: &str = "mail_notices = false";
 pub const PAGE: &str = "https://app.example.com";
 pub const DISCOVERY: &str = "/.well-known/openid-configuration";
 pub const CLIENT_SECRET: &str = "marked-client-secret-0123456789abcdef";
@@ -66,6 +68,7 @@ impl Outside {
         format!(
             r#"{UNLIMITED}
             [auth]
+            {NO_NOTICES}
             mail_hook = "{url}/mail"
             mail_hook_secret_file = {secret:?}
             passkeys = {{ rp_id = "example.com", origins = ["{PAGE}"] }}

@@ -84,7 +84,7 @@ fn enter(app: &App, outside: &Outside) -> String {
 fn the_owner_gets_a_notice_of_a_new_passkey() {
     let outside = Outside::start();
     let dir = TestDir::new();
-    let config = outside.config(&dir).replace("[auth]", "[auth]\nmail_notices = true");
+    let config = outside.config(&dir).replace(NO_NOTICES, "");
     let app = App::start_in(dir, ALL_METHODS, &config);
     let session = enter(&app, &outside);
     let creation = app.post("/auth/start", Some(&session), &json!({ "passkey": "CREATE" })).json();

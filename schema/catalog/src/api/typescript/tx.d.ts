@@ -134,7 +134,7 @@ export interface HookRequest {
 /** The argument of `@account(mail:)`. */
 export interface Mail {
   to: string;
-  /** The last three need the setting `auth.mail_notices`. */
+  /** The last three are notices, which `auth.mail_notices = false` turns off. */
   kind: "VERIFY" | "RESET" | "SIGN_IN" | "NEW_EMAIL" | "EMAIL_CHANGED" | "PASSKEY_ADDED" | "IDENTITY_ADDED" | "USE_PROVIDER";
   /** Empty for EMAIL_CHANGED and the kinds after it. */
   token: string;

@@ -66,7 +66,7 @@ impl Mailer {
 
     /// Whether a database has `mail_notices`.
     pub fn sends_notices(&self, name: &str) -> bool {
-        self.auth.of(name).mail_notices
+        !self.auth.of(name).omits_notices
     }
 
     /// Awaits `mail` in the background and delivers it, if there is one. Failures are logged.
