@@ -1,11 +1,13 @@
-//! A user's change of its address. The login changes only when the new address is proved, in a session of that user.
+//! A user's change of its address. A session alone never changes the login: the user also proves the new address,
+//! or gives their password if the schema does not verify logins.
 
 use super::Accounts;
 use super::mail::invalid_mail;
 use super::proof::Proof;
+use super::sign_up::check_login;
 use crate::auth::account::Account;
 use crate::auth::sign_in_mails::SignInMails;
-use crate::auth::{Mail, MailKind, Secret, Token, check_address, normalize_login};
+use crate::auth::{Mail, MailKind, Secret, StoredPassword, Token, check_address, normalize_login, wrong_password};
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Session, TransactionError, feature_level};
 use vivarium_consensus::FeatureLevel;
@@ -16,8 +18,8 @@ impl<'f> Accounts<'f> {
     /// Issues a token to mail to a new address, whether or not another user has it. `None` after too many.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `NOT_FOUND` unless the schema verifies logins;
-    /// `BAD_USER_INPUT` unless the address is one mailbox; those of updating the record as its user;
+    /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `BAD_USER_INPUT` unless the schema verifies logins
+    /// and the address is one mailbox; those of updating the record as its user;
     /// `PRECONDITION_FAILED` during an upgrade.
     pub fn request_address(
         self,
@@ -25,6 +27,7 @@ impl<'f> Accounts<'f> {
         address: &'f str,
     ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
         Box::pin(async move {
+            self.database.begin_read().await?.require_verified_logins()?;
             let login = &check_address(address)?;
             self.rehearse_change(session, login).await?;
             self.database
@@ -62,12 +65,34 @@ impl<'f> Accounts<'f> {
         })
     }
 
+    /// Changes the caller's login in a schema that does not verify logins, after the server has verified the password.
+    /// It ends the same tokens and returns the same notice as [`Accounts::change_address`].
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` without a session, or if the password has changed; `BAD_USER_INPUT` if the schema verifies
+    /// logins; `FORBIDDEN` if rights depend on the login, or no sign-up could have it; those of updating the record as
+    /// its user.
+    pub fn change_login(
+        self,
+        session: &'f Session,
+        matched: &'f StoredPassword,
+        login: &'f str,
+    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
+        Box::pin(async move {
+            let login = &check_login(login)?;
+            self.database
+                .transact(self.database.control_options(), |attempt| {
+                    Box::pin(attempt.change_login(session, matched, login))
+                })
+                .await
+        })
+    }
+
     /// Fails if the change would fail even if the address were free. Writes nothing.
     async fn rehearse_change(self, session: &Session, login: &str) -> Result<(), TransactionError> {
         self.database
             .transact(self.database.control_options().dry_run(), |attempt| {
                 Box::pin(async move {
-                    attempt.require_verified_logins()?;
                     let user = attempt.fresh_session(session).await?.1.user.id;
                     if let Some(other) = attempt.account_by_login(login).await?.filter(|other| other.user.id != user) {
                         let (directory, transaction) = attempt.directory();
@@ -94,8 +119,6 @@ impl Attempt<'_> {
         let mail =
             account.mail(token.digest, self.now).filter(|mail| mail.kind == MailKind::NewEmail && holder.is_some());
         let new = mail.ok_or_else(invalid_mail)?.to.clone();
-        let old = account.user.login(&self.catalog).map(normalize_login);
-        let recipient = account.user.recipient(&self.catalog).map(normalize_login);
         if let Some(holder) = self.account_by_login(&new).await?
             && self.is_unproved(&holder)
             && !holder.state.blocked
@@ -106,27 +129,66 @@ impl Attempt<'_> {
         self.database.change_login(&mut self.transaction, account.user.id.document, &new).await?;
         // The account still has its record from before the change, so this evicts if that was unverified.
         account = self.prove_address(account, Proof::NewAddress { session: own }).await?.account;
-        self.end_pending_sign_ups(&new)?;
+        self.finish_change(account, own, &new).await
+    }
+
+    async fn change_login(
+        &mut self,
+        session: &Session,
+        matched: &StoredPassword,
+        new: &str,
+    ) -> Result<Option<Mail>, TransactionError> {
+        let (own, account) = self.own_session(session).await?;
+        if !account.has_password(matched) {
+            return Err(wrong_password().into());
+        }
+        if self.verifies_logins() {
+            let message = "This database verifies addresses: send \"email\" without \"password\", and then the token \
+                           from the email.";
+            return Err(ApiError::new(Code::BadUserInput, message).into());
+        }
+        if self.catalog.trusts_login() {
+            let message = "Access rights depend on the login, and nothing verifies a new one: ask an admin to change \
+                           it, or add verified: \"FIELD\" to @account.";
+            return Err(ApiError::new(Code::Forbidden, message).into());
+        }
+
+        self.database.change_login(&mut self.transaction, account.user.id.document, new).await?;
+        self.finish_change(account, own, new).await
+    }
+
+    /// Ends all tokens of a user whose login has changed, except the session `own`. Returns the notice for the old
+    /// login, which `account` still has.
+    async fn finish_change(
+        &mut self,
+        mut account: Account,
+        own: u64,
+        new: &str,
+    ) -> Result<Option<Mail>, TransactionError> {
+        let old = account.user.login(&self.catalog).map(normalize_login);
+        let recipient = account.user.recipient(&self.catalog).map(normalize_login);
+
+        self.end_pending_sign_ups(new)?;
         self.fire_triggers_as(account.user.id.document).await?;
         if !mutant("token-outlives-change-of-address") {
             account.invalidate_all_mails();
             let (directory, transaction) = self.directory();
-            for login in old.iter().chain([&new]) {
+            for login in old.as_deref().into_iter().chain([new]) {
                 SignInMails::revoke(transaction, directory, login)?;
             }
         }
         account.end_sessions(&mut self.transaction, |session| session != own);
         account.save(&mut self.transaction);
         let notice = |to| Mail { to, kind: MailKind::EmailChanged, token: Secret::new(String::new()), code: None };
-        Ok(recipient.filter(|old| *old != new).map(notice))
+        Ok(recipient.filter(|old| old != new).map(notice))
     }
 
-    /// Elsewhere the rules of the login's field decide, and an update changes it.
-    fn require_verified_logins(&self) -> Result<(), ApiError> {
-        if self.catalog.account.is_some_and(|account| account.verified.is_some()) {
+    fn require_verified_logins(&mut self) -> Result<(), ApiError> {
+        self.require_logins()?;
+        if self.verifies_logins() {
             return Ok(());
         }
-        let message = "This database does not verify addresses: update the record, or add verified to @account.";
-        Err(ApiError::new(Code::NotFound, message))
+        let message = "This database does not verify addresses: send \"email\" together with the user's \"password\".";
+        Err(ApiError::new(Code::BadUserInput, message))
     }
 }

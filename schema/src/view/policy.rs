@@ -223,14 +223,14 @@ impl Policy {
     }
 
     /// Whether a create or an update may set the field, subject to the conditions of its rules.
-    pub(crate) fn writes(&self, field: &Field, operation: AccessOperation) -> bool {
-        self.roles.writes(&self.catalog, field, operation)
+    pub(crate) fn writes(&self, collection: &Collection, field: &Field, operation: AccessOperation) -> bool {
+        self.roles.sets(&self.catalog, collection, field, operation)
     }
 
     /// Whether the caller's API has the field, so that errors may name it.
     pub(crate) fn names(&self, collection: &Collection, field: &Field) -> bool {
         let allows = |operation| self.roles.coverage(&collection.rules, operation) != Coverage::None;
-        let writes = |operation| allows(operation) && self.writes(field, operation);
+        let writes = |operation| allows(operation) && self.writes(collection, field, operation);
         let reads = !field.hidden && self.roles.reads(&self.catalog, field) != Coverage::None;
         allows(AccessOperation::Read) && (reads || writes(AccessOperation::Update)) || writes(AccessOperation::Create)
     }

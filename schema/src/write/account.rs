@@ -7,7 +7,7 @@ use crate::input_path::InputPath;
 use crate::login::{UserIndex, normalize_login};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value, ValueRef};
+use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef};
 
 impl WorkingSet<'_> {
     /// Normalises the login among a record's next fields. One that is written back as it is stored stays so.
@@ -23,6 +23,21 @@ impl WorkingSet<'_> {
         if !(is_kept || before.is_some() && mutant("updated-login-keeps-capitals")) {
             fields.set(field, Value::String(normalize_login(login)));
         }
+    }
+
+    /// The login, if the caller may not update it and `values` only repeat it, as an upsert or an ORM's `UPDATE` does.
+    pub(super) fn repeated_login(
+        &self,
+        collection: &Collection,
+        before: Document<'_>,
+        values: &[(FieldId, Value)],
+    ) -> Option<FieldId> {
+        let login = collection.field(self.catalog.login_of(collection.id)?)?;
+        let (_, given) = values.iter().find(|(field, _)| *field == login.id)?;
+
+        // The outcome would confirm a guess at a hidden login.
+        let is_closed = self.is_restricted() && self.catalog.is_protected_login(collection, login) && !login.hidden;
+        (is_closed && !is_other_login(before.field(login.id), given)).then_some(login.id)
     }
 
     /// The index of logins, if a revision takes a login that another user has with capitals.

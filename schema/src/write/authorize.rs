@@ -203,14 +203,18 @@ impl<'a> WorkingSet<'a> {
             let Some(account) = account else { return false };
             let is_login = account.login == Some(field.id);
             if policy.changes_login {
-                return is_login || account.verified == Some(field.id) || field.updated_at;
+                // Without a proof of the new address, a rule that says who updates the login still decides.
+                let has_update_rule = field.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Update));
+                let is_exempt = is_login && (account.verified.is_some() || !has_update_rule);
+                return is_exempt || account.verified == Some(field.id) || field.updated_at;
             }
             is_login && policy.signs_up.is_some() && operation == AccessOperation::Create
         };
         let mut guards: Vec<(Option<&Field>, &[BoundRule])> = vec![(None, &compiled.rules)];
         let is_given = |field: &&Field| fields.contains(&field.id) && !is_set_by_server(field);
-        for field in self.collection(permit.collection).fields.iter().filter(is_given) {
-            if !policy.writes(field, operation) {
+        let collection = self.collection(permit.collection);
+        for field in collection.fields.iter().filter(is_given) {
+            if !policy.writes(collection, field, operation) {
                 guards.push((Some(field), &[]));
             } else if let Some((_, rules)) = compiled.fields.iter().find(|(id, _)| *id == field.id) {
                 guards.push((Some(field), rules));
@@ -329,6 +333,9 @@ impl<'a> WorkingSet<'a> {
             (None, _) => "change".to_owned(),
         };
         let mut message = format!("You may not {action} this {}.", collection.name);
+        if field.is_some_and(|field| self.catalog.is_protected_login(collection, field)) {
+            message += " Leave the login out, and change it with /auth/email.";
+        }
         if policy.diagnostics {
             if failed.is_empty() {
                 let operation = permit.operation.name();

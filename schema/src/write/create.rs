@@ -422,7 +422,8 @@ async fn advance_past_given(
 ) -> Result<(), TransactionError> {
     for field in &collection.fields {
         // The rules refuse the write only later, and no rollback moves a sequence back.
-        let is_refused = working_set.view.policy().is_some_and(|it| !it.writes(field, AccessOperation::Create));
+        let is_refused =
+            working_set.view.policy().is_some_and(|it| !it.writes(collection, field, AccessOperation::Create));
         if !working_set.advances_sequence(field) || is_refused {
             continue;
         }

@@ -229,7 +229,7 @@ impl<'a> Restorer<'_, 'a> {
             collection
                 .fields
                 .iter()
-                .filter(|field| !policy.writes(field, AccessOperation::Update))
+                .filter(|field| !policy.writes(collection, field, AccessOperation::Update))
                 .map(|field| field.id),
         );
         Ok(closed)
@@ -361,7 +361,8 @@ impl<'a> Restorer<'_, 'a> {
                 |field: &&Field| matches!(field.kind, FieldKind::ManyToMany { links, .. } if links == side.links);
             let field = collection.fields.iter().find(is_side);
             if let Some(policy) = self.working_set.view.policy()
-                && !field.is_some_and(|field| policy.shows(collection, field) && policy.writes(field, operation))
+                && !field
+                    .is_some_and(|field| policy.shows(collection, field) && policy.writes(collection, field, operation))
             {
                 // For a record that exists, `newer_links` warns.
                 if operation == AccessOperation::Create {
@@ -438,7 +439,7 @@ impl<'a> Restorer<'_, 'a> {
             let then = past.including_hidden().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
             let (now, then) = (BTreeSet::from_iter(now), BTreeSet::from_iter(then));
             let added = Vec::from_iter(now.difference(&then).copied());
-            if policy.is_some_and(|policy| !policy.writes(field, AccessOperation::Update)) {
+            if policy.is_some_and(|policy| !policy.writes(collection, field, AccessOperation::Update)) {
                 let removed = Vec::from_iter(then.difference(&now).copied());
                 if !added.is_empty() || !view.visible(indexes.forward.target, &removed).await?.is_empty() {
                     self.warn(field, "no access rule lets you write it. Let an admin restore the record");

@@ -29,7 +29,7 @@ impl WorkingSet<'_> {
         let Some(policy) = self.view.policy().filter(|_| !is_user) else { return Ok(None) };
         let closed = collection.fields.iter().filter(|field| {
             let has_value = field.is_stored() && field.computed.is_none();
-            has_value && unreadable.contains(&field.id) && !policy.writes(field, AccessOperation::Create)
+            has_value && unreadable.contains(&field.id) && !policy.writes(collection, field, AccessOperation::Create)
         });
         let kept: Vec<FieldId> = closed.map(|field| field.id).collect();
         if kept.is_empty() {

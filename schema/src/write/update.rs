@@ -185,7 +185,8 @@ pub(super) fn update_one<'f>(
     })
 }
 
-/// What the caller cannot read of the fields that it changes, and those that it leaves as they are by writing null.
+/// What the caller cannot read of the fields that it changes, and those that it leaves as they are: by writing null, or by
+/// repeating the login.
 async fn compare<'a>(
     working_set: &mut WorkingSet<'a>,
     collection: &Collection,
@@ -196,9 +197,15 @@ async fn compare<'a>(
     fields.extend(changes.draft.files.iter().map(|file| file.field));
     let mut hidden = working_set.hidden((collection, id), &fields, &[]).await?;
     hidden.hides_json_null = working_set.origin == Origin::Application && !working_set.deferred.is_for_sql();
-    let stored = if fields.is_empty() { None } else { working_set.document(collection.id, id).await? };
-    let unwritten = stored.map(|cell| changes.null_over_null(collection, Document::trusted(&cell.value), &hidden));
-    Ok((hidden, unwritten.unwrap_or_default()))
+
+    let has_login = working_set.catalog.login_of(collection.id).is_some();
+    let stored = if fields.is_empty() && !has_login { None } else { working_set.document(collection.id, id).await? };
+    let Some(cell) = stored else { return Ok((hidden, Vec::new())) };
+
+    let before = Document::trusted(&cell.value);
+    let mut unwritten = changes.null_over_null(collection, before, &hidden);
+    unwritten.extend(working_set.repeated_login(collection, before, &changes.draft.values));
+    Ok((hidden, unwritten))
 }
 
 /// The referenced records that are updated or deleted through this record's own references.

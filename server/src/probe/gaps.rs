@@ -53,7 +53,7 @@ fn note_sign_up(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), A
     let rights = Rights::measure(&mut scene)?;
     let candidates = Candidates { scene: &scene, rights: &rights };
 
-    for field in users.fields.iter().filter(|field| roles.writes(model.catalog, field, AccessOperation::Create)) {
+    for field in users.fields.iter().filter(|field| roles.sets(model.catalog, users, field, AccessOperation::Create)) {
         let is_login = model.catalog.login_of(users.id) == Some(field.id);
         let is_own = field.is_stored() || matches!(field.kind, FieldKind::ManyToMany { .. });
         let matters = model.is_read(users, field) || model.is_role(users, field) || referred(field).is_some();
@@ -91,7 +91,8 @@ fn note_published(model: &Model<'_>, findings: &mut Findings<'_>) {
                 continue;
             }
             let fields = collection.fields.iter().filter(|field| field.is_stored() && field.computed.is_none());
-            let closed = fields.filter(|it| !it.defaults_to_caller() && !roles.writes(model.catalog, it, operation));
+            let closed =
+                fields.filter(|it| !it.defaults_to_caller() && !roles.sets(model.catalog, collection, it, operation));
             let closed = Vec::from_iter(BTreeSet::from_iter(closed.map(|field| field.name.as_str()))).join(", ");
             let except = if closed.is_empty() { closed } else { format!(" (except {closed})") };
             published.push(format!("{} of {}{except}", operation.name(), collection.name));
@@ -120,7 +121,7 @@ fn note_triggers(model: &Model<'_>, findings: &mut Findings<'_>) {
 
             let is_unvaried = |field: &&Field| field.relation().is_none() && !model.is_read(collection, field);
             let unvaried = collection.fields.iter().filter(is_unvaried);
-            let written = unvaried.filter(|field| roles.writes(model.catalog, field, operation));
+            let written = unvaried.filter(|field| roles.sets(model.catalog, collection, field, operation));
             let names = Vec::from_iter(BTreeSet::from_iter(written.map(|field| field.name.clone())));
             if !names.is_empty() {
                 let write = format!("{} of {}", operation.name(), collection.name);

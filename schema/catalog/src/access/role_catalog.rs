@@ -48,8 +48,8 @@ impl Restrictor<'_> {
         let (reads, updates, mut creates) = (allows(Read), allows(Read) && allows(Update), allows(Create));
         for field in &mut collection.fields {
             let is_named = self.target(field).is_none_or(|target| self.is_named(target));
-            let is_created = is_named && allows(Create) && self.roles.writes(self.whole, field, Create);
-            let is_updated = is_named && updates && self.roles.writes(self.whole, field, Update);
+            let is_created = is_named && allows(Create) && self.roles.sets(self.whole, declared, field, Create);
+            let is_updated = is_named && updates && self.roles.sets(self.whole, declared, field, Update);
             // Sign-up supplies the login.
             creates &= is_created || !field.must_be_given() || login == Some(field.id);
             self.restrict_reads(field, if reads { Coverage::All } else { Coverage::None });

@@ -3,9 +3,10 @@
 use super::parameter::{parameters, user_value};
 use super::principal::{ADMIN, MONITOR, PUBLIC, Principal};
 use crate::Input;
-use crate::catalog::{AccessOperation, Catalog, Default, Field, FieldKind, Rule};
+use crate::catalog::{AccessOperation, Catalog, Collection, Default, Field, FieldKind, Rule};
 use std::collections::BTreeSet;
 use vivarium_storage::Document;
+use vivarium_storage::runtime::mutant;
 
 /// The caller's roles that appear in the catalog. Callers with equal `Roles` share one API.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize)]
@@ -39,6 +40,21 @@ pub fn all_roles(catalog: &Catalog, principal: &Principal, user: Option<Document
     stored.chain(principal.roles.iter().cloned()).chain([PUBLIC.to_owned()]).collect()
 }
 
+impl Catalog {
+    /// Whether a user's role, subject or `$user` values depend on their login.
+    pub fn trusts_login(&self) -> bool {
+        let Some((account, users)) = self.account.zip(self.users()) else { return false };
+        let Some(login) = account.login else { return false };
+
+        let every_role = Roles::new(self, self.rules().flat_map(|rule| rule.roles.clone()).collect());
+        let parameters = every_role.parameters(self);
+        users.fields.iter().filter(|field| users.depends_on(field, login)).any(|field| {
+            [account.role, account.subject].contains(&Some(field.id))
+                || parameters.contains(&format!("$user.{}", field.name))
+        })
+    }
+}
+
 impl Roles {
     /// The roles of a caller that holds `held`.
     pub fn new(catalog: &Catalog, mut held: BTreeSet<String>) -> Roles {
@@ -70,8 +86,14 @@ impl Roles {
         inverse.map_or(own, |inverse| own.min(self.field_coverage(inverse, AccessOperation::Read)))
     }
 
-    /// Whether a create or an update may set the field on at least some records.
-    pub fn writes(&self, catalog: &Catalog, field: &Field, operation: AccessOperation) -> bool {
+    /// Whether a create or an update may set a field of `collection` on at least some records.
+    pub fn sets(&self, catalog: &Catalog, collection: &Collection, field: &Field, operation: AccessOperation) -> bool {
+        let is_protected = operation == AccessOperation::Update && catalog.is_protected_login(collection, field);
+        (!is_protected || mutant("type-rule-opens-login")) && self.writes(catalog, field, operation)
+    }
+
+    /// As [`Roles::sets`], for a field that is not the login.
+    pub(super) fn writes(&self, catalog: &Catalog, field: &Field, operation: AccessOperation) -> bool {
         let allows = |field: &Field, operation| self.field_coverage(field, operation) != Coverage::None;
         // An explicit value advances the sequence even if the write is then rejected.
         if field.read_only || !field.is_written() || field.auto_increment.is_some() || !allows(field, operation) {

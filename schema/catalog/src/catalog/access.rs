@@ -61,7 +61,7 @@ pub struct Account {
     /// How the users with a login sign in.
     #[serde(default, skip_serializing_if = "SignInMethods::is_default")]
     pub methods: SignInMethods,
-    /// Whether a sign-up with a password creates its record only when its address is proved.
+    /// Whether the text has `pendingSignUps: true`. Only members of a cluster that still run 0.5.0 act on it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pending_sign_ups: bool,
 }
@@ -189,6 +189,12 @@ impl Catalog {
     /// The field that users sign in with, if `collection` has it.
     pub fn login_of(&self, collection: CollectionId) -> Option<FieldId> {
         self.account.filter(|account| account.collection == collection)?.login
+    }
+
+    /// Whether a field is a login without rules of its own. The rules of its type do not open it to updates, because
+    /// any session could then take over the account with a reset at another address.
+    pub fn is_protected_login(&self, collection: &Collection, field: &Field) -> bool {
+        field.rules.is_empty() && self.login_of(collection.id) == Some(field.id)
     }
 
     /// The collection of [`ME`], unless the API lacks that field. A declared name wins over it.

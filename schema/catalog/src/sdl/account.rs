@@ -67,7 +67,7 @@ pub(super) fn check_escalation(catalog: &Catalog, shapes: &Shapes<'_>, report: &
             let operations = if account.login == Some(source.id) { &[Update][..] } else { &[Create, Update] };
             operations.iter().any(|&operation| {
                 any_user.coverage(&users.rules, operation) != Coverage::None
-                    && any_user.writes(catalog, source, operation)
+                    && any_user.sets(catalog, users, source, operation)
             })
         };
         if let Some(source) = users.sources(field).into_iter().find(is_writable) {

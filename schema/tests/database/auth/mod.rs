@@ -11,6 +11,7 @@ mod first_proof;
 pub mod fixture;
 mod jwt;
 mod keys;
+mod login_change;
 mod logins;
 mod mail;
 mod methods;
@@ -26,6 +27,7 @@ mod planted_bugs {
         first_proof_keeps_identity: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
         first_proof_keeps_passkey: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
         first_proof_drops_what_admin_changed: "first_proof::a_sign_up_that_an_admin_has_handed_over_keeps_its_data",
+        type_rule_opens_login: "login_change::no_write_of_a_user_changes_a_login_without_rules",
         cached_jwt_keeps_roles: "jwt::a_token_that_the_server_reads_differently_is_not_taken_from_the_cache",
         wrong_code_is_not_counted: "methods::after_ten_wrong_codes_in_a_day_only_links_work",
         new_mail_forgets_wrong_codes: "methods::after_ten_wrong_codes_in_a_day_only_links_work",

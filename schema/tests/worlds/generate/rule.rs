@@ -59,6 +59,10 @@ impl Generator<'_> {
                 |to, roles| Rule { collection: ACCOUNT, field: Some(field), to, roles, filter: None, check: None };
             rules.extend([rule(vec![Read], Vec::new()), rule(vec![Create, Update], vec!["staff"])]);
         }
+
+        // The login needs a rule of its own to be read and updated like any other field.
+        let to = vec![Read, Create, Update];
+        rules.push(Rule { collection: ACCOUNT, field: Some("code"), to, roles: Vec::new(), filter: None, check: None });
         rules
     }
 

@@ -233,22 +233,29 @@ impl Accounts<'_> {
 
     async fn change_address(&self, form: NewAddress) -> Result<Response, HttpError> {
         let session = &self.caller.session;
-        match form {
+        let notice = match form {
             NewAddress::Request { email } => {
                 self.charge_account(&self.caller.principal.name)?;
                 self.charge(Limit::Mails)?;
                 let mail = self.stored().request_address(session, &email).await?;
                 self.context.audit("email.requested", &self.caller.loggable_name());
-                Ok(self.send(async move { Ok(mail) }))
+                return Ok(self.send(async move { Ok(mail) }));
+            }
+            NewAddress::WithPassword { email, password } => {
+                self.charge_account(&self.caller.principal.name)?;
+                self.charge(Limit::Mails)?;
+                let stored = self.check_password(password, self.stored().password_of_session(session).await?).await?;
+                self.stored().change_login(session, &stored, &email).await?
             }
             NewAddress::Confirm { token } => {
                 let changed = self.stored().change_address(session, self.mailed_token(&token)?).await;
-                let notice = changed.map_err(|abort| self.token_refused(abort))?;
-                self.context.audit("email.changed", &self.caller.loggable_name());
-                self.send(async move { Ok(notice) });
-                Ok(self.empty(StatusCode::OK))
+                changed.map_err(|abort| self.token_refused(abort))?
             }
-        }
+        };
+
+        self.context.audit("email.changed", &self.caller.loggable_name());
+        self.send(async move { Ok(notice) });
+        Ok(self.empty(StatusCode::OK))
     }
 
     async fn unlink(&self, Unlink { id }: Unlink) -> Result<Response, HttpError> {

@@ -78,19 +78,20 @@ pub struct Verification {
 }
 
 impl Form for Verification {
-    const SHAPE: &str =
-        r#"the string "token", and "password" if the schema has pendingSignUps or several ways to sign in"#;
+    const SHAPE: &str = r#"the strings "token" and "password", or only "token" if the bearer token is the user's JWT"#;
 }
 
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
 pub enum NewAddress {
     Request { email: String },
+    WithPassword { email: String, password: Secret },
     Confirm { token: Secret },
 }
 
 impl Form for NewAddress {
-    const SHAPE: &str = r#"the string "email", or "token""#;
+    const SHAPE: &str =
+        r#"the strings "email" and "password"; or, if the schema verifies addresses, "email" or "token""#;
 }
 
 #[derive(Deserialize)]

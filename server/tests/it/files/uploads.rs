@@ -16,7 +16,7 @@ use vivarium_storage::runtime::mutation_testing::assert_killed;
 const PROFILES: &str = r#"
 type User @collection @account(login: "email") @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } }) {
   id: ID!
-  email: Email! @unique
+  email: Email! @unique @access(to: [READ, UPDATE])
   avatar: File @check(expr: { size: { lte: 100 }, type: { in: ["image/png", "image/jpeg"] } })
 }"#;
 const SET_AVATAR: &str = r#"mutation ($file: Upload!) {

@@ -73,7 +73,10 @@ fn schema(rng: &mut Rng, scalar: &str) -> String {
     let read_only = rng.pick(&["", "@readOnly"]);
     let compound = rng.pick(&["", r#"@unique(fields: ["login", "age"])"#, r#"@index(fields: ["age", "login"])"#]);
     let condition = rng.pick(&["", ", where: { age: { isNull: true } }"]);
-    let field_rule = rng.pick(&["", r#"@access(to: [READ, CREATE, UPDATE], role: ["staff", "user"])"#]);
+    let field_rule = rng.pick(&[
+        "@access(to: [READ, CREATE, UPDATE])",
+        r#"@access(to: [READ, CREATE, UPDATE], role: ["staff", "user"])"#,
+    ]);
     format!(
         r#"type User @collection @history ACCOUNT {compound}
           @access(to: [READ, CREATE, UPDATE, DELETE], role: ["staff", "user"]{condition})
@@ -368,6 +371,38 @@ fn one_person_has_one_account_and_none_inherits() {
         let root = first_key(&server);
         seeds.iter().for_each(|seed| World::new(&server, &root, *seed).run(*seed));
     }
+}
+
+#[test]
+fn rest_and_sql_do_not_change_a_login_without_rules_and_the_password_does() {
+    let sdl = r#"type User @collection @account(login: "email")
+      @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } })
+      @access(to: [READ, UPDATE], role: "staff") { id: ID! email: Email! @unique age: Int }"#;
+    let server = SqlServer::with("", UNLIMITED);
+    let root = first_key(&server);
+    let mutation = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename } }";
+    data(&server.post("/admin/graphql", Some(&root), &json!({ "query": mutation, "variables": { "sdl": sdl } })));
+    let signed_up = server.post("/auth/sign-up", None, &login("ann@x.io", PASSWORD)).json();
+    let session = signed_up["token"].as_str().unwrap();
+
+    let path = format!("/rest/users/{}", signed_up["user"]["id"].as_str().unwrap());
+    let bearer = format!("Bearer {session}");
+    let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+    for method in ["PATCH", "PUT"] {
+        assert_eq!(server.request(method, &path, &headers, br#"{"email":"eve@x.io"}"#).status, 400, "{method}");
+        assert_eq!(server.request(method, &path, &headers, br#"{"age":1}"#).status, 200, "{method}");
+    }
+
+    let key = create_key(&server, "", Some(&root), r#"name: "staff-key", roles: ["staff"]"#);
+    let mut sql = server.sign_in("staff-key", "main", &key).unwrap();
+    assert_eq!(sql.query("UPDATE users SET email = 'eve@x.io'").code(), "42501");
+    assert_eq!(sql.query("UPDATE users SET email = 'ann@x.io', age = 2").code(), "");
+
+    let change = |body: Value| server.post("/auth/email", Some(session), &body).status;
+    assert_eq!(change(json!({ "email": "new@x.io" })), 400);
+    assert_eq!(change(login("new@x.io", "another password")), 401);
+    assert_eq!(change(login("new@x.io", PASSWORD)), 200);
+    assert_eq!(server.post("/auth/sign-in", None, &login("new@x.io", PASSWORD)).status, 200);
 }
 
 #[test]
