@@ -1,5 +1,6 @@
-//! An enum of the SDL keeps its order in bare comparisons, and is plain text where a query treats it as text.
+//! An enum of the SDL keeps its order beside its own labels, and is plain text where a query treats it as text.
 
+use super::client::statement;
 use super::fixture::SqlServer;
 
 const SCHEMA: &str = "enum Status { NEW PAID SHIPPED CANCELLED }  enum Stage { SHIPPED NEW }
@@ -24,10 +25,33 @@ fn an_enum_is_text_under_a_collation_and_beside_other_texts() {
         ("SELECT array_agg(DISTINCT status ORDER BY status) FROM orders", "{NEW,PAID,SHIPPED,CANCELLED}"),
         ("SELECT DISTINCT coalesce(stage, 'none') FROM orders ORDER BY 1", "SHIPPED none"),
         ("SELECT status FROM orders UNION SELECT 'ALL' ORDER BY 1", "ALL CANCELLED NEW PAID SHIPPED"),
-        ("WITH RECURSIVE r AS (SELECT status FROM orders UNION SELECT status FROM r) SELECT count(*) FROM r", "4"),
+        ("SELECT status FROM orders WHERE coalesce(status, 'NEW') < 'PAID'", "NEW"),
+        ("SELECT status FROM orders WHERE coalesce(status, 'NEW') COLLATE \"C\" < 'NEW'", "CANCELLED"),
+        ("SELECT min(coalesce(stage, 'NEW')), max(coalesce(stage, NULL, 'NEW')) FROM orders", "SHIPPED|NEW"),
+        (
+            "SELECT min(coalesce(status, 'NEW' COLLATE \"C\")), min(coalesce(status, stage)) FROM orders",
+            "CANCELLED|CANCELLED",
+        ),
+        (
+            "SELECT status FROM orders ORDER BY CASE WHEN stage IS NULL THEN status ELSE 'NEW' END",
+            "NEW PAID SHIPPED CANCELLED",
+        ),
+        ("SELECT 'PAID' UNION SELECT status FROM orders ORDER BY 1", "NEW PAID SHIPPED CANCELLED"),
+        ("SELECT min(coalesce(ARRAY[status], '{NEW}')) FROM orders", "{NEW}"),
+        (
+            "WITH RECURSIVE r AS (SELECT status FROM orders UNION SELECT status FROM r) SELECT * FROM r ORDER BY 1",
+            "NEW PAID SHIPPED CANCELLED",
+        ),
+        (
+            "WITH RECURSIVE r (s) AS (SELECT status FROM orders UNION SELECT s || '!' FROM r WHERE s = 'NEW')
+             SELECT * FROM r ORDER BY 1",
+            "CANCELLED NEW NEW! PAID SHIPPED",
+        ),
     ] {
         assert_eq!(session.rows(query), rows, "{query}");
     }
+    let earlier = statement("SELECT status FROM orders WHERE coalesce(status, $1) < $2", &[b"NEW", b"PAID"]);
+    assert_eq!(session.extended(&[earlier]).rows(), "NEW");
 
     let plan = |condition| format!("EXPLAIN SELECT * FROM orders WHERE {condition}");
     assert_eq!(session.rows(&plan("status COLLATE \"C\" = 'NEW'")), session.rows(&plan("status = 'NEW'")));

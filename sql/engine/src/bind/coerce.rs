@@ -139,10 +139,40 @@ impl Binder<'_> {
         operands.into_iter().map(|operand| self.shown(operand)).collect()
     }
 
-    /// As [`Binder::unify`], for the results of `CASE` or `COALESCE`, which need not be labels of an enum.
+    /// As [`Binder::unify`], for the results of `CASE` or `COALESCE`.
     pub(super) fn unify_results(&mut self, results: Vec<Typed>, construct: &str) -> Result<(Vec<Expr>, Type)> {
-        let ty = shown_type(matched_type(&Vec::from_iter(results.iter().map(|result| result.ty)), construct)?);
+        let ty = self.result_type(&results, construct)?;
         Ok((results.into_iter().map(|result| self.coerce(result, ty)).collect::<Result<_>>()?, ty))
+    }
+
+    /// Returns the type of `CASE`, `COALESCE` or a column of `UNION`. An enum that clients see as text keeps its order,
+    /// unless one of the results is some other text.
+    pub(super) fn result_type(&self, results: &[Typed], construct: &str) -> Result<Type> {
+        let types = Vec::from_iter(results.iter().map(|result| result.ty));
+        let matched = matched_type(&types, construct)?;
+
+        let first_enum = types.into_iter().find(|ty| ty.enum_id().is_some());
+        let kept = first_enum.filter(|ty| results.iter().all(|result| self.belongs_to_enum(result, *ty)));
+        Ok(kept.unwrap_or(shown_type(matched)))
+    }
+
+    /// Whether a result has the type of an enum or of its arrays, or is null, a literal of its labels or a parameter.
+    /// A parameter may have any type of text, because many drivers declare one for every string.
+    fn belongs_to_enum(&self, result: &Typed, ty: Type) -> bool {
+        let Some(id) = ty.enum_id().filter(|_| !result.is_collated) else { return false };
+        if let Some(own) = result.ty.enum_id() {
+            return own.oid == id.oid;
+        }
+
+        // Unlike the enum that clients see as text, this type rejects a text that is not a label.
+        let strict = Type::Enum(EnumId { is_text: false, ..id });
+        let strict = if ty.element().is_some() { strict.array() } else { Some(strict) };
+        match (result.expr.as_constant(), strict) {
+            (Some(value), Some(strict)) => {
+                result.ty == Type::Unknown && convert(value.clone(), Type::Unknown, strict, self.source).is_ok()
+            }
+            _ => matches!(result.expr.op, Op::Parameter(_)),
+        }
     }
 
     /// Converts the branches of a construct to their common type.

@@ -10,7 +10,7 @@ use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use super::{
     Binder, Bound, Typed,
     call::sort_key,
-    coerce::matched_type,
+    coerce::{matched_type, shown_type},
     from::rename,
     locking::{LockClauses, without_parentheses},
     refuse,
@@ -165,25 +165,36 @@ impl Binder<'_> {
             return self.settled_query(query);
         };
         let first = self.body(left, None)?;
-        let anchor = self.settle_columns(first.clone())?;
-        let mut anchor = self.convert_columns(anchor, |binder, _, typed| binder.shown(typed))?;
+        let mut anchor = self.settle_columns(first.clone())?;
         rename(&mut anchor.columns, &cte.alias)?;
-        let level = self.scopes.len();
-        self.commons.push(CommonTable {
-            name: identifier(&cte.alias.name),
-            columns: anchor.columns.clone(),
-            origin: Origin::Working(level),
-        });
-        let (((step, recurs), captured), _) = self.scoped(Clause::default(), |binder| {
-            let (step, captures) = binder.looped(|binder| binder.body(right, None))?;
-            Ok(((step, captures.iter().any(|capture| capture.0 == level)), binder.reach_all(captures)))
-        })?;
-        self.commons.pop();
-        if !recurs {
-            let second = Bound { plan: Node::Nested(step.plan, captured).plan(), ..step };
-            return self.combine(first, &SetOperator::Union, set_quantifier, second);
-        }
-        let types = column_types(&anchor, &step, "UNION")?;
+        let (step, captured, types) =
+            loop {
+                let level = self.scopes.len();
+                self.commons.push(CommonTable {
+                    name: identifier(&cte.alias.name),
+                    columns: anchor.columns.clone(),
+                    origin: Origin::Working(level),
+                });
+                let (((step, recurs), captured), _) = self.scoped(Clause::default(), |binder| {
+                    let (step, captures) = binder.looped(|binder| binder.body(right, None))?;
+                    Ok(((step, captures.iter().any(|capture| capture.0 == level)), binder.reach_all(captures)))
+                })?;
+                self.commons.pop();
+                if !recurs {
+                    let second = Bound { plan: Node::Nested(step.plan, captured).plan(), ..step };
+                    return self.combine(first, &SetOperator::Union, set_quantifier, second);
+                }
+
+                // An enum to which the step adds other texts becomes text. The step then has to read it as text.
+                let types = self.column_types(&anchor, &SetOperator::Union, &step)?;
+                let becomes_text = |at: usize, ty: Type| shown_type(ty) != ty && types[at] != ty;
+                if !anchor.columns.iter().enumerate().any(|(at, column)| becomes_text(at, column.ty)) {
+                    break (step, captured, types);
+                }
+                anchor = self.convert_columns(anchor, |binder, at, typed| {
+                    if becomes_text(at, typed.ty) { binder.shown(typed) } else { Ok(typed) }
+                })?;
+            };
         if let Some((column, ty)) = anchor.columns.iter().zip(&types).find(|(column, ty)| column.ty != **ty) {
             let message = format!(
                 "column \"{}\" has type {} in the non-recursive term but type {ty} overall",
@@ -223,10 +234,7 @@ impl Binder<'_> {
             !matches!(quantifier, SetQuantifier::All | SetQuantifier::Distinct | SetQuantifier::None),
             "BY NAME",
         )])?;
-        let mut types = column_types(&left, &right, &op.to_string())?;
-        if *op == SetOperator::Union {
-            types = types.into_iter().map(super::coerce::shown_type).collect();
-        }
+        let types = self.column_types(&left, op, &right)?;
         let (left, right) = (self.coerce_columns(left, &types)?, self.coerce_columns(right, &types)?.plan);
         let distinct = |plan| {
             if *quantifier == SetQuantifier::All {
@@ -241,6 +249,23 @@ impl Binder<'_> {
             SetOperator::Except | SetOperator::Minus => Node::Except(distinct(left.plan), right).plan(),
         };
         Ok(Bound { plan, ..left })
+    }
+
+    fn column_types(&self, left: &Bound, op: &SetOperator, right: &Bound) -> Result<Vec<Type>> {
+        let operation = op.to_string();
+        if left.columns.len() != right.columns.len() {
+            return Err(Error::syntax(format!("each {operation} query must have the same number of columns")));
+        }
+
+        let column_type = |at: usize| {
+            let sides = [left, right]
+                .map(|side| Typed::of(side.untyped[at].clone().unwrap_or(Expr::slot(at)), &side.columns[at]));
+            match op {
+                SetOperator::Union => self.result_type(&sides, &operation),
+                _ => matched_type(&sides.map(|side| side.ty), &operation),
+            }
+        };
+        (0..left.columns.len()).map(column_type).collect()
     }
 
     fn values(&mut self, values: &ast::Values, targets: Option<&[Column]>) -> Result<Bound> {
@@ -362,11 +387,4 @@ fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
         (None, _) => Err(Error::unsupported("an expression in the ORDER BY of UNION, INTERSECT, EXCEPT or VALUES")),
     });
     Ok(Bound { plan: finish(bound.plan, order.collect::<Result<_>>()?, None, tail)?, ..bound })
-}
-
-fn column_types(left: &Bound, right: &Bound, operation: &str) -> Result<Vec<Type>> {
-    if left.columns.len() != right.columns.len() {
-        return Err(Error::syntax(format!("each {operation} query must have the same number of columns")));
-    }
-    left.columns.iter().zip(&right.columns).map(|(left, right)| matched_type(&[left.ty, right.ty], operation)).collect()
 }
