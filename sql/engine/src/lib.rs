@@ -33,7 +33,7 @@ pub use parse::{
     Block, BlockStep, Command, IndexInference, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse,
     parse_type, sequence_name,
 };
-pub use plan::Marks;
+pub use plan::{Lineage, Marks};
 pub use source::{
     Column, Comparison, DataSource, Explained, Filter, Index, LockStrength, LockWait, Lookup, MemoryAccount, Order,
     Reads, Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,

@@ -1,10 +1,7 @@
 //! The entry points: a query is prepared once and executed many times; a write binds its parts and evaluates them per
 //! row.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, atomic::Ordering::Relaxed},
-};
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use sqlparser::ast;
 
@@ -57,12 +54,6 @@ impl Query {
     pub fn narrow(&mut self, is_needed: impl Fn(usize) -> bool) {
         self.plan.narrow(is_needed);
     }
-
-    /// The positions of its columns whose values may derive from `marks`. It may name too many.
-    pub fn columns_derived_from(&self, marks: &dyn crate::Marks) -> BTreeSet<usize> {
-        let unmarked = self.plan.unmarked(marks);
-        (0..self.columns.len()).filter(|at| !unmarked.contains(at)).collect()
-    }
 }
 
 /// A bound expression.
@@ -82,11 +73,6 @@ impl Expression {
     /// Returns the positions of the values that it reads.
     pub fn positions(&self) -> impl Iterator<Item = usize> {
         self.expr.slots().into_iter()
-    }
-
-    /// Whether its value may derive from `marks`, or from the `marked` positions of its row.
-    pub fn may_derive_from(&self, marks: &dyn crate::Marks, marked: &BTreeSet<usize>) -> bool {
-        !self.expr.is_unmarked(marks, &(&self.expr.slots() - marked))
     }
 
     /// Whether it may read tables.

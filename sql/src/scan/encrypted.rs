@@ -1,75 +1,72 @@
 //! Which columns of a table or of a query hold values that are `@encrypted`, or that may derive from such values.
+//!
+//! Invariant: no statement puts such a value into a setting, a sequence or an advisory lock, so none is read from there.
 
 use super::Schema;
 use crate::tables::{Column, Content, Start, Table};
+use sqlparser::ast;
 use std::collections::BTreeSet;
-use vivarium_sql_engine::{self as engine, Binder, Expression, Marks, Query};
+use vivarium_sql_engine::{Binder, Error, Lineage, Marks, Query, Result, SqlState};
 
-/// Where one statement can read encrypted values. It may put one into a setting, a sequence or the key of an advisory
-/// lock, and read it from there.
-struct EncryptedSources<'a> {
-    schema: &'a Schema,
-    changes_settings: bool,
-    changes_sequences: bool,
-    takes_advisory_locks: bool,
-}
-
-impl<'a> EncryptedSources<'a> {
-    fn new(schema: &'a Schema, binder: &Binder<'_>) -> EncryptedSources<'a> {
-        EncryptedSources {
-            schema,
-            changes_settings: binder.volatile_functions().any(|name| name == "set_config"),
-            changes_sequences: binder.volatile_functions().any(|name| name == "setval"),
-            takes_advisory_locks: binder.volatile_functions().any(|name| name.contains("advisory")),
-        }
-    }
-}
-
-impl Marks for EncryptedSources<'_> {
-    fn has_column(&self, table: &engine::Table, position: usize) -> bool {
-        match self.schema.tables.table_in(&table.schema, &table.name) {
-            Some(table) => self.schema.is_encrypted(table, &table.columns[position]),
-            // Catalogs show all of them.
-            None => self.changes_settings || self.changes_sequences || self.takes_advisory_locks,
-        }
-    }
-
-    fn has_function(&self, name: &str) -> bool {
-        match name {
-            "current_setting" => self.changes_settings,
-            "currval" | "lastval" | "nextval" => self.changes_sequences,
-            _ => false,
-        }
+impl Marks for Schema {
+    fn has_column(&self, schema: &str, table: &str, position: usize) -> bool {
+        let Some(table) = self.tables.table_in(schema, table) else { return false };
+        table.columns.get(position).is_some_and(|column| self.is_encrypted(table, column))
     }
 }
 
 impl Schema {
-    /// The positions of those columns of a query that may derive from encrypted values. `binder` has bound it.
-    pub fn encrypted_outputs(&self, query: &Query, binder: &Binder<'_>) -> BTreeSet<usize> {
-        if !self.reads_encrypted(binder) {
-            return BTreeSet::new();
+    /// Binds a query whose rows go to the client.
+    ///
+    /// # Errors
+    /// Those of [`Binder::query`] and [`Schema::follow_encrypted`].
+    pub fn bind_query(&self, query: &ast::Query, binder: &mut Binder<'_>) -> Result<Query> {
+        let query = binder.query(query)?;
+        if binder.volatile_functions().next().is_some() {
+            self.encrypted_outputs(&query, binder)?;
         }
-        query.columns_derived_from(&EncryptedSources::new(self, binder))
+        Ok(query)
     }
 
-    /// Whether an expression may derive from encrypted values: those of tables, or at these positions of its row.
-    pub fn may_be_encrypted(&self, expression: &Expression, binder: &Binder<'_>, positions: &BTreeSet<usize>) -> bool {
-        expression.may_derive_from(&EncryptedSources::new(self, binder), positions)
+    /// The positions of those columns of a query that may derive from encrypted values. `binder` has bound it.
+    ///
+    /// # Errors
+    /// Those of [`Schema::follow_encrypted`].
+    pub fn encrypted_outputs(&self, query: &Query, binder: &Binder<'_>) -> Result<BTreeSet<usize>> {
+        if !self.reads_encrypted(binder) {
+            return Ok(BTreeSet::new());
+        }
+        self.follow_encrypted(|lineage| Ok(lineage.marked_columns(query)))
     }
 
-    /// Whether a number that the statement draws from a sequence may derive from encrypted values.
-    pub fn may_draw_encrypted(&self, binder: &Binder<'_>) -> bool {
-        EncryptedSources::new(self, binder).changes_sequences
+    /// Calls `follow` with a lineage in which the encrypted columns are marked.
+    ///
+    /// # Errors
+    /// Those of `follow`, and 0A000 if a part that it has followed passes an encrypted value to a function that keeps it.
+    pub fn follow_encrypted<T>(&self, follow: impl FnOnce(&mut Lineage<'_>) -> Result<T>) -> Result<T> {
+        let mut lineage = Lineage::new(self);
+        let found = follow(&mut lineage)?;
+
+        let Some((function, place)) = lineage.receivers().find_map(|name| Some((name, storage_of(name)?))) else {
+            return Ok(found);
+        };
+        let message = format!("{function} would put an encrypted value into {place}, which is not encrypted");
+        Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+            .with_hint("If the value may be stored in plaintext, read it in your client and pass it as a parameter."))
     }
 
     /// Whether `binder` has met a table with encrypted columns.
     pub fn reads_encrypted(&self, binder: &Binder<'_>) -> bool {
-        let has_encrypted = |table: &Table| table.columns.iter().any(|column| self.is_encrypted(table, column));
-        self.catalog.is_sealed() && self.tables_of(binder).any(has_encrypted)
+        self.catalog.is_sealed() && self.tables_of(binder).any(|table| !self.encrypted_columns(table).is_empty())
+    }
+
+    /// The positions of the columns of a table that show encrypted values.
+    pub fn encrypted_columns(&self, table: &Table) -> BTreeSet<usize> {
+        (0..table.columns.len()).filter(|at| self.is_encrypted(table, &table.columns[*at])).collect()
     }
 
     /// Whether a column shows an encrypted value: of its own record, or of the key that it refers to.
-    pub fn is_encrypted(&self, table: &Table, column: &Column) -> bool {
+    fn is_encrypted(&self, table: &Table, column: &Column) -> bool {
         let catalog = &self.catalog;
         let is_inside_encrypted = match &column.start {
             Start::Field(path) => {
@@ -79,5 +76,14 @@ impl Schema {
         };
         is_inside_encrypted
             || matches!(&column.content, Content::Value(field) if catalog.has_encrypted(std::slice::from_ref(field)))
+    }
+}
+
+/// Where a function keeps its arguments beyond the statement, if it does.
+fn storage_of(function: &str) -> Option<&'static str> {
+    match function {
+        "set_config" => Some("a setting"),
+        "setval" => Some("a sequence"),
+        _ => function.contains("advisory").then_some("the key of a lock"),
     }
 }

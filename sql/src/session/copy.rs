@@ -41,7 +41,7 @@ impl Copy {
         }
         let format = |names: Vec<&str>| CopyFormat::of(options, legacy_options, &names);
         let query = match source {
-            CopySource::Query(query) => binder.query(query)?,
+            CopySource::Query(query) => schema.bind_query(query, binder)?,
             CopySource::Table { table_name, columns } => {
                 let table = schema.table(&binder.local_name(table_name)?)?;
                 let columns = positions(table, columns)?;

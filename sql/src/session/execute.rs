@@ -11,7 +11,6 @@ use crate::port::lock;
 use crate::port::message::{Formats, Severity};
 use crate::port::wire::SessionError;
 use crate::scan::TableSource;
-use crate::write::WriteStatement;
 use crate::{ddl, write};
 use sqlparser::ast;
 use std::rc::Rc;
@@ -105,16 +104,6 @@ impl Session<'_> {
         let Some(limit) = lock(&self.context.turn).exceeded_limit.take() else { return };
         let message = format!("only the beginning of the text was searched: {limit}");
         self.notify(Severity::Warning, &Error::new(SqlState::WARNING, message));
-    }
-
-    fn warn_of_exposure(&mut self, write: &WriteStatement) {
-        for [table, column] in write.exposed_columns() {
-            let message = format!("column \"{column}\" of relation \"{table}\" may store encrypted values in clear");
-            let warning = Error::new(SqlState::WARNING, message)
-                .with_detail("The statement computes it from a table with encrypted columns.")
-                .with_hint("Give its field @encrypted in the schema before you copy such values.");
-            self.notify(Severity::Warning, &warning);
-        }
     }
 
     /// Sends the tag of a statement that has ended.
@@ -221,9 +210,8 @@ impl Session<'_> {
         };
         let plan = statement.plan(&source)?;
         match &*plan {
-            Plan::Write(write) => self.warn_of_exposure(write),
+            Plan::Write(_) | Plan::Explain { .. } => {}
             _ if statement.has_locking_clause() => {}
-            Plan::Explain { .. } => {}
             _ => self.warn_of_old_rows(statement, &source)?,
         }
         if self.locks_rows(statement, &plan) {

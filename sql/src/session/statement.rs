@@ -222,19 +222,19 @@ impl Plan {
         Ok(match syntax {
             _ if is_write(syntax) => Plan::Write(WriteStatement::bind(syntax, &source.schema, binder)?),
             ast::Statement::Query(query) => {
-                let query = binder.query(query)?;
+                let query = source.schema.bind_query(query, binder)?;
                 let columns = query.columns[..].into();
                 Plan::Query(query, columns)
             }
             ast::Statement::Copy { .. } => Plan::Copy(Copy::bind(syntax, &source.schema, binder)?),
             ast::Statement::CreateTable(create) if let Some(query) = &create.query => {
                 let query = binder.query(query)?;
-                let encrypted = source.schema.encrypted_outputs(&query, binder);
+                let encrypted = source.schema.encrypted_outputs(&query, binder)?;
                 Plan::NewTable(query, encrypted)
             }
             ast::Statement::Declare { stmts, .. } => match &stmts[..] {
                 [ast::Declare { for_query: Some(query), binary: None | Some(false), .. }] => {
-                    Plan::Declare(binder.query(query)?)
+                    Plan::Declare(source.schema.bind_query(query, binder)?)
                 }
                 _ => return Err(Error::unsupported("a binary cursor, or a variable,")),
             },

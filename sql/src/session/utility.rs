@@ -131,6 +131,10 @@ impl Session<'_> {
         let (mut binder, execution) = (Binder::new(&source, &[]), self.execution(&source, Vec::new()));
         let evaluate = |(argument, ty): (&Expr, &Type)| {
             let bound = binder.assignment(argument, &[], &Column::new("parameter", *ty))?;
+            if bound.has_subquery() {
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cannot use subquery in EXECUTE parameter")
+                    .with_hint("Move the subquery into the prepared statement."));
+            }
             if binder.parameters().is_empty() { execution.evaluate(&bound, &[]) } else { Err(unsupported(syntax)) }
         };
         let values = parameters.iter().zip(&statement.parameters).map(evaluate).collect::<Result<_>>()?;

@@ -4,8 +4,11 @@ use super::Cells;
 use super::bind::{always_generated, bind_text, column_name, is_always_generated, positions};
 use crate::tables::{Filled, Table};
 use sqlparser::ast::{self, AssignmentTarget, Expr};
+use std::collections::BTreeSet;
 use std::slice;
-use vivarium_sql_engine::{Binder, Error, Execution, Expression, Relation, Result, Value, is_default, row_fields};
+use vivarium_sql_engine::{
+    Binder, Error, Execution, Expression, Lineage, Relation, Result, Value, is_default, row_fields,
+};
 
 /// The new values of some columns.
 pub(super) struct Assignments(Vec<Assignment>);
@@ -63,10 +66,19 @@ impl Assignments {
         self.0.iter().filter_map(Assignment::expression)
     }
 
-    /// The positions of the columns whose expressions pass a test.
-    pub fn columns_where(&self, test: impl Fn(&Expression) -> bool) -> impl Iterator<Item = usize> {
-        let passes = move |each: &&Assignment| each.expression().is_some_and(&test);
-        self.0.iter().filter(passes).flat_map(Assignment::columns).copied()
+    /// The positions of the columns that get marked values, if the positions `read` of a row are marked.
+    pub fn marked_columns(&self, lineage: &mut Lineage<'_>, read: &BTreeSet<usize>) -> BTreeSet<usize> {
+        let mut marked = BTreeSet::new();
+        for assignment in &self.0 {
+            for (field, column) in assignment.columns().iter().enumerate() {
+                let is_marked = match assignment {
+                    Assignment::Column(_, value) => value.as_ref().is_some_and(|value| lineage.is_marked(value, read)),
+                    Assignment::Row(_, record) => lineage.is_field_marked(record, field, read),
+                };
+                marked.extend(is_marked.then_some(*column));
+            }
+        }
+        marked
     }
 
     pub fn evaluate(&self, table: &Table, execution: &Execution, row: &[Value]) -> Result<Cells> {

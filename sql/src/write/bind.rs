@@ -66,8 +66,7 @@ impl Write {
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
         let uses_sequences = binder.volatile_functions().any(is_sequence_function);
-        let exposed = action.exposed_columns(schema, table, binder);
-        Ok(Write { table: table.path(), action, returning, uses_sequences, has_volatile_condition, exposed })
+        Ok(Write { table: table.path(), action, returning, uses_sequences, has_volatile_condition })
     }
 }
 

@@ -76,15 +76,6 @@ impl Insert {
         if let Rows::Query(query) = &self.rows { Some(query) } else { None }
     }
 
-    /// Whether any row leaves the column at this position of the table to its default.
-    pub(super) fn omits(&self, column: usize) -> bool {
-        let Some(place) = self.columns.iter().position(|at| *at == column) else { return true };
-        match &self.rows {
-            Rows::Values(rows) => rows.iter().any(|row| row.get(place).is_none_or(Option::is_none)),
-            Rows::Query(query) => place >= query.columns.len(),
-        }
-    }
-
     pub(super) fn upserts_with_subquery(&self) -> bool {
         matches!(&self.conflict, Some(OnConflict::Update(_, upsert)) if upsert.expressions().any(Expression::has_subquery))
     }

@@ -51,8 +51,6 @@ struct Write {
     uses_sequences: bool,
     /// Whether finding its rows calls a volatile function.
     has_volatile_condition: bool,
-    /// The columns that are not encrypted, and that it fills with values which may derive from encrypted ones.
-    exposed: Vec<String>,
 }
 
 enum Action {

@@ -50,7 +50,9 @@ impl WriteStatement {
         let Statement::Query(query) = statement else {
             let mut write = Write::bind(statement, schema, binder)?;
             write.narrow(schema)?;
-            return Ok(WriteStatement { parts: vec![(Part::Write(Box::new(write)), None)] });
+            let main = Part::Write(Box::new(write));
+            check_exposure(&[], &main, schema, binder)?;
+            return Ok(WriteStatement { parts: vec![(main, None)] });
         };
         let mut inner = Vec::new();
         if let Some(with) = &query.with {
@@ -71,6 +73,7 @@ impl WriteStatement {
             Some(statement) => Part::Write(Box::new(Write::bind(statement, schema, binder)?)),
             None => Part::Query(binder.query_after_with(query)?),
         };
+        check_exposure(&inner, &main, schema, binder)?;
         // As in PostgreSQL, the writes whose rows nothing reads run last, in reverse order.
         let (mut parts, unread): (Vec<_>, Vec<_>) =
             inner.into_iter().partition(|(_, supplied)| supplied.as_ref().is_some_and(Supplied::is_read));
@@ -126,16 +129,6 @@ impl WriteStatement {
             }
             _ => Ok(false),
         }
-    }
-
-    /// The table and the name of each column that is not encrypted, and gets values which may derive from encrypted ones.
-    pub fn exposed_columns(&self) -> Vec<[&str; 2]> {
-        let mut exposed = Vec::new();
-        for (part, _) in &self.parts {
-            let Part::Write(write) = part else { continue };
-            exposed.extend(write.exposed.iter().map(|column| [write.table[1].as_str(), column.as_str()]));
-        }
-        exposed
     }
 
     /// The lines of `EXPLAIN`.
@@ -217,6 +210,38 @@ impl TableSource {
             Ok(())
         });
     }
+}
+
+/// Fails if a part would store an encrypted value in plaintext. `inner` has the writes of `WITH` in the order of the
+/// text, in which each can read only earlier ones.
+fn check_exposure(inner: &[(Part, Option<Supplied>)], main: &Part, schema: &Schema, binder: &Binder<'_>) -> Result<()> {
+    if !schema.catalog.is_sealed() {
+        return Ok(());
+    }
+
+    let parts = || inner.iter().map(|(part, supplied)| (part, supplied.as_ref())).chain([(main, None)]);
+    let writes_encrypted = parts().any(|(part, _)| match part {
+        Part::Write(write) => schema.table(&write.table).is_ok_and(|table| !schema.encrypted_columns(table).is_empty()),
+        Part::Query(_) => false,
+    });
+    if !writes_encrypted && !schema.reads_encrypted(binder) {
+        return Ok(());
+    }
+
+    schema.follow_encrypted(|lineage| {
+        for (part, supplied) in parts() {
+            match part {
+                Part::Write(write) => {
+                    let unmarked = write.check_exposure(schema, lineage)?;
+                    if let Some(supplied) = supplied {
+                        lineage.supply(supplied, unmarked);
+                    }
+                }
+                Part::Query(query) => _ = lineage.marked_columns(query),
+            }
+        }
+        Ok(())
+    })
 }
 
 fn write_of(query: &ast::Query) -> Option<&Statement> {

@@ -1,18 +1,22 @@
-//! What SQL copies from encrypted columns stays encrypted in a new table, and gets a warning in a plain column.
+//! What SQL copies from encrypted columns stays encrypted in a new table, and cannot go into a plain column.
 
 use super::fixture::SqlServer;
 use crate::harness::TestDir;
 use std::path::Path;
 
 const SCHEMA: &str = "type Address { street: String @encrypted  city: String }
-    type Patient @collection { id: ID!  ssn: String! @encrypted  ward: Int!  address: Address }";
+    type Patient @collection { id: ID!  ssn: String! @encrypted  ward: Int!  address: Address  name: String @search }";
+const PLAIN: &str =
+    "CREATE TABLE plain (ward int PRIMARY KEY, ssn text); INSERT INTO plain VALUES (1); CREATE SEQUENCE numbers";
 const SECRET: &str = "kQ7-wZ2-xV9-pL4-mT6";
 
 fn start() -> SqlServer {
     let dir = TestDir::new();
     let key = dir.write("master.key", &"5a".repeat(32));
     let server = SqlServer::start_in(dir, SCHEMA, "", &["--encryption-key-file", &key]);
-    server.session(&format!("INSERT INTO patients (ssn, ward, address_street) VALUES ('{SECRET}', 1, '{SECRET}')"));
+    server.session(&format!(
+        "INSERT INTO patients (ssn, ward, address_street, name) VALUES ('{SECRET}', 1, '{SECRET}', 'Ann')"
+    ));
     server
 }
 
@@ -40,14 +44,6 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
         ("SELECT (SELECT p.ssn) AS a, to_jsonb(p) AS b, ward FROM patients p", "a b"),
         ("SELECT a, b, ward FROM patients, unnest(ARRAY[ssn]) a, LATERAL (SELECT ssn AS b) l", "a b"),
         ("SELECT unnest(ARRAY[ssn]) AS a, ward FROM patients", "a"),
-        ("SELECT set_config('my.x', ssn, true) AS a, current_setting('my.x') AS b, ward FROM patients", "a b"),
-        (
-            "SELECT set_config('application_name', ssn, true) AS a,
-             (SELECT setting FROM pg_settings WHERE name = 'application_name') AS b FROM patients",
-            "a b",
-        ),
-        ("SELECT currval('numbers') AS a, ward FROM patients WHERE setval('numbers', length(ssn)) > 0", "a"),
-        ("SELECT (SELECT count(objid) FROM pg_locks) AS a FROM patients WHERE pg_try_advisory_lock(length(ssn))", "a"),
         ("SELECT nextval('numbers') AS a FROM patients WHERE pg_try_advisory_lock(ward)", ""),
         ("SELECT current_setting('TimeZone') AS a, ward FROM patients", ""),
         ("SELECT ward FROM patients ORDER BY ssn", ""),
@@ -90,55 +86,71 @@ fn a_new_table_encrypts_the_columns_that_derive_from_encrypted_ones() {
     }
     assert_eq!(session.rows("SELECT ssn FROM copy0"), SECRET);
     session.run("BEGIN; CREATE TABLE second AS SELECT ssn FROM copy0; CREATE TABLE third AS TABLE second; COMMIT");
+    session.run("INSERT INTO second SELECT ssn FROM patients");
+    assert!(!has_secret(&server.dir.path("data")));
+}
+
+#[test]
+fn no_statement_stores_an_encrypted_value_in_plaintext() {
+    let server = start();
+    let mut session = server.session(PLAIN);
+    for (statement, place) in [
+        ("INSERT INTO plain (ward, ssn) SELECT 2, ssn FROM patients", "\"ssn\""),
+        ("INSERT INTO plain VALUES (2, (SELECT ssn FROM patients))", "\"ssn\""),
+        ("INSERT INTO plain SELECT 2, ssn FROM search('patients', 'ann')", "\"ssn\""),
+        ("INSERT INTO plain VALUES (1) ON CONFLICT (ward) DO UPDATE SET ssn = (SELECT ssn FROM patients)", "\"ssn\""),
+        ("UPDATE plain SET ssn = p.ssn, ward = p.ward FROM patients p", "\"ssn\""),
+        ("UPDATE plain SET ssn = (SELECT p.ssn FROM patients p WHERE p.ward = plain.ward)", "\"ssn\""),
+        ("UPDATE plain SET (ward, ssn) = (SELECT ward, ssn FROM patients)", "\"ssn\""),
+        ("UPDATE patients SET address_city = address_street, ward = ward + 1, ssn = ssn || 'x'", "\"address_city\""),
+        ("WITH c AS (UPDATE patients SET ward = 1 RETURNING ssn) INSERT INTO plain SELECT 2, ssn FROM c", "\"ssn\""),
+        ("WITH c AS (DELETE FROM patients RETURNING ssn) UPDATE plain SET ssn = (SELECT ssn FROM c)", "\"ssn\""),
+        (
+            "WITH c AS (INSERT INTO patients (ssn, ward) VALUES ('x', 2) RETURNING ssn) INSERT INTO plain SELECT 2, ssn FROM c",
+            "\"ssn\"",
+        ),
+        ("PREPARE fill (text) AS UPDATE plain SET ssn = $1; EXECUTE fill ((SELECT ssn FROM patients))", "EXECUTE"),
+        ("SELECT set_config('my.x', ssn, false) FROM patients", "a setting"),
+        ("SELECT 1 FROM patients p WHERE EXISTS (SELECT 1 WHERE set_config('my.x', p.ssn, false) > '')", "a setting"),
+        ("SELECT 1 FROM plain LEFT JOIN patients p ON set_config('my.x', p.ssn, false) = plain.ssn", "a setting"),
+        ("SELECT 1 FROM patients, set_config('my.x', ssn, false)", "a setting"),
+        ("COPY (SELECT count(set_config('my.x', ssn, false)) FROM patients) TO STDOUT", "a setting"),
+        ("CREATE TABLE copied AS SELECT set_config('my.x', ssn, true) FROM patients", "a setting"),
+        ("UPDATE patients SET ward = 1 RETURNING setval('numbers', length(ssn))", "a sequence"),
+        ("DELETE FROM patients WHERE setval('numbers', length(ssn)) = 0", "a sequence"),
+        ("SELECT pg_advisory_xact_lock(length(ssn)) FROM patients", "a lock"),
+    ] {
+        let message = session.fails(statement, "0A000");
+        assert!(message.contains(place), "{statement}: {message}");
+    }
     assert!(!has_secret(&server.dir.path("data")));
 
-    session.run("CREATE TABLE plain (ssn text, ward int)");
-    assert_eq!(session.query("INSERT INTO second SELECT ssn FROM patients").kinds(), "CZ");
-    assert_eq!(session.query("INSERT INTO plain (ward) SELECT ward FROM patients").kinds(), "CZ");
-    assert_eq!(session.query("INSERT INTO plain VALUES ('none', (SELECT ward FROM patients))").kinds(), "CZ");
-    let changed = "WITH c AS (UPDATE patients SET ward = 1 RETURNING ssn) INSERT INTO plain SELECT ssn FROM c LIMIT 0";
-    assert_eq!(session.query(changed).report(b'N', b'S'), "WARNING");
-    let answer = session.query("INSERT INTO plain (ward, ssn) SELECT ward, ssn FROM patients");
-    assert_eq!(answer.report(b'N', b'M'), "column \"ssn\" of relation \"plain\" may store encrypted values in clear");
+    session.run(&format!("UPDATE plain SET ssn = '{SECRET}'"));
     assert!(has_secret(&server.dir.path("data")));
 }
 
 #[test]
-fn every_write_warns_of_the_plain_columns_that_it_fills_from_encrypted_ones() {
+fn the_plain_values_of_a_table_with_encrypted_columns_can_be_copied() {
     let server = start();
-    let mut session =
-        server.session("CREATE TABLE plain (ward int PRIMARY KEY, ssn text); INSERT INTO plain VALUES (1)");
-    session.run("CREATE SEQUENCE numbers");
-    session.run("CREATE TABLE counted (n bigint, own serial, shared bigint DEFAULT nextval('numbers'))");
-    for (statement, exposed) in [
-        ("UPDATE plain SET ssn = p.ssn, ward = p.ward FROM patients p", "ssn"),
-        ("UPDATE plain SET ssn = (SELECT p.ssn FROM patients p WHERE p.ward = plain.ward)", "ssn"),
-        ("UPDATE plain SET ward = p.ward FROM patients p WHERE p.ssn = plain.ssn", ""),
-        ("UPDATE patients SET address_city = address_street, ward = ward + 1, ssn = ssn || 'x'", "address_city"),
-        ("INSERT INTO plain VALUES (2, (SELECT ssn FROM patients))", "ssn"),
-        (
-            "UPDATE plain SET ssn = current_setting('my.x') FROM patients p WHERE set_config('my.x', p.ssn, true) > ''",
-            "ssn",
-        ),
-        (
-            "INSERT INTO plain VALUES ((SELECT 3 FROM patients WHERE set_config('my.x', ssn, true) > ''), current_setting('my.x', true))",
-            "ssn",
-        ),
-        ("INSERT INTO plain VALUES (1) ON CONFLICT (ward) DO UPDATE SET ssn = (SELECT ssn FROM patients)", "ssn"),
-        ("INSERT INTO plain VALUES (1, 'x') ON CONFLICT (ward) DO UPDATE SET ssn = excluded.ssn", ""),
-        ("INSERT INTO counted SELECT 1 FROM patients WHERE setval('counted_own_seq', length(ssn)) > 0", "own shared"),
-        ("INSERT INTO counted SELECT 1, 2 FROM patients WHERE setval('numbers', length(ssn)) > 0", "shared"),
-        (
-            "INSERT INTO counted VALUES ((SELECT setval('counted_own_seq', length(ssn)) FROM patients), DEFAULT, 3)",
-            "n own",
-        ),
-        ("INSERT INTO counted SELECT ward FROM patients", ""),
-        ("INSERT INTO counted SELECT setval('numbers', 7)", ""),
+    let mut session = server.session(PLAIN);
+    for statement in [
+        "UPDATE plain SET ward = p.ward FROM patients p WHERE p.ssn = plain.ssn",
+        "UPDATE patients p SET ward = (SELECT count(ssn) FROM patients WHERE ssn = p.ssn)",
+        "UPDATE patients SET (ward, ssn) = (SELECT ward, ssn FROM patients)",
+        "UPDATE plain SET ssn = (SELECT (address_street IS NULL)::text FROM patients)",
+        "UPDATE plain SET ssn = (SELECT string_agg(name, ',' ORDER BY ssn) FILTER (WHERE ssn > '') FROM patients)",
+        "INSERT INTO plain VALUES (1, 'x') ON CONFLICT (ward) DO UPDATE SET ssn = excluded.ssn",
+        "INSERT INTO plain SELECT generate_series(10, 10 + ward), name FROM patients",
+        "INSERT INTO plain SELECT 20, name FROM search('patients', 'ann')",
+        "WITH c AS (UPDATE patients SET ward = 30 RETURNING *) INSERT INTO plain SELECT ward, name FROM c",
+        "WITH c AS (DELETE FROM patients RETURNING *),
+              d AS (INSERT INTO patients (ssn, ward) SELECT ssn, ward + 1 FROM c RETURNING ssn, ward)
+         INSERT INTO plain SELECT ward FROM d",
+        "SELECT setval('numbers', (SELECT max(ward) FROM patients WHERE ssn > ''))",
+        "INSERT INTO plain SELECT nextval('numbers'), set_config('my.x', ward::text, true) FROM patients",
     ] {
-        let answer = session.query(statement);
-        let notices = answer.texts(b'N');
-        let named = notices.iter().filter(|it| it.contains("in clear")).filter_map(|it| it.split('"').nth(1));
-        assert!(!answer.kinds().contains('E'), "{statement}");
-        assert_eq!(Vec::from_iter(named).join(" "), exposed, "{statement}");
+        session.run(statement);
     }
+    assert_eq!(session.rows("SELECT ward FROM plain ORDER BY 1"), "1 10 11 20 30 31 32");
+    assert!(!has_secret(&server.dir.path("data")));
 }

@@ -21,7 +21,7 @@ use std::{
 pub(crate) use composite::equated;
 pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
 pub(crate) use joins::{From, Leaf, Planner};
-pub use lineage::Marks;
+pub use lineage::{Lineage, Marks};
 pub(crate) use order::{FETCH_COST, KEY_COST, OPEN_COST};
 pub(crate) use point::Point;
 pub(crate) use search::{Probe, Search, Term};
