@@ -11,6 +11,7 @@ mod keys;
 mod locking;
 mod nearest;
 mod number_log;
+mod omitted;
 mod pushdown;
 mod rows;
 mod sequence;

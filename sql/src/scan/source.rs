@@ -103,16 +103,6 @@ impl TableSource {
         self.with(|transaction| Ok(transaction.reads_left())).unwrap_or(0)
     }
 
-    /// `pg_dump` turns `row_security` off, so that it fails rather than write a part of a table.
-    fn check_row_security(&self, table: &tables::Table) -> Result<()> {
-        if self.context.settings().has_row_security() || !self.with(|open| Ok(open.may_hide(table.collection)))? {
-            return Ok(());
-        }
-        let message = format!("query would be affected by row-level security policy for table \"{}\"", table.name);
-        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
-            .with_hint("Use a key whose rules have no condition, or set row_security to on."))
-    }
-
     fn describe(&self, table: &tables::Table) -> Result<Table> {
         let ordered = table.indexes.iter().filter(|index| matches!(index.method.as_str(), "btree" | "hash" | "brin"));
         let keys = ordered.map(|index| &index.columns).chain(table.foreign_keys.iter().map(|it| &it.columns));
@@ -203,6 +193,9 @@ impl DataSource for TableSource {
 
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
         if is_system(table) {
+            if table.name == "pg_class" {
+                self.check_list_of_tables()?;
+            }
             self.change(Interactive::depend_on_catalog);
             return self.system().scan(table, scan, self);
         }

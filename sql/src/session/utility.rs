@@ -28,14 +28,7 @@ impl Session<'_> {
             Syntax::Commit { chain, .. } | Syntax::Rollback { chain, .. } => self.end_block(syntax, *chain)?,
             Syntax::Savepoint { name } => self.set_savepoint(identifier(name)).map(|()| "SAVEPOINT")?,
             Syntax::ReleaseSavepoint { name } => self.release_savepoint(&identifier(name)).map(|()| "RELEASE")?,
-            Syntax::Set(set) => {
-                let had_row_security = self.context.settings().has_row_security();
-                self.set(set)?;
-                if had_row_security && !self.context.settings().has_row_security() {
-                    self.warn_of_unshown()?;
-                }
-                "SET"
-            }
+            Syntax::Set(set) => self.set(set).map(|()| "SET")?,
             Syntax::Reset(reset) => self.reset(&reset.reset).map(|()| "RESET")?,
             Syntax::ShowVariable { variable } => {
                 let (columns, rows) = self.show(variable)?;
@@ -208,25 +201,6 @@ impl Session<'_> {
             }
             _ => Err(Error::unsupported("this form of SET")),
         }
-    }
-
-    /// A dump turns `row_security` off to get all data or an error. Tells an admin what SQL does not show even then.
-    fn warn_of_unshown(&mut self) -> Result<()> {
-        let catalog = self.snapshot(Mode::ReadWrite)?.schema.catalog.clone();
-        let (listed, unlisted): (Vec<_>, Vec<_>) = catalog.collections.iter().partition(|each| each.operations.list);
-        let types = listed.iter().map(|each| (&each.name, &each.fields));
-        let types = types.chain(catalog.embedded.iter().map(|each| (&each.name, &each.fields)));
-        let hidden = types.flat_map(|(name, fields)| {
-            fields.iter().filter(|field| field.hidden).map(move |field| format!("{name}.{}", field.name))
-        });
-        let names = Vec::from_iter(unlisted.iter().map(|each| each.name.clone()).chain(hidden));
-        if !names.is_empty() && !catalog.is_restricted {
-            let warning = Error::new(SqlState::WARNING, format!("SQL does not show {}", names.join(", ")))
-                .with_detail("A dump lacks collections without LIST, and @hidden fields.")
-                .with_hint("`vivarium backup` keeps everything.");
-            self.notify(Severity::Warning, &warning);
-        }
-        Ok(())
     }
 
     fn reset(&mut self, reset: &ast::Reset) -> Result<()> {

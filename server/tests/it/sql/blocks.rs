@@ -89,8 +89,16 @@ fn valid_statements_run_or_are_refused_and_only_invalid_ones_are_syntax_errors()
 }
 
 #[test]
-fn a_dump_is_warned_of_the_data_that_sql_does_not_show() {
-    let server = SqlServer::with("type Note @collection { id: ID! text: String secret: String @hidden }", "");
-    let answer = server.session("").query("SET row_security = off");
-    assert_eq!(answer.report(b'N', b'M'), "SQL does not show Note.secret");
+fn a_dump_has_all_data_or_fails() {
+    let server = SqlServer::with(
+        "type Note @collection { id: ID!  secret: String @hidden  locks: [Lock!] }  type Lock { code: Int @hidden  size: Int }
+        type Tag @collection { id: ID!  name: String }  type Vault @collection(operations: [GET, CREATE]) { id: ID!  code: Int }",
+        "",
+    );
+    // The formula of this check is in a hidden field, which has no data of its own.
+    let mut session = server.session("CREATE TABLE spans (a int, b int, CHECK (a < b)); SET row_security = off");
+    assert!(session.fails("COPY notes TO STDOUT", "42501").ends_with(": Note.secret, Lock.code"));
+    assert!(session.fails("SELECT relname FROM pg_class", "42501").ends_with(": Vault"));
+    session.run("INSERT INTO notes DEFAULT VALUES; TABLE tags; TABLE spans");
+    session.run("SET row_security = on; TABLE notes; SELECT relname FROM pg_class");
 }
