@@ -218,6 +218,7 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
             "2",
         ),
         ("SELECT 1 FROM cards, (SELECT 1) one FOR UPDATE NOWAIT".to_owned(), "1 2 3", ""),
+        ("SELECT 1 FROM cards LEFT JOIN (SELECT 1) one ON true FOR UPDATE".to_owned(), "1 2 3", ""),
         ("(SELECT id FROM accounts) ORDER BY id LIMIT 1 FOR UPDATE".to_owned(), "2 3", "1 2"),
         ("SELECT 1 FROM cards ORDER BY account FETCH FIRST 1 ROW WITH TIES FOR UPDATE".to_owned(), "1 2 3", ""),
         (format!("{} WHERE c.id = 1 FOR UPDATE", join.replace("JOIN", "LEFT JOIN")), "1 3", "2"),
@@ -232,12 +233,7 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         ("SELECT 1 FROM pg_class FOR UPDATE".to_owned(), "1 2 3", "1 2"),
         ("WITH a AS (SELECT id FROM accounts WHERE id = 3 FOR UPDATE) SELECT count(*) FROM a".to_owned(), "1 2", "1 2"),
         ("SELECT 1 FROM cards WHERE account IN (SELECT id FROM accounts) FOR UPDATE".to_owned(), "1 2 3", ""),
-        // PostgreSQL refuses these.
-        ("SELECT count(*) FROM accounts FOR UPDATE".to_owned(), "1 2 3", "1 2"),
-        ("SELECT DISTINCT id FROM (SELECT * FROM accounts) a FOR UPDATE NOWAIT".to_owned(), "1 2 3", "1 2"),
-        ("SELECT row_number() OVER () FROM accounts FOR SHARE".to_owned(), "1 2 3", "1 2"),
-        ("SELECT id FROM accounts UNION SELECT 1 FOR UPDATE".to_owned(), "1 2 3", "1 2"),
-        (format!("{} FOR UPDATE SKIP LOCKED", join.replace("JOIN", "LEFT JOIN")), "", "1 2"),
+        // PostgreSQL rejects this one.
         (format!("{} WHERE c.id IS NULL OR c.id = 1 FOR UPDATE", join.replace("JOIN", "LEFT JOIN")), "", "2"),
     ] {
         holder.run(&format!("BEGIN; {text}"));
@@ -245,6 +241,15 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         holder.run("COMMIT");
     }
     for (text, code) in [
+        ("SELECT count(*) FROM accounts FOR UPDATE", "0A000"),
+        ("SELECT id FROM accounts GROUP BY id FOR UPDATE", "0A000"),
+        ("SELECT DISTINCT id FROM (SELECT * FROM accounts) a FOR UPDATE NOWAIT", "0A000"),
+        ("SELECT * FROM (SELECT max(id) FROM accounts) a FOR UPDATE", "0A000"),
+        ("SELECT row_number() OVER () FROM accounts FOR SHARE", "0A000"),
+        ("SELECT generate_series(1, id) FROM accounts FOR SHARE", "0A000"),
+        ("SELECT id FROM accounts UNION SELECT 1 FOR UPDATE", "0A000"),
+        ("VALUES (1) FOR UPDATE", "0A000"),
+        ("SELECT 1 FROM accounts a LEFT JOIN cards c USING (id) FOR UPDATE", "0A000"),
         ("SELECT count(*) FROM (SELECT * FROM accounts) a FOR UPDATE SKIP LOCKED", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN (SELECT * FROM cards) c USING (id) FOR UPDATE SKIP LOCKED", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN cards c USING (id) WHERE c.id IS NULL FOR UPDATE SKIP LOCKED", "0A000"),
@@ -257,12 +262,6 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         holder.fails(text, code);
     }
     assert_eq!(holder.rows("ROLLBACK; BEGIN READ ONLY; SELECT * FROM generate_series(1, 2) FOR UPDATE"), "1 2");
-
-    let outer = "SELECT a.id, c.id FROM accounts a LEFT JOIN (SELECT * FROM cards) c USING (id) ORDER BY 1 FOR UPDATE";
-    assert_eq!(holder.rows(&format!("ROLLBACK; {outer}")), "1|1 2|2 3|NULL");
-    assert_eq!(holder.rows("BEGIN; SELECT count(*) FROM cards FOR UPDATE; INSERT INTO cards VALUES (3, 1)"), "2");
-    other.run("INSERT INTO cards VALUES (4, 1)");
-    holder.fails("COMMIT", "40001");
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! Binds `FOR UPDATE` and `FOR SHARE`: finds the tables that they apply to, and adds the ids of their rows as outputs.
 //!
-//! Where PostgreSQL refuses a clause because a row of the result is no row of a table, it locks nothing here. The commit
-//! of a write still validates what the query has read.
+//! As in PostgreSQL, a clause is an error where a row of the result is not a row of a table.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -60,6 +59,14 @@ impl LockClauses {
         }
     }
 
+    /// Fails if there is a clause, and the query has one of these constructs, which merge or multiply rows.
+    pub fn reject_with<const N: usize>(&self, constructs: [(bool, &str); N]) -> Result<()> {
+        let Some((_, lock)) = self.all.first() else { return Ok(()) };
+        let Some((_, construct)) = constructs.iter().find(|each| each.0) else { return Ok(()) };
+        Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("{} is not allowed with {construct}", keyword(*lock)))
+            .with_hint("Lock the rows in a subquery, as in SELECT sum(n) FROM (SELECT n FROM t FOR UPDATE) AS locked."))
+    }
+
     /// Whether a clause has `SKIP LOCKED`.
     pub fn skips(&self) -> bool {
         self.all.iter().any(|(_, lock)| lock.wait == LockWait::Skip)
@@ -111,22 +118,6 @@ impl Binder<'_> {
         Some(locking)
     }
 
-    /// Makes the current `SELECT` lock nothing, because it merges or multiplies the rows of its tables.
-    pub(super) fn drop_locks(&mut self) -> Result<()> {
-        self.scope().locks = LockClauses::default();
-        self.leave_unlocked(0..usize::MAX)
-    }
-
-    /// A subquery that has inherited `SKIP LOCKED` depends only on the rows that are locked, so it cannot do without.
-    fn leave_unlocked(&mut self, fields: std::ops::Range<usize>) -> Result<()> {
-        let mut inherited = self.scope().unlocked.iter().filter(|(first, _)| fields.contains(first));
-        if inherited.any(|(_, target)| target.lock.wait == LockWait::Skip) {
-            return Err(Error::unsupported("SKIP LOCKED on a subquery whose rows are merged or may be null")
-                .with_hint("Move the locking clause into the subquery."));
-        }
-        Ok(())
-    }
-
     /// The tables that the current `SELECT` locks. Their ids are appended to `outputs`.
     pub(super) fn lock_targets(
         &mut self,
@@ -158,10 +149,6 @@ impl Binder<'_> {
                     .refuse([(clauses.names().any(|of| Some(of) == name), "a function or a WITH query after OF")])?;
                 continue;
             }
-            if is_nullable {
-                self.leave_unlocked(fields)?;
-                continue;
-            }
             let found = match leaf {
                 Leaf::Table(table) => {
                     self.has_locks = true;
@@ -174,6 +161,11 @@ impl Binder<'_> {
                     own.map(|(_, target)| (target.table, target.columns.collect(), target.lock)).collect()
                 }
             };
+            if is_nullable && !found.is_empty() {
+                let message = format!("{} cannot be applied to the nullable side of an outer join", keyword(lock));
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                    .with_hint("Name the tables of the other side after OF, or lock the rows in a subquery."));
+            }
             for (table, ids, lock) in found.into_iter().filter(|(_, ids, _)| !ids.is_empty()) {
                 targets.push(LockTarget { table, columns: outputs.len()..outputs.len() + ids.len(), lock });
                 for id in ids {
@@ -183,6 +175,10 @@ impl Binder<'_> {
         }
         Ok(targets)
     }
+}
+
+fn keyword(lock: RowLock) -> &'static str {
+    if lock.strength == LockStrength::Share { "FOR SHARE" } else { "FOR UPDATE" }
 }
 
 /// A query in parentheses with the locking clause and the rest of the tail after them, as PostgreSQL reads it.

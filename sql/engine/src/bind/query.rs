@@ -74,7 +74,14 @@ impl Binder<'_> {
         let tail = self.tail(query)?;
         match &*query.body {
             SetExpr::Select(select) => self.select(select, tail),
-            body => self.body(body, targets).and_then(|bound| order_result(bound, tail)),
+            body => {
+                tail.locks.reject_with([
+                    (matches!(body, SetExpr::SetOperation { .. }), "UNION/INTERSECT/EXCEPT"),
+                    (matches!(body, SetExpr::Values(_)) && !tail.locks.are_inherited, "VALUES"),
+                    (matches!(body, SetExpr::Query(_)), "a second ORDER BY or LIMIT"),
+                ])?;
+                self.body(body, targets).and_then(|bound| order_result(bound, tail))
+            }
         }
     }
 

@@ -150,10 +150,14 @@ impl<'a> Binder<'a> {
             }
         };
         let scope = self.scope();
-        let is_grouped = grouping.is_some() || having.is_some() || !scope.aggregates.is_empty();
-        if distinct.is_some() || is_grouped || !scope.windows.is_empty() || !scope.expansions.is_empty() {
-            self.drop_locks()?;
-        }
+        tail.locks.reject_with([
+            (distinct.is_some(), "DISTINCT clause"),
+            (grouping.is_some(), "GROUP BY clause"),
+            (having.is_some(), "HAVING clause"),
+            (!scope.aggregates.is_empty(), "aggregate functions"),
+            (!scope.windows.is_empty(), "window functions"),
+            (!scope.expansions.is_empty(), "set-returning functions in the target list"),
+        ])?;
         let locked = self.lock_targets(&mut from, &conditions, &mut outputs)?;
         Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct, locked })
     }
