@@ -194,12 +194,7 @@ impl Translator<'_> {
             Filter::Or(filters) => {
                 filters.iter().map(|each| self.criterion(each)).collect::<Option<_>>().map(Criterion::Any)
             }
-            Filter::Words(at, words) => {
-                let criterion = text::words_criterion(self.catalog, self.table, *at, words)?;
-                // The engine's own test of a row reports a text that was cut.
-                self.is_exact &= !matches!(&criterion, Criterion::WordsAt(_, test) if test.exceeded_limit().is_some());
-                Some(criterion)
-            }
+            Filter::Words(at, words) => text::words_criterion(self.catalog, self.table, *at, words),
             Filter::Within(threshold) => {
                 self.is_exact = false;
                 distance::criterion(self.table, threshold)

@@ -281,7 +281,7 @@ impl DataSource for TableSource {
             return super::distance::call(name, arguments);
         }
         if name == "@@" {
-            return text::has_words(&self.context, arguments);
+            return text::has_words(arguments);
         }
         if !sequence::signatures(name).is_empty() {
             return self.call_sequence(name, arguments);

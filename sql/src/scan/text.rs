@@ -1,14 +1,13 @@
 //! The search of texts: `@@`, the function `search`, and the parts of `ILIKE` that the database can look for.
 
 use super::TableSource;
-use crate::session::Context;
 use crate::tables::{Column, Content, Start, Table};
 use std::sync::Arc;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Field, FieldKind, Searchable};
 use vivarium_schema::filter::Criterion;
 use vivarium_schema::search::{Analyzer, Language, TextMatch};
-use vivarium_sql_engine::{Result, Row, Rows, Value};
+use vivarium_sql_engine::{Error, Result, Row, Rows, SqlState, Value};
 use vivarium_storage::{DocumentId, FieldId};
 
 /// The records that are fetched first, and at most at once. Most searches want only the best few.
@@ -29,7 +28,7 @@ pub(super) fn searched_columns(catalog: &Catalog, table: &Table) -> Vec<(usize, 
 }
 
 /// Calls `@@` with a value, a text and the code of a language.
-pub(super) fn has_words(context: &Context, arguments: &[Value]) -> Result<Value> {
+pub(super) fn has_words(arguments: &[Value]) -> Result<Value> {
     let [value, Value::Text(text), Value::Text(language)] = arguments else { return Ok(Value::Null) };
     let values = match value {
         Value::Null => return Ok(Value::Null),
@@ -37,8 +36,12 @@ pub(super) fn has_words(context: &Context, arguments: &[Value]) -> Result<Value>
         value => std::slice::from_ref(value),
     };
     let analyzer = if language.ends_with(FIRST_ANALYZER) { Analyzer::Words1 } else { Analyzer::Words2 };
-    let test = TextMatch::of_beginning(text, analyzer, Language::named(language.trim_end_matches(FIRST_ANALYZER)));
-    context.report_cut(test.exceeded_limit())?;
+    let test = TextMatch::new(text, analyzer, Language::named(language.trim_end_matches(FIRST_ANALYZER)));
+    let test = test.map_err(|limit| {
+        Error::new(SqlState::INVALID_TEXT_REPRESENTATION, "the text after @@ is too long")
+            .with_detail(limit)
+            .with_hint("Shorten the text, or use search('table', text) in FROM, which takes its beginning.")
+    })?;
     let texts = values.iter().filter_map(|value| if let Value::Text(text) = value { Some(&**text) } else { None });
     Ok(test.holds(&Vec::from_iter(texts)).into())
 }
@@ -47,7 +50,9 @@ pub(super) fn has_words(context: &Context, arguments: &[Value]) -> Result<Value>
 pub(super) fn words_criterion(catalog: &Catalog, table: &Table, column: usize, text: &str) -> Option<Criterion> {
     let (path, search) = searched(catalog, &table.columns[column])?;
     catalog.collection(table.collection)?.searchable_paths(catalog).iter().find(|it| it.path == path)?;
-    Some(Criterion::WordsAt(path.to_vec(), Arc::new(TextMatch::of_beginning(text, search.analyzer, search.language))))
+    // The engine's own test of a row reports a text that is too long.
+    let test = TextMatch::new(text, search.analyzer, search.language).ok()?;
+    Some(Criterion::WordsAt(path.to_vec(), Arc::new(test)))
 }
 
 /// What matches at least the texts whose lower case has a part. Only `İ` folds unlike its lower case, which is `i` and a dot.

@@ -359,28 +359,9 @@ impl TextMatch {
     /// # Errors
     /// A sentence, if the text is too long.
     pub fn new(text: &str, analyzer: Analyzer, language: Option<Language>) -> Result<TextMatch, String> {
-        Ok(TextMatch::of(Grammar::of_filter(analyzer, &[language]).filter(text)?, language))
-    }
-
-    /// The same for a read that can warn: of a text that is too long, it takes as much as a search does.
-    pub fn of_beginning(text: &str, analyzer: Analyzer, language: Option<Language>) -> TextMatch {
-        let languages = [language];
-        let grammar = Grammar::of_filter(analyzer, &languages);
-        let query = grammar.filter(text).unwrap_or_else(|_| {
-            let (tokens, is_cut) = grammar.beginning(text);
-            Query { is_cut, ..grammar.query(&tokens, grammar.typed(&tokens)) }
-        });
-        TextMatch::of(query, language)
-    }
-
-    fn of(query: Query, language: Option<Language>) -> TextMatch {
+        let query = Grammar::of_filter(analyzer, &[language]).filter(text)?;
         let forms = query.terms.iter().map(|term| Forms::of(term, query.analyzer, language)).collect();
-        TextMatch { forms, query, language }
-    }
-
-    /// The limit, as a clause, if it has only the beginning of its text.
-    pub fn exceeded_limit(&self) -> Option<String> {
-        self.query.exceeded_limit()
+        Ok(TextMatch { forms, query, language })
     }
 
     /// The analyzer of its field.

@@ -59,16 +59,15 @@ fn conditions_on_texts_give_the_same_rows_with_and_without_their_index() {
     assert_eq!(session.rows("DELETE FROM posts WHERE title @@ 'wave' AND NOT open RETURNING no"), "3");
     assert!(session.fails("SELECT FROM plains WHERE text @@ 'a'", "0A000").contains("@search"));
     let long = format!("'{} nothing'", "coffee ".repeat(600));
-    for rows in [format!("posts WHERE body @@ {long}"), format!("search('posts', {long})")] {
-        for (selected, expected) in [("no", "2"), ("count(*)", "1")] {
-            let cut = session.query(&format!("SELECT {selected} FROM {rows}"));
-            assert!(cut.report(b'N', b'M').contains("only the beginning") && cut.rows() == expected);
-        }
-        session.fails(&format!("DELETE FROM posts WHERE no IN (SELECT no FROM {rows})"), "22P02");
+    let rows = format!("search('posts', {long})");
+    for (selected, expected) in [("no", "2"), ("count(*)", "1")] {
+        let cut = session.query(&format!("SELECT {selected} FROM {rows}"));
+        assert!(cut.report(b'N', b'M').contains("only the beginning") && cut.rows() == expected);
     }
-    assert!(
-        session.fails(&format!("UPDATE posts SET open = false WHERE body @@ {long}"), "22P02").contains("too long")
-    );
+    session.fails(&format!("DELETE FROM posts WHERE no IN (SELECT no FROM {rows})"), "22P02");
+    for start in ["SELECT no FROM posts", "SELECT count(*) FROM posts", "UPDATE posts SET open = false"] {
+        assert!(session.fails(&format!("{start} WHERE body @@ {long}"), "22P02").contains("too long"));
+    }
 }
 
 #[test]
