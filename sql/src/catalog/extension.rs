@@ -19,6 +19,11 @@ const VERSIONS: [(&str, &str); 5] =
     [("pg_trgm", "1.6"), ("pgcrypto", "1.3"), ("plpgsql", "1.0"), ("uuid-ossp", "1.1"), ("vector", "0.8.0")];
 const VECTOR_TYPES: [Type; 2] = [Type::Vector, Type::HalfVec];
 
+/// The version of an extension, if it is built in.
+pub(crate) fn extension_version(name: &str) -> Option<&'static str> {
+    VERSIONS.into_iter().find(|(each, _)| *each == name).map(|(_, version)| version)
+}
+
 /// Whether it is a type of pgvector, or an array of one.
 pub(super) fn is_vector_type(oid: u32) -> bool {
     vector_oids().any(|each| each == oid)
@@ -42,7 +47,7 @@ impl SystemCatalog {
             (self.indexes().any(Index::has_trigrams), TRIGRAM_OID, "pg_trgm", PUBLIC_OID),
         ];
         for (_, oid, name, namespace) in used.into_iter().filter(|each| each.0) {
-            let (_, version) = VERSIONS.into_iter().find(|(each, _)| *each == name).expect("each has a version");
+            let version = extension_version(name).expect("each has a version");
             rows.add().set("oid", oid).set("extname", name).set("extversion", version);
             rows.set("extowner", USER_OID).set("extnamespace", namespace).set("extrelocatable", true);
         }

@@ -17,6 +17,7 @@ mod pg_proc;
 mod pg_type;
 mod state;
 
+pub(crate) use extension::extension_version;
 pub use state::{Cursor, LockEntry, SessionEntry, SessionState};
 
 use crate::tables::{PG_CATALOG, SearchPath, Tables};

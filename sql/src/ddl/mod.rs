@@ -13,6 +13,7 @@ mod constraint;
 mod constraint_comment;
 mod default;
 mod enum_type;
+mod extension;
 mod foreign_key;
 mod formula;
 mod index;
@@ -293,27 +294,12 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
             schema.create_namespace(schema_name, *if_not_exists).map(|()| "CREATE SCHEMA")
         }
         Statement::AlterSchema(alter) => schema.alter_namespace(alter).map(|()| "ALTER SCHEMA"),
-        Statement::CreateExtension(create) => create_extension(schema, create).map(|()| "CREATE EXTENSION"),
+        Statement::CreateExtension(create) => schema.create_extension(create).map(|()| "CREATE EXTENSION"),
         other => Err(match advice(other) {
             Some((what, hint)) => Error::unsupported(what).with_hint(hint),
             None => Error::unsupported("this statement"),
         }),
     }
-}
-
-/// Nothing is stored: what is accepted is built in.
-fn create_extension(schema: &mut Schema, create: &ast::CreateExtension) -> Result<()> {
-    const EXISTS: &str = "extension \"plpgsql\" already exists";
-    match vivarium_sql_engine::identifier(&create.name).as_str() {
-        // Of their functions, those that make version 4 UUIDs.
-        "pgcrypto" | "uuid-ossp" => {}
-        "vector" => schema.notices.push("the type vector and its distances are built in".to_owned()),
-        "plpgsql" if create.if_not_exists => schema.notices.push(format!("{EXISTS}, skipping")),
-        "plpgsql" => return Err(Error::new(SqlState::DUPLICATE_OBJECT, EXISTS)),
-        "pg_trgm" => schema.notices.push("of pg_trgm, the operator class gin_trgm_ops is built in".to_owned()),
-        _ => return Err(Error::unsupported("CREATE EXTENSION").with_hint(hint::EXTENSIONS)),
-    }
-    Ok(())
 }
 
 fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str> {

@@ -148,7 +148,7 @@ impl Schema {
         Err(Error::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist")))
     }
 
-    fn has_namespace(&self, name: &str) -> bool {
+    pub(super) fn has_namespace(&self, name: &str) -> bool {
         BUILT_IN_SCHEMAS.contains(&name) || self.namespaces().iter().any(|each| each == name)
     }
 

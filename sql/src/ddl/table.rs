@@ -358,6 +358,13 @@ fn refuse_variants(create: &ast::CreateTable) -> Result<()> {
     if create.temporary {
         return refuse("a temporary table", "Use a WITH clause, or a table that you drop afterwards.");
     }
+    if create.on_commit.is_some() {
+        return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, "ON COMMIT can only be used on temporary tables")
+            .with_hint("Remove ON COMMIT, and drop the table when you no longer need it."));
+    }
+    if matches!(&create.table_options, ast::CreateTableOptions::With(options) if options.iter().any(asks_for_oids)) {
+        return refuse("a table declared WITH OIDS", "Remove the option, and add an identity column.");
+    }
     if create.partition_by.is_some() || create.partition_of.is_some() {
         return refuse("a partition", hint::PLACEMENT);
     }
@@ -369,4 +376,15 @@ fn refuse_variants(create: &ast::CreateTable) -> Result<()> {
         return refuse("a table derived from another table", "List its columns.");
     }
     Ok(())
+}
+
+fn asks_for_oids(option: &SqlOption) -> bool {
+    let is_oids = |name: &ObjectName| object_name(name).is_ok_and(|path| path == ["oids"]);
+    match option {
+        SqlOption::Ident(name) => is_oids(name),
+        SqlOption::KeyValue { key, value } => {
+            is_oids(key) && !matches!(value.to_string().to_lowercase().trim_matches('\''), "false" | "off" | "0")
+        }
+        _ => false,
+    }
 }

@@ -63,6 +63,9 @@ impl<'a> Binder<'a> {
             ),
             (select.select_modifiers.is_some() || select.value_table_mode.is_some(), "a modifier of SELECT"),
         ])?;
+        if select.projection.is_empty() && !matches!(select.distinct, None | Some(ast::Distinct::All)) {
+            return Err(Error::syntax("syntax error: SELECT DISTINCT needs a list of columns"));
+        }
         let (clauses, scope) = self.scoped(Clause::plain("FROM"), |binder| binder.clauses(select, &tail))?;
         let planner = self.planner(&scope);
         stack(clauses, scope, tail, planner)
