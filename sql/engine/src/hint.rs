@@ -17,3 +17,6 @@ pub const FUNCTIONS: &str = "The SDL has @function and @trigger, which run JavaS
 /// For extensions.
 pub const EXTENSIONS: &str =
     "Vectors, points, random UUIDs and text search are built in. Other logic is a @function in the SDL.";
+/// For collations.
+pub const COLLATIONS: &str =
+    "Remove COLLATE: texts sort by their bytes. To ignore case, compare lower(column), or create a unique index on it.";

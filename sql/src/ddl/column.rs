@@ -82,7 +82,8 @@ impl Schema {
                 Ok(())
             }
             AlterColumnOperation::SetDataType { data_type, using, .. } => {
-                self.change_type((table, column, &field), data_type, using.as_ref())
+                self.change_type((table, column, &field), data_type, using.as_ref())?;
+                self.add_sign_check(table, column, data_type)
             }
         }
     }
@@ -224,10 +225,7 @@ impl Schema {
                 self.member(table, field).directives.push(Directive::new("updatedAt"));
             }
             ColumnOption::Comment(text) => self.member(table, field).describe(Some(text)),
-            ColumnOption::Collation(name) if ["\"C\"", "\"POSIX\""].contains(&name.to_string().as_str()) => {}
-            ColumnOption::Collation(_) => {
-                self.notices.push(format!("column \"{column}\" has no collation: texts sort by their bytes"));
-            }
+            ColumnOption::Collation(name) => engine::check_collation(name)?,
             ColumnOption::Null
             | ColumnOption::NotNull
             | ColumnOption::CharacterSet(_)

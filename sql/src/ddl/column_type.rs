@@ -165,6 +165,22 @@ fn serial(name: &str) -> Option<Type> {
     }
 }
 
+/// Whether it is one of the types of [`mysql`] that have no negative values.
+pub(super) fn is_unsigned(data_type: &DataType) -> bool {
+    use DataType as D;
+    matches!(
+        data_type,
+        D::TinyIntUnsigned(_)
+            | D::SmallIntUnsigned(_)
+            | D::MediumIntUnsigned(_)
+            | D::IntUnsigned(_)
+            | D::IntegerUnsigned(_)
+            | D::BigIntUnsigned(_)
+            | D::DoubleUnsigned(_)
+            | D::FloatUnsigned(_)
+    )
+}
+
 /// The smallest type that holds all values of a MySQL-only type.
 fn mysql(data_type: &DataType) -> Option<Type> {
     use DataType as D;

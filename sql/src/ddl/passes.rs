@@ -55,6 +55,7 @@ impl Schema {
     fn complete_column(&mut self, table: &str, column: &ColumnDef) -> Result<()> {
         let name = identifier(&column.name);
         self.add_constraints(table, &[with_options(column, |option| !is_key(option))], &[])?;
+        self.add_sign_check(table, &name, &column.data_type)?;
         let is_harmless = |option: &ColumnOption| match option {
             ColumnOption::NotNull => self.column(table, &name).is_ok_and(|slot| !slot.is_empty),
             ColumnOption::Null | ColumnOption::Default(_) | ColumnOption::ForeignKey(_) => true,

@@ -51,7 +51,8 @@ impl Schema {
         self.name_table(&table);
         let numbering = self.table_options(&table, create)?;
         create.columns.iter().try_for_each(|column| self.add_column(&table, column, numbering.clone()))?;
-        self.add_constraints(&table, &create.columns, &create.constraints)
+        self.add_constraints(&table, &create.columns, &create.constraints)?;
+        create.columns.iter().try_for_each(|it| self.add_sign_check(&table, &identifier(&it.name), &it.data_type))
     }
 
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
@@ -300,6 +301,9 @@ impl Schema {
                 }
                 SqlOption::KeyValue { key, value } if key.to_string().eq_ignore_ascii_case("AUTO_INCREMENT") => {
                     numbering = Numbering::starting(value)?;
+                }
+                SqlOption::KeyValue { key, value } if key.to_string().ends_with("COLLATE") => {
+                    return Err(Error::unsupported(format_args!("collation {value}")).with_hint(hint::COLLATIONS));
                 }
                 _ => {}
             }

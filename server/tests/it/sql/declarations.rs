@@ -46,6 +46,17 @@ fn the_forms_of_mysql_have_its_meaning() {
         session.run(statement);
     }
     session.run("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1)");
+
+    session.fails("CREATE TABLE names (a text) ENGINE=InnoDB COLLATE=utf8mb4_general_ci", "0A000");
+    session.run(
+        "CREATE TABLE `parts` (`id` INT UNSIGNED AUTO_INCREMENT PRIMARY KEY, `stock` TINYINT UNSIGNED, weight INT,
+            parent INT UNSIGNED, FOREIGN KEY (parent) REFERENCES parts (id))",
+    );
+    session.run("INSERT INTO parts (stock, weight) VALUES (0, 0); ALTER TABLE parts ADD price DOUBLE UNSIGNED");
+    session.run("ALTER TABLE parts ALTER weight TYPE INT UNSIGNED");
+    for column in ["id", "stock", "weight", "price"] {
+        session.fails(&format!("INSERT INTO parts ({column}) VALUES (-1)"), "23514");
+    }
 }
 
 #[test]

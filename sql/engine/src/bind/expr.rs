@@ -75,14 +75,9 @@ impl Binder<'_> {
                 self.cast_to(typed, data_type)
             }
             Ast::Collate { expr, collation } => {
-                match object_name(collation)?.last().map(String::as_str) {
-                    Some("default" | "C" | "POSIX" | "ucs_basic") => {
-                        let typed = self.expr(expr)?;
-                        Ok(Typed { is_collated: true, ..self.shown(typed)? })
-                    }
-                    _ => Err(Error::unsupported(format_args!("collation {collation}"))
-                        .with_hint("Texts sort by their bytes.")),
-                }
+                check_collation(collation)?;
+                let typed = self.expr(expr)?;
+                Ok(Typed { is_collated: true, ..self.shown(typed)? })
             }
             Ast::Array(array) => self.array(array, None),
             Ast::Tuple(items) => self.row(items),
@@ -364,6 +359,17 @@ pub(super) fn fields(typed: Typed) -> Result<Vec<(String, Typed)>> {
             Err(Error::unsupported("a field of a computed record").with_hint("Call the function in FROM."))
         }
         (_, ty) => Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("type {ty} has no fields"))),
+    }
+}
+
+/// Accepts the collations that sort texts by their bytes.
+///
+/// # Errors
+/// 0A000 for any other.
+pub fn check_collation(name: &ast::ObjectName) -> Result<()> {
+    match object_name(name)?.last().map(String::as_str) {
+        Some("default" | "C" | "POSIX" | "ucs_basic") => Ok(()),
+        _ => Err(Error::unsupported(format_args!("collation {name}")).with_hint(crate::hint::COLLATIONS)),
     }
 }
 

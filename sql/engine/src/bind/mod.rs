@@ -16,6 +16,7 @@ mod window;
 mod write;
 
 pub(crate) use coerce::common_type;
+pub use expr::check_collation;
 pub use name::local_name;
 pub use operator::row_fields;
 pub use write::is_default;

@@ -2,12 +2,13 @@
 
 mod translator;
 
+use super::column_type::is_unsigned;
 use super::default::DEPTH_MAX;
 use super::schema::{CheckEntry, ReferenceEntry, Schema, texts};
 use crate::tables::condition::COMPARISONS;
 use crate::tables::deparse::{parse_expression, source_of};
 use crate::tables::names;
-use sqlparser::ast::{Expr, InTarget, Value, ValueWithSpan};
+use sqlparser::ast::{BinaryOperator, DataType, Expr, Ident, InTarget, Value, ValueWithSpan};
 use translator::Translator;
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
@@ -31,6 +32,18 @@ impl Schema {
             }
         }
         self.add_check(table, expr, given)
+    }
+
+    /// Adds `CHECK (column >= 0)` if the type is `unsigned`. A foreign key takes only the values of its target.
+    pub(super) fn add_sign_check(&mut self, table: &str, column: &str, data_type: &DataType) -> Result<()> {
+        if !is_unsigned(data_type) || self.tables[table].foreign_key(column).is_some() {
+            return Ok(());
+        }
+
+        let left = Box::new(Expr::Identifier(Ident::with_quote('"', column)));
+        let right = Box::new(Expr::value(Value::Number("0".to_owned(), false)));
+        self.note_refusable(table);
+        self.add_new_check(table, &Expr::BinaryOp { left, op: BinaryOperator::GtEq, right }, None)
     }
 
     fn add_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
