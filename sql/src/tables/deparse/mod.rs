@@ -122,7 +122,7 @@ pub(crate) fn with_column_renamed(source: &str, old: &str, new: &str) -> Option<
     is_changed.then(|| source_of(&expr))
 }
 
-/// The references to columns in an expression that [`deparse`] knows.
+/// The references to columns in the expression of a definition.
 pub(crate) fn columns_mut(expr: &mut Expr) -> Vec<&mut Expr> {
     let (mut pending, mut columns) = (vec![expr], Vec::new());
     while let Some(next) = pending.pop() {
@@ -142,14 +142,44 @@ pub(crate) fn source_of(expr: &Expr) -> String {
     let mut pending = vec![&mut escaped];
     while let Some(next) = pending.pop() {
         match next {
-            Expr::Value(ast::ValueWithSpan { value: ast::Value::SingleQuotedString(text), .. }) => {
-                *text = text.replace('\'', "''");
-            }
-            Expr::Identifier(name) if name.quote_style == Some('"') => name.value = name.value.replace('"', "\"\""),
-            _ => pending.extend(operands_mut(next)),
+            Expr::Value(value) => escape_literal(&mut value.value),
+            Expr::TypedString(typed) => escape_literal(&mut typed.value.value),
+            Expr::Identifier(name) => escape_name(name),
+            Expr::CompoundIdentifier(path) => path.iter_mut().for_each(escape_name),
+            Expr::Cast { data_type, .. } => escape_type(data_type),
+            _ => {}
         }
+        pending.extend(operands_mut(next));
     }
     escaped.to_string()
+}
+
+fn escape_literal(value: &mut ast::Value) {
+    if let ast::Value::SingleQuotedString(text) | ast::Value::NationalStringLiteral(text) = value {
+        *text = text.replace('\'', "''");
+    }
+}
+
+/// MySQL's backticks become double quotes, since the text is read in PostgreSQL's dialect.
+fn escape_name(name: &mut Ident) {
+    if name.quote_style.is_some() {
+        name.quote_style = Some('"');
+        name.value = name.value.replace('"', "\"\"");
+    }
+}
+
+fn escape_type(data_type: &mut ast::DataType) {
+    match data_type {
+        ast::DataType::Array(ast::ArrayElemTypeDef::SquareBracket(element, _)) => escape_type(element),
+        ast::DataType::Custom(name, _) => {
+            for part in &mut name.0 {
+                if let ast::ObjectNamePart::Identifier(part) = part {
+                    escape_name(part);
+                }
+            }
+        }
+        _ => {}
+    }
 }
 
 /// The expression that a text of the schema holds.
@@ -162,13 +192,19 @@ pub(crate) fn parse_expression(source: &str) -> Option<Expr> {
     }
 }
 
-/// The operands of each kind of expression that [`deparse`] knows.
+/// The operands of each kind of expression that a definition can have.
 pub(crate) fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
     match expr {
         Expr::Nested(expr)
         | Expr::Cast { expr, .. }
         | Expr::UnaryOp { expr, .. }
-        | Expr::Trim { expr, .. }
+        | Expr::Collate { expr, .. }
+        | Expr::Extract { expr, .. }
+        | Expr::Ceil { expr, .. }
+        | Expr::Floor { expr, .. }
+        | Expr::Interval(ast::Interval { value: expr, .. })
+        | Expr::IsUnknown(expr)
+        | Expr::IsNotUnknown(expr)
         | Expr::IsNull(expr)
         | Expr::IsNotNull(expr)
         | Expr::IsTrue(expr)
@@ -181,11 +217,35 @@ pub(crate) fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
         | Expr::AtTimeZone { timestamp: left, time_zone: right }
         | Expr::IsDistinctFrom(left, right)
         | Expr::IsNotDistinctFrom(left, right)
-        | Expr::Like { expr: left, pattern: right, .. }
-        | Expr::ILike { expr: left, pattern: right, .. } => vec![&mut **left, &mut **right],
+        | Expr::Position { expr: left, r#in: right } => vec![&mut **left, &mut **right],
+        Expr::Like { expr, pattern, escape_char, .. }
+        | Expr::ILike { expr, pattern, escape_char, .. }
+        | Expr::SimilarTo { expr, pattern, escape_char, .. } => {
+            [&mut **expr, &mut **pattern].into_iter().chain(escape_char.as_deref_mut()).collect()
+        }
+        Expr::Trim { expr, trim_what, trim_characters, .. } => {
+            let characters = trim_what.as_deref_mut().into_iter().chain(trim_characters.iter_mut().flatten());
+            characters.chain([&mut **expr]).collect()
+        }
+        Expr::Substring { expr, substring_from, substring_for, .. } => {
+            [Some(&mut **expr), substring_from.as_deref_mut(), substring_for.as_deref_mut()]
+                .into_iter()
+                .flatten()
+                .collect()
+        }
+        Expr::Overlay { expr, overlay_what, overlay_from, overlay_for } => {
+            [&mut **expr, &mut **overlay_what, &mut **overlay_from]
+                .into_iter()
+                .chain(overlay_for.as_deref_mut())
+                .collect()
+        }
+        Expr::Case { operand, conditions, else_result, .. } => {
+            let branches = conditions.iter_mut().flat_map(|branch| [&mut branch.condition, &mut branch.result]);
+            operand.as_deref_mut().into_iter().chain(branches).chain(else_result.as_deref_mut()).collect()
+        }
         Expr::Between { expr, low, high, .. } => vec![&mut **expr, &mut **low, &mut **high],
         Expr::In { expr, target: InTarget::List(list), .. } => list.iter_mut().chain([&mut **expr]).collect(),
-        Expr::Array(array) => array.elem.iter_mut().collect(),
+        Expr::Array(ast::Array { elem: items, .. }) | Expr::Tuple(items) => items.iter_mut().collect(),
         Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) => {
             let arguments = list.args.iter_mut().filter_map(|argument| match argument {
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
