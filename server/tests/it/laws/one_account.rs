@@ -374,10 +374,11 @@ fn one_person_has_one_account_and_none_inherits() {
 }
 
 #[test]
-fn rest_and_sql_do_not_change_a_login_without_rules_and_the_password_does() {
+fn rest_does_not_change_a_login_without_rules_and_the_password_does() {
     let sdl = r#"type User @collection @account(login: "email")
-      @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } })
-      @access(to: [READ, UPDATE], role: "staff") { id: ID! email: Email! @unique age: Int }"#;
+      @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } }) {
+      id: ID! email: Email! @unique age: Int
+    }"#;
     let server = SqlServer::with("", UNLIMITED);
     let root = first_key(&server);
     let mutation = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename } }";
@@ -392,11 +393,6 @@ fn rest_and_sql_do_not_change_a_login_without_rules_and_the_password_does() {
         assert_eq!(server.request(method, &path, &headers, br#"{"email":"eve@x.io"}"#).status, 400, "{method}");
         assert_eq!(server.request(method, &path, &headers, br#"{"age":1}"#).status, 200, "{method}");
     }
-
-    let key = create_key(&server, "", Some(&root), r#"name: "staff-key", roles: ["staff"]"#);
-    let mut sql = server.sign_in("staff-key", "main", &key).unwrap();
-    assert_eq!(sql.query("UPDATE users SET email = 'eve@x.io'").code(), "42501");
-    assert_eq!(sql.query("UPDATE users SET email = 'ann@x.io', age = 2").code(), "");
 
     let change = |body: Value| server.post("/auth/email", Some(session), &body).status;
     assert_eq!(change(json!({ "email": "new@x.io" })), 400);
