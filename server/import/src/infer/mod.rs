@@ -92,8 +92,15 @@ fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result
         let Some(((_, values), _)) = column else { return Err(survey::failure(file, error)) };
         values.form = match &values.form {
             Form::Scalars(fitting) if fitting.contains(&Scalar::String) && values.scalar() != Some(Scalar::String) => {
-                values.hint =
-                    Some("Its values can be read in two ways. With --decimal or --date-order they have a type.");
+                values.hint = Some(match &error {
+                    RowError::Ambiguous(_, Some("decimal")) => {
+                        "Numbers that can be read in two ways. With --decimal they have a type."
+                    }
+                    RowError::Ambiguous(_, Some("date-order")) => {
+                        "Dates that can be read in two ways. With --date-order they have a type."
+                    }
+                    _ => "Its values can be read in two ways. With --decimal or --date-order they have a type.",
+                });
                 Form::Scalars(vec![Scalar::String])
             }
             Form::Mixed => return Err(survey::failure(file, error)),

@@ -44,6 +44,21 @@ fn a_table_gets_the_narrowest_types_that_lose_nothing() {
 }
 
 #[test]
+fn a_column_that_no_option_can_type_says_why() {
+    let file = [("births.csv", "day,at\n03/04/45,2024-10-27 02:30\n03/04/24,2024-10-28 02:30\n")];
+    let options = json!({ "dateOrder": "dmy", "timeZone": "Europe/Berlin" });
+    assert_snapshot!(inferred(&file, &serde_json::from_value(options).unwrap()).unwrap(), @r#"
+    type Birth @collection {
+      id: ID!
+      # Dates with a year that fits two centuries. With four digits they have a type.
+      day: String!
+      # Times that the clocks of this zone skipped or repeated. With an offset, as in +01:00, they have a type.
+      at: String!
+    }
+    "#);
+}
+
+#[test]
 fn options_settle_what_could_be_read_in_two_ways() {
     let file = [("2024-sales.csv", "day;sum;at;note\n3/4/2024;1.234;2024-04-03 10:00;x\n")];
     assert_snapshot!(inferred(&file, &ReadOptions::default()).unwrap(), @r#"
@@ -51,7 +66,7 @@ fn options_settle_what_could_be_read_in_two_ways() {
       id: ID!
       # Dates in another notation. With --date-order they have a type.
       day: String!
-      # Its values can be read in two ways. With --decimal or --date-order they have a type.
+      # Numbers that can be read in two ways. With --decimal they have a type.
       sum: String!
       # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
       at: String!

@@ -232,13 +232,26 @@ impl Values {
             return fitting;
         }
         let order = options.date_order.unwrap_or(DateOrder::Dmy);
+        if lacks_century(text, options, order) {
+            self.hint = Some("Dates with a year that fits two centuries. With four digits they have a type.");
+            return fitting;
+        }
         if !text.contains(':') {
             fitting.extend(datetime::date(text, options, order).is_ok().then_some(Scalar::Date));
             return fitting;
         }
         let is_utc = ["Z", "+00", "+00:00", "+0000", "UTC"].iter().any(|zone| text.ends_with(zone));
         match (is_exact(text), is_utc || options.time_zone.is_some()) {
-            (true, true) => fitting.extend(datetime::instant(text, options, order).is_ok().then_some(Scalar::DateTime)),
+            (true, true) if datetime::instant(text, options, order).is_ok() => fitting.push(Scalar::DateTime),
+            (true, true) => {
+                let in_utc = ReadOptions { time_zone: Some("UTC".to_owned()), ..options.clone() };
+                if datetime::instant(text, &in_utc, order).is_ok() {
+                    self.hint = Some(
+                        "Times that the clocks of this zone skipped or repeated. With an offset, as in +01:00, they \
+                         have a type.",
+                    );
+                }
+            }
             (true, false) => {
                 self.hint =
                     Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.")
@@ -256,6 +269,14 @@ pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut
         members.len() - 1
     });
     &mut members[at].1
+}
+
+/// Whether a text begins with a date that is rejected only because its year has two digits.
+fn lacks_century(text: &str, options: &ReadOptions, order: DateOrder) -> bool {
+    let date = if text.contains(':') { text.split(' ').next().unwrap_or(text) } else { text };
+    let Some((start, year)) = date.split_at_checked(date.len().saturating_sub(2)) else { return false };
+
+    datetime::date(date, options, order).is_err() && datetime::date(&format!("{start}20{year}"), options, order).is_ok()
 }
 
 /// Whether a time is no finer than microseconds.
