@@ -80,7 +80,8 @@ impl Log {
         lines.shrink_to_fit();
     }
 
-    fn keep(&self, line: LogLine) {
+    /// Keeps a line that the server's log gets in other words.
+    pub(crate) fn keep(&self, line: LogLine) {
         let mut lines = lock(&self.0);
         if lines.len() == LINES_MAX {
             lines.pop_front();

@@ -6,7 +6,7 @@ use super::parked::is_disk_full;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::database::TraceContext;
-use crate::database::functions::date_time;
+use crate::database::functions::{LogLevel, LogLine, date_time};
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};
@@ -163,8 +163,13 @@ impl Database {
                 Ok(Some((name, if is_given_up { Fate::GivenUp } else { Fate::Retried })))
             })
         });
+        let fate = recorded.await?;
+        if let Some((name, _)) = fate.as_ref().filter(|_| is_final) {
+            self.log_rejection(place, name, error);
+        }
+
         let (database, job, error) = (&self.inner.name, row::id_text(place.id), self.loggable(error));
-        match recorded.await? {
+        match fate {
             Some((name, Fate::RunGivenUp)) => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);
                 tracing::warn!(
@@ -187,6 +192,18 @@ impl Database {
             None => {}
         }
         Ok(())
+    }
+
+    /// A call that ends with `tx.fail` logs nothing, because its client gets the error. A job has no client.
+    fn log_rejection(&self, place: &Place, function: &str, error: &str) {
+        self.inner.lasting.log.keep(LogLine {
+            time_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
+            function: function.to_owned(),
+            level: LogLevel::Warn,
+            text: format!("The job was rejected, and is not retried: {error}"),
+            stack: Vec::new(),
+            request_id: row::id_text(place.id),
+        });
     }
 
     /// Deletes jobs that were given up long ago. Returns whether more may be left.
