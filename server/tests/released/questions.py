@@ -50,6 +50,11 @@ def command(line: str, caller: str = "admin", **more: Json) -> Json:
     return {"as": caller, "command": line.split()} | more
 
 
+def program(question: Json) -> Json:
+    """Marks a question that says nothing about stored data. It is skipped later, so no answer may depend on it."""
+    return question | {"program": True}
+
+
 def app(query: str, caller: str = "admin", **more: Json) -> Json:
     return gql(query, caller, APP, **more)
 
@@ -115,7 +120,7 @@ def reads(client: Client, past: list[Json]) -> Iterator[Json]:
     )
     page = "readings(first: 5, orderBy: [{price: DESC}]"
     cursor = client.graphql(f"{{ {page}) {{ pageInfo {{ endCursor }} }} }}")["readings"]["pageInfo"]["endCursor"]
-    yield gql(f'{{ {page}, after: "{cursor}") {{ nodes {{ number price }} }} }}')
+    yield program(gql(f'{{ {page}, after: "{cursor}") {{ nodes {{ number price }} }} }}'))
     for path in ("/graphql", "/db/books/graphql"):
         yield gql('{ kvs(bucket: "flags") { hasMore entries { key value version expiresAt } } }', path=path)
     yield http("GET /kv/flags/far", "public", keep=["etag", "vivarium-expires"])
@@ -157,28 +162,28 @@ def later_use(deleted: str, version: str) -> Iterator[Json]:
     yield gql('{ readings(where: {text: {eq: "new"}, number: {gt: "30"}}) { totalCount } }')
     yield write('createNote(data: {slug: "a", title: "Twice"}) { note { id } }', "ann")
     yield write('updateNote(by: {slug: "a"}, data: {stars: -1}) { note { id } }', "ann")
-    yield write('updateNote(by: {slug: "a"}, data: {stars: 1}, if: {stars: {eq: 9}}) { note { id } }', "ann")
+    yield program(write('updateNote(by: {slug: "a"}, data: {stars: 1}, if: {stars: {eq: 9}}) { note { id } }', "ann"))
     yield write('updateNote(by: {slug: "b"}, data: {stars: 1}) { note { id } }', "lea")
     yield write('updateNote(by: {slug: "e"}, data: {stars: 1}) { note { id } }', "ann")
-    yield write('deleteReadings(where: {number: {gt: "0"}}, maxAffected: 1) { affectedCount }')
+    yield program(write('deleteReadings(where: {number: {gt: "0"}}, maxAffected: 1) { affectedCount }'))
     yield gql("mutation { deleteWriter(by: {writerId: 1}) { deletedId } }", "librarian", "/db/books/graphql")
     yield gql(
         f"{{ nodes(ids: {json.dumps([deleted] * 250)}) {{ id }} }}", "librarian", "/db/books/graphql", ignore=["cost"]
     )
-    yield from map(
-        gql,
-        (
+    yield from (
+        program(gql(query))
+        for query in (
             "{",
             "{ nothing }",
             "query A { __typename } query B { __typename }",
             "{ notes(first: 100000) { nodes { id } } }",
             '{ notes(after: "no cursor") { nodes { id } } }',
             "{ notes(where: {title: {eq: null}}) { totalCount } }",
-        ),
+        )
     )
-    yield http("GET /graphql?query=mutation%7B__typename%7D")
+    yield program(http("GET /graphql?query=mutation%7B__typename%7D"))
     yield from (
-        http("POST /graphql", body={"extensions": {"persistedQuery": {"version": n, "sha256Hash": "0" * 64}}})
+        program(http("POST /graphql", body={"extensions": {"persistedQuery": {"version": n, "sha256Hash": "0" * 64}}}))
         for n in (1, 2)
     )
     yield http("POST /kv/private/count?by=1")
@@ -187,7 +192,7 @@ def later_use(deleted: str, version: str) -> Iterator[Json]:
     yield http("POST /rest/labels", body={"name": "green"}, ignore=["id"])
     yield http("POST /rest/labels", body={"name": "green"})
     yield http("PATCH /rest/tickets?code=far", body={"code": "farther"})
-    yield http("GET /rest/notes?nothing=1")
+    yield program(http("GET /rest/notes?nothing=1"))
     yield sql("INSERT INTO writers (name) VALUES ('New') RETURNING id > 3, name, kind")
     yield sql("INSERT INTO writers (name) VALUES ('New')")
     yield sql("INSERT INTO titles (name, writer_id) VALUES ('No writer', 99999)")
@@ -197,7 +202,8 @@ def later_use(deleted: str, version: str) -> Iterator[Json]:
     yield command("database list --json")
     yield command("key list --json", ignore=["lastUsedMicros"])
     yield command("user list --json", ignore=["sessions"])
-    yield from map(command, ("audit --verify", "status --ready", "query {nothing}", "status --no-such-option"))
+    yield command("audit --verify")
+    yield from (program(command(line)) for line in ("status --ready", "query {nothing}", "status --no-such-option"))
     yield command("key list", "reports")
     yield gql("{ verify { problems } }", path="/admin/graphql")
 
@@ -234,12 +240,9 @@ def depot_reads() -> Iterator[Json]:
         "{ schema { version sdl } verify { documents problems } database { quotas { sessions } } }",
         path="/db/depot/admin/graphql",
     )
-    yield http(
-        "POST /db/depot/admin/sql",
-        body={"sql": "SELECT code FROM makers ORDER BY id; SELECT 1 / 0"},
-        ignore=["elapsedMicros"],
-    )
-    yield http("GET /db/depot/admin/sql", ignore=["address"])
+    body = {"sql": "SELECT code FROM makers ORDER BY id; SELECT 1 / 0"}
+    yield program(http("POST /db/depot/admin/sql", body=body, ignore=["elapsedMicros"]))
+    yield program(http("GET /db/depot/admin/sql", ignore=["address"]))
 
 
 def depot_use() -> Iterator[Json]:
@@ -369,7 +372,7 @@ def app_reads(client: Client, past: AppPast) -> Iterator[Json]:
         cursor = client.graphql(f"{{ {page}) {{ pageInfo {{ endCursor }} }} }}", path=APP)["articles"]["pageInfo"][
             "endCursor"
         ]
-        yield app(f'{{ {page}, after: "{cursor}") {{ nodes {{ slug }} }} }}')
+        yield program(app(f'{{ {page}, after: "{cursor}") {{ nodes {{ slug }} }} }}'))
 
 
 def queue_runs() -> Iterator[Json]:
@@ -392,12 +395,10 @@ def app_use(client: Client, past: AppPast, older: str = "older") -> Iterator[Jso
     for database in ("main", "depot", "app"):  # the files of then are still valid, and mean the same
         path = f"/db/{database}/admin/graphql"
         sdl = client.graphql("{ schema { sdl } }", path=path)["schema"]["sdl"]
-        yield gql(
-            f"{{ diffSchema(sdl: {json.dumps(sdl)}) {{ __typename ... on SchemaDiff {{ changes {{ coordinate }} }} }} }}",
-            path=path,
-        )
+        changes = "{ __typename ... on SchemaDiff { changes { coordinate } } }"
+        yield program(gql(f"{{ diffSchema(sdl: {json.dumps(sdl)}) {changes} }}", path=path))
     yield from queue_runs()
-    yield write("members")
+    yield program(write("members"))
     for reason in ("new", "", "throw"):
         yield write(
             f'book(visit: {{reason: "{reason}", urgency: HIGH}}) {{ reason urgency patient {{ email }} }}', "app/pat"
@@ -540,7 +541,7 @@ def resumed_streams(token: str) -> Iterator[Json]:
     """The token is one of `main`, from before the late writes. Another database refuses it."""
     for field, path in (("noteChanges", "/graphql"), ("doctorChanges", APP)):
         stream = f'subscription {{ {field}(after: "{token}") {{ kind id }} }}'
-        yield gql(stream, path=path, stream=1, headers=NDJSON, ignore=["oldest"])
+        yield program(gql(stream, path=path, stream=1, headers=NDJSON, ignore=["oldest"]))
 
 
 # The database guild

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks a binary against what earlier releases promised: verify.py BINARY
 
-Each folder with a cases.json holds data folders and backups, which must open and return the recorded answers, and
-lists of names, which must still exist in the binary, the client packages and workload files. Additions pass.
+Each folder with a cases.json holds data folders and backups, which must open with all their data. The programs of the
+latest release must also keep working: its answers are compared whole, and its names must still exist. Additions pass.
 Without LONG_TESTS=1, it leaves out the rarer kinds of backups of 0.2.1 and 0.3.0. See README.md.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import lzma
 import os
+import re
 import subprocess
 import sys
 import tarfile
@@ -32,6 +33,7 @@ from product import (
     Server,
     difference,
 )
+from stored import stored
 
 HERE = Path(__file__).resolve().parent
 CHECKOUT = HERE.parents[2]
@@ -51,29 +53,25 @@ class Release:
     """An earlier release's folder, and the program that has to keep its promises."""
 
     folder: Path
+    is_latest: bool
     binary: Binary
 
     def text(self, name: str) -> str:
-        stored = (self.folder / name).read_bytes()
-        return (lzma.decompress(stored) if name.endswith(".xz") else stored).decode()
+        content = (self.folder / name).read_bytes()
+        return (lzma.decompress(content) if name.endswith(".xz") else content).decode()
 
     def fact_faults(self, name: str, now: Iterator[str] | list[str]) -> Iterator[str]:
         before = self.text(name).splitlines()
         return (f"{name}: {fault}" for fault in surface.fact_faults(before, now))
 
     def name_faults(self, work: Path) -> Iterator[str]:
-        if (self.folder / "settings.txt").exists():
-            tables = {key.rpartition(".")[0] for key in self.text("settings.txt").split()}
-            yield from self.fact_faults("settings.txt", surface.settings(self.binary, work, tables))
-        if (self.folder / "error-codes.txt").exists():
-            yield from self.fact_faults(
-                "error-codes.txt", surface.error_codes(self.binary, self.text("error-codes.txt").split())
-            )
-        if (self.folder / "python.txt").exists():
-            yield from self.fact_faults("python.txt", surface.python_client(CHECKOUT))
-            yield from self.fact_faults("typescript.txt", surface.typescript_client(CHECKOUT))
-        if (self.folder / "workloads.txt").exists():
-            yield from self.fact_faults("workloads.txt", surface.workload_directives(CHECKOUT))
+        tables = {key.rpartition(".")[0] for key in self.text("settings.txt").split()}
+        codes = self.text("error-codes.txt").split()
+        yield from self.fact_faults("settings.txt", surface.settings(self.binary, work, tables))
+        yield from self.fact_faults("error-codes.txt", surface.error_codes(self.binary, codes))
+        yield from self.fact_faults("python.txt", surface.python_client(CHECKOUT))
+        yield from self.fact_faults("typescript.txt", surface.typescript_client(CHECKOUT))
+        yield from self.fact_faults("workloads.txt", surface.workload_directives(CHECKOUT))
         yield from self.fact_faults("options.txt", surface.options(self.binary))
 
     def case_faults(self, case: Json, work: Path) -> Iterator[str]:
@@ -135,19 +133,32 @@ class Release:
         for name, (caller, path) in case.get("openapi", {}).items():
             yield from self.fact_faults(name, surface.openapi(json.loads(client.get(path, caller))))
         for name in case.get("answers", []):
-            for n, recorded in enumerate(map(json.loads, self.text(name).splitlines())):
-                if recorded["ask"].get("stream") is True:  # format-4 does not say how many changes to wait for
-                    recorded["ask"]["stream"] = sum(map(len, recorded["answer"]["body"]["data"].values()))
-                if found := difference(recorded["answer"], clients[n % len(clients)].ask(recorded["ask"])):
-                    yield f"{name}:{n + 1}: {found[1:]}"
+            yield from self.answer_faults(name, clients)
         if "metrics" in case:
             yield from self.fact_faults(
                 case["metrics"], surface.metrics("".join(each.get("/metrics") for each in clients))
             )
 
+    def answer_faults(self, name: str, clients: list[Client]) -> Iterator[str]:
+        for n, recorded in enumerate(map(json.loads, self.text(name).splitlines())):
+            question, before = recorded["ask"], recorded["answer"]
+            if "program" in question and not self.is_latest:
+                continue
+
+            now = clients[n % len(clients)].ask(question)
+            if not self.is_latest:
+                before = stored(question, before)
+                now = stored(question, now)
+            if found := difference(before, now):
+                yield f"{name}:{n + 1}: {found[1:]}"
+
 
 def records(file: Path) -> list[Json]:
     return sorted(map(json.loads, file.read_bytes().splitlines()), key=lambda record: str(record["id"]))
+
+
+def release_order(folder: Path) -> tuple[int, str]:
+    return int(re.findall(r"\d+", folder.name)[0]), folder.name
 
 
 def faults(release: Release, name: str, case: Json) -> list[str]:
@@ -166,13 +177,15 @@ def main() -> int:
         sys.exit(__doc__)
     binary = Binary(Path(sys.argv[1]).resolve())
     results: list[list[str]] = []
+    folders = sorted((file.parent for file in HERE.glob("*/cases.json")), key=release_order)
     # One release at a time: the clusters of two releases may use the same ports.
-    for file in sorted(HERE.glob("*/cases.json")):
-        cases = json.loads(file.read_text()) | {"names": None}
-        if file.parent.name in LONG_FOLDERS and not os.environ.get("LONG_TESTS"):
+    for folder in folders:
+        release = Release(folder, folder == folders[-1], binary)
+        cases = json.loads(release.text("cases.json")) | ({"names": None} if release.is_latest else {})
+        if folder.name in LONG_FOLDERS and not os.environ.get("LONG_TESTS"):
             cases = {name: case for name, case in cases.items() if name not in LONG_CASES}
         with ThreadPoolExecutor(len(cases)) as pool:
-            results += pool.map(faults, [Release(file.parent, binary)] * len(cases), cases, cases.values())
+            results += pool.map(faults, [release] * len(cases), cases, cases.values())
     failed = [found for found in results if found]
     for found in failed:
         print(*found, sep="\n")
