@@ -76,16 +76,17 @@ function urql(endpoint: Endpoint, transport: 'socket' | 'fetch'): Send {
       .unsubscribe;
 }
 
-/** Runs the Relay compiler on the operations and the served schema, and returns a loader of its artifacts. */
-async function compileForRelay({ url, headers }: Endpoint): Promise<(operation: Operation) => Relay.ConcreteRequest> {
+/** Runs the Relay compiler on documents and the served schema, and returns a loader of its artifacts. */
+export async function compileForRelay(
+  { url, headers }: { url: string; headers?: Endpoint['headers'] },
+  documents: string[],
+): Promise<(operation: string) => Relay.ConcreteRequest> {
   const project = mkdtempSync(join(scratch, 'relay-'));
   const config = { src: '.', schema: 'schema.graphql', language: 'javascript', eagerEsModules: false };
   const files = {
     'relay.config.json': JSON.stringify(config),
     'schema.graphql': await (await fetch(new URL('/schema.graphql', url), { headers })).text(),
-    'Notes.js': Object.values(operations)
-      .map(text => `graphql\`${text}\`;`)
-      .join('\n'),
+    'Notes.js': documents.map(text => `graphql\`${text}\`;`).join('\n'),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
   execFileSync(resolve('node_modules/.bin/relay-compiler'), ['--output', 'quiet-with-errors'], {
@@ -96,7 +97,7 @@ async function compileForRelay({ url, headers }: Endpoint): Promise<(operation: 
 }
 
 async function relay(endpoint: Endpoint): Promise<Send> {
-  const [artifact, ws] = [await compileForRelay(endpoint), socket(endpoint)];
+  const [artifact, ws] = [await compileForRelay(endpoint, Object.values(operations)), socket(endpoint)];
   const execute = ({ text, name }: Relay.RequestParameters, variables: Relay.Variables) =>
     Relay.Observable.create<Relay.GraphQLResponse>(sink =>
       ws.subscribe({ query: text ?? '', operationName: name, variables }, sink as Sink),
