@@ -25,6 +25,8 @@ const CLUSTER_DATA_DEFAULT: &str = "./vivarium-demo-cluster";
 
 /// The shop's collections, which need no module.
 const COLLECTIONS: &str = include_str!("../../../demo/shop/schema.graphql");
+/// A history for those that have none.
+const HISTORY: &str = include_str!("../../../demo/shop/history.graphql");
 /// Its function and its trigger.
 const FUNCTIONS: &str = include_str!("../../../demo/shop/functions.graphql");
 const MODULE: &str = include_str!("../../../demo/shop/app.js");
@@ -129,7 +131,7 @@ fn place_in_help(option: Arg) -> Arg {
 fn shop_schema() -> SchemaFile {
     SchemaFile {
         name: "the shop's schema".to_owned(),
-        sdl: format!("{COLLECTIONS}\n{FUNCTIONS}"),
+        sdl: format!("{COLLECTIONS}\n{HISTORY}\n{FUNCTIONS}"),
         module: Some(ModuleFile::built_in("app.js", MODULE)),
         only_first: true,
         accept: Vec::new(),
