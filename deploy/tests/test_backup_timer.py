@@ -52,7 +52,7 @@ class BackupTimerTest(unittest.TestCase):
         cleanup = self.enterContext(ExitStack())
         start_server(cleanup, vivarium("serve", "--data", root / "data"), vivarium("status", "--ready"))
         admin = run(*vivarium("key", "create", "admin", "--role", "admin")).strip()
-        create = "key create nightly --role @backup --expires never"
+        create = "key create nightly --role @backup"
         key.write_text(run(*vivarium(*create.split(), VIVARIUM_KEY=admin)))
         backups.mkdir()
         old = [backups / f"vivarium-202001{day:02}T030000Z.backup" for day in range(1, 15)]

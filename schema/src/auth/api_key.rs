@@ -28,7 +28,7 @@ const SINGLE_PURPOSE: [&str; 2] = [BACKUP, FORWARD];
 /// When a new key expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// After 90 days; never for a key with the role `admin`.
+    /// After 90 days; never for a key with the role `admin` or `@backup`.
     Default,
     /// It is valid until revoked.
     Never,
@@ -140,7 +140,7 @@ impl ApiKey {
         validate(owner, &new).map_err(|message| ApiError::new(Code::BadUserInput, message))?;
         let NewKey { name, roles, expiry } = new;
         let expires_at = match expiry {
-            Expiry::Default if !roles.contains(ADMIN) => Some(now + DEFAULT_LIFETIME),
+            Expiry::Default if !roles.contains(ADMIN) && !roles.contains(BACKUP) => Some(now + DEFAULT_LIFETIME),
             Expiry::Default | Expiry::Never => None,
             Expiry::After(lifetime) => Some(now + time::micros(lifetime)),
         };
