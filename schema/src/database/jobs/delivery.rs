@@ -127,12 +127,8 @@ impl Database {
             (Ok(reply), None) => (Code::Rejected, reply.describe()),
             (Ok(reply), Some(then)) => match reply.members(&limits) {
                 // Another attempt would be paid for, and get as much.
-                Err(too_large) if retries.on_give_up.is_some() => (Code::Rejected, too_large),
-                members => {
-                    let members = members.unwrap_or_else(|too_large| {
-                        tracing::warn!(database = %self.inner.name, "{then} gets no body. {too_large}");
-                        reply.members_with_body(None)
-                    });
+                Err(too_large) => (Code::Rejected, too_large),
+                Ok(members) => {
                     let argument = format!(r#"{{{members},"context":{context}}}"#);
                     return self.continue_with(&place, then.clone(), argument).await;
                 }

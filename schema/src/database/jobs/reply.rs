@@ -72,13 +72,10 @@ impl Reply {
                 limits.answer_bytes_max
             ));
         }
-        Ok(self.members_with_body(str::from_utf8(body).ok()))
-    }
 
-    pub(super) fn members_with_body(&self, body: Option<&str>) -> String {
-        let (status, headers) = (self.status, json!(header_object(&self.headers)));
-        let body = serde_json::to_string(&body).expect("a text is JSON");
-        format!(r#""status":{status},"headers":{headers},"body":{body}"#)
+        let headers = json!(header_object(&self.headers));
+        let body = serde_json::to_string(&str::from_utf8(body).ok()).expect("a text is JSON");
+        Ok(format!(r#""status":{status},"headers":{headers},"body":{body}"#))
     }
 
     /// As [`Reply::members`], with `base64` for a body that is no text.

@@ -85,13 +85,14 @@ fn a_request_that_is_given_up_is_reported_once() {
 }
 
 #[test]
-fn without_on_give_up_then_gets_the_status_of_an_answer_that_is_too_large() {
+fn a_response_that_is_too_large_fails_its_request_and_never_reaches_then() {
     run(async {
         let host = open().await;
         let db = &host.main;
         result(db, "tx.send('out', { then: 'record' })").await;
         answer(db, Ok(Reply::new(200, vec![b'x'; DestinationLimits::default().answer_bytes_max + 1]))).await;
-        assert_eq!(logged_json(db).await, [json!({ "status": 200, "headers": {}, "body": null, "context": null })]);
+        await_error(db, JobState::Failed, "raise answer_bytes_max").await;
+        assert!(logged_json(db).await.is_empty());
     });
 }
 
