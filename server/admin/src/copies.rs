@@ -161,7 +161,8 @@ impl CopyMutation {
         #[graphql(desc = "The name of the copy.")] name: String,
         from: CopySource,
         #[graphql(desc = "Changes to the quotas of the source.")] quotas: Option<QuotasInput>,
-        #[graphql(desc = "Close it, also if it would show no more than its source.", default)] closed: bool,
+        #[graphql(desc = "Also close a copy of only the schema. A copy with data is always closed.", default)]
+        closed: bool,
     ) -> Result<DatabaseInfo> {
         let at = match (from.at_micros, from.at_version) {
             (Some(_), Some(_)) => {

@@ -32,7 +32,7 @@ pub struct CopyArgs {
     /// Copy only its schema and its functions
     #[arg(long, requires = "from")]
     schema_only: bool,
-    /// Serve only admins and its own API keys until `vivarium database open`; implied by --at if there are access rules
+    /// Also close a copy of only the schema until `vivarium database open`; a copy with data is always closed
     #[arg(long, requires = "from")]
     closed: bool,
     /// Return once the copy has begun

@@ -97,7 +97,7 @@ impl BackupDatabase {
                 source: Identity::of(&mut transaction, &self.info).await?,
                 ancestors,
                 source_quotas: self.info.quotas,
-                is_source_closed: self.info.is_closed(),
+                is_source_closed: true,
                 version,
                 level: transaction.required_level()?.0,
                 catalog: self.catalog.clone(),

@@ -25,8 +25,7 @@ pub struct CopyOptions<'a> {
     pub at: Option<Moment>,
     /// Only the schema and the functions.
     pub is_schema_only: bool,
-    /// It serves only admins and its own API keys until it is opened. A copy that could show more than its source is
-    /// closed anyway.
+    /// It serves only admins and its own API keys until it is opened. A copy with data is always closed.
     pub is_closed: bool,
     /// The free space of this node's disk above its reserve, if that is known.
     pub spare_bytes: Option<u64>,

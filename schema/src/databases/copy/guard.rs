@@ -1,9 +1,9 @@
-//! Keeps a copy from opening data that its source has closed. Every way to make a copy calls [`guard`].
+//! Keeps a copy from exposing data that its source protects. Every way to copy data calls [`guard`].
 //!
 //! Invariant: a copy is closed from the commit that publishes it. `Database::authenticate` enforces that.
 
 use crate::catalog::Field;
-use crate::database::registry::{self, CopyOrigin};
+use crate::database::registry::CopyOrigin;
 use crate::database::schema_change::copied;
 use crate::{Catalog, TransactionError, feature_level};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
@@ -21,32 +21,26 @@ pub(super) struct Contents<'a> {
     pub is_past: bool,
 }
 
-/// Closes a copy that could show a caller more than its source does, and notes the fields that it leaves unencrypted.
+/// Closes a copy with data, and notes the fields that it leaves unencrypted.
 ///
-/// Equal rules are not enough to leave a past state open: it has the roles, memberships and records that were removed
-/// since.
+/// Equal rules are not enough to leave it open: it keeps the records, roles and accounts that its source later removes.
 pub(super) async fn guard(
     node: &Node,
     transaction: &mut Transaction,
     origin: &mut CopyOrigin,
     contents: Contents<'_>,
 ) -> Result<(), TransactionError> {
-    let mut closes = registry::get(transaction, contents.source)?.is_some_and(|source| source.is_closed());
-    if contents.is_past && !mutant("copy-of-the-past-stays-open") {
-        closes |= contents.catalog.has_rules();
+    if contents.is_past {
         origin.unencrypted_fields.clear();
         for database in [&[contents.source][..], contents.same_tenant].concat() {
             let today = copied::served_catalog(transaction, database).await?;
-            closes |= today.has_rules();
             let mut names = unencrypted_fields(contents.catalog, &today);
             names.retain(|name| !origin.unencrypted_fields.contains(name));
             origin.unencrypted_fields.extend(names);
         }
     }
-    if closes {
-        close(node, transaction, origin).await?;
-    }
-    Ok(())
+
+    if mutant("copy-stays-open") { Ok(()) } else { close(node, transaction, origin).await }
 }
 
 /// Makes a copy serve only admins and its own API keys.

@@ -218,9 +218,7 @@ impl UploadRequest {
             origin.ancestors.push(source.id);
             let contents = Contents { source: source.id, same_tenant, catalog: &self.catalog, is_past: true };
             guard(node, transaction, &mut origin, contents).await?;
-        }
-        // Without the source, nothing tells which rules it had in the end.
-        if source.is_none() || self.is_source_closed {
+        } else {
             close(node, transaction, &mut origin).await?;
         }
         Ok(origin)

@@ -66,6 +66,7 @@ pub struct UploadRequest {
     /// The databases that the source is a copy of.
     pub(super) ancestors: Vec<Identity>,
     pub(super) source_quotas: Quotas,
+    /// Only the servers of releases up to 0.5 read it, which leave some copies open otherwise.
     pub(super) is_source_closed: bool,
     /// The moment of the backup.
     pub(super) version: Version,

@@ -32,15 +32,14 @@ fn visitor() -> Session {
     Session::anonymous(Origin::Remote)
 }
 
-fn closed_copy() -> CopyOptions<'static> {
-    CopyOptions { is_closed: true, ..of("main") }
-}
-
 #[tokio::test]
-async fn a_copy_of_the_past_hides_what_a_rule_or_a_record_has_closed_since() {
+async fn a_copy_with_data_is_closed_until_it_is_opened() {
     let host = clinic().await;
     let then = newest(&host.main);
-    assert!(reads(&copy(&host, "twin", of("main")).await, &visitor()).await);
+    assert!(reads(&host.main, &visitor()).await);
+    assert!(!reads(&copy(&host, "twin", of("main")).await, &visitor()).await);
+    let empty = copy(&host, "empty", CopyOptions { is_schema_only: true, ..of("main") }).await;
+    empty.identify(&visitor(), Consistency::Strong).await.unwrap();
 
     mutate(&host.main, "updatePatients(where: { isListed: { eq: true } }, data: { isListed: false })").await;
     assert!(!reads(&copy(&host, "same-rules", of_main_at(then)).await, &visitor()).await);
@@ -59,21 +58,10 @@ async fn a_copy_of_the_past_hides_what_a_rule_or_a_record_has_closed_since() {
 }
 
 #[tokio::test]
-async fn a_copy_is_closed_if_its_source_gets_other_rules_before_it_is_whole() {
-    let host = clinic().await;
-    let id = start(&host.databases, "twin", of("main")).await.unwrap().id;
-    while host.databases.copy_progress(id).await.unwrap().unwrap().copied_bytes == 0 {
-        host.databases.advance_copies().await.unwrap();
-    }
-    apply(&host.main, &OPEN.replace(r#""public""#, r#""staff""#)).await;
-    assert!(!reads(&finish(&host.databases, "twin").await, &visitor()).await);
-}
-
-#[tokio::test]
 async fn a_closed_copy_serves_admins_and_its_own_keys() {
     let host = clinic().await;
     host.sign_up(ANN).await;
-    let twin = copy(&host, "twin", closed_copy()).await;
+    let twin = copy(&host, "twin", of("main")).await;
     assert!(reads(&twin, &Session::anonymous(Origin::Local)).await);
     let root = host.close().await;
     let as_visitor = root.clone().view_as(ViewAs::Roles(["public".to_owned()].into()));
@@ -100,15 +88,13 @@ async fn a_closed_copy_serves_admins_and_its_own_keys() {
 }
 
 #[tokio::test]
-async fn a_page_of_another_origin_is_no_admin_of_a_copy_from_before_the_rules() {
+async fn a_page_of_another_origin_is_no_admin_of_a_copy_without_rules() {
     let host = Host::without_tasks().await;
     apply(&host.main, "type Patient @collection @history { id: ID! isListed: Boolean! ssn: String }").await;
     mutate(&host.main, &format!(r#"createPatient(data: {{ isListed: false, ssn: "{SSN}" }})"#)).await;
-    let then = newest(&host.main);
     let page = Session::anonymous(Origin::ForeignPage);
-    assert!(reads(&copy(&host, "without-rules", of_main_at(then)).await, &page).await);
-    apply(&host.main, OPEN).await;
-    assert!(!reads(&copy(&host, "before", of_main_at(then)).await, &page).await);
+    assert!(reads(&host.main, &page).await);
+    assert!(!reads(&copy(&host, "twin", of("main")).await, &page).await);
 }
 
 #[tokio::test]
@@ -132,7 +118,7 @@ async fn the_copies_that_have_a_user_unblocked_are_named() {
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "copies::closed::";
-        copy_of_the_past_stays_open: "a_copy_of_the_past_hides_what_a_rule_or_a_record_has_closed_since",
+        copy_stays_open: "a_copy_with_data_is_closed_until_it_is_opened",
         closed_copy_serves_every_caller: "a_closed_copy_serves_admins_and_its_own_keys",
     }
 }

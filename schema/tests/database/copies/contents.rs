@@ -47,6 +47,7 @@ async fn users_keep_their_passwords_and_no_key_or_session_is_shared() {
     assert_eq!(code(host.databases.copy(&owner, "twin", of("main"), &|quotas| quotas).await), Code::Forbidden);
 
     let twin = copy(&host, "twin", of("main")).await;
+    host.databases.open_copy(&admin, "twin").await.unwrap();
     assert!(!accepts(&twin, &bearer(&ann.token)).await && !accepts(&twin, &owner).await);
     for login in [ANN, "bob@example.com"] {
         let password = Accounts::of(&twin).password_of_login(login).await.unwrap().unwrap();

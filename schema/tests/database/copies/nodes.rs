@@ -64,7 +64,6 @@ async fn a_closed_copy_waits_for_a_member_that_would_serve_it_to_users() {
     let mut cluster = Cluster::of(3).await;
     let (node, _) = stop_member_below(&mut cluster, FeatureLevel::FINER_ACCESS).await;
     let databases = Databases::new(node, Default::default());
-    let closed = CopyOptions { is_closed: true, ..of("main") };
-    assert_eq!(code(start(&databases, "twin", closed).await), Code::PreconditionFailed);
-    start(&databases, "twin", of("main")).await.unwrap();
+    assert_eq!(code(start(&databases, "twin", of("main")).await), Code::PreconditionFailed);
+    start(&databases, "twin", CopyOptions { is_schema_only: true, ..of("main") }).await.unwrap();
 }

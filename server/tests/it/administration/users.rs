@@ -105,7 +105,7 @@ fn a_closed_copy_refuses_users_until_it_is_opened_and_a_block_names_it() {
     let instance = Instance::closed();
     instance.declare("main", TODOS);
     instance.session("sign-up", ADA);
-    let (table, hint) = instance.cli("database create trial --from main --closed").exit(0);
+    let (table, hint) = instance.cli("database create trial --from main").exit(0);
     assert!(table.contains("active, closed copy of main") && hint.contains("database open trial"), "{table}\n{hint}");
     let credentials = serde_json::json!({ "email": ADA, "password": "a long password" });
     let sign_in = || instance.server.post("/db/trial/auth/sign-in", None, &credentials).status;

@@ -10,7 +10,7 @@ fn a_copy_serves_the_files_of_its_moment_and_an_erasure_names_it() {
     let (instance, old, new) = (docs(), Sample::large(), Sample::text("new"));
     let (first, second) = (put(&instance.server, "a", &old), put(&instance.server, "a", &new));
     let (table, hint) = instance.cli("database create twin --from main").exit(0);
-    assert!(table.contains("active, copy of main") && hint.contains("queue is paused"), "{table}\n{hint}");
+    assert!(table.contains("active, closed copy of main") && hint.contains("queue is paused"), "{table}\n{hint}");
     assert_is(&instance.server.get(&format!("/db/twin{}", url_of(&second)), None), &new);
     let empty = instance.cli("database create empty --from twin --schema-only --cost 900").json();
     assert_eq!((&empty["copy"]["state"], &empty["quotas"]["cost"]), (&json!("WHOLE"), &json!("900")));
