@@ -339,7 +339,7 @@ async fn wait_until_replicated(node: &Node) {
 async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: &AppState) -> Result<(), StartError> {
     let opened = state.databases().open_main().await;
     let database = opened.map_err(|error| StartError::of(error, |error| database_failure(&settings.data, error)))?;
-    startup_keys::secure(settings, state.databases()).await?;
+    startup_keys::secure(settings, state).await?;
     // In a cluster the other nodes answer while the schema changes, and so does this one.
     if settings.cluster.is_some() && database.schema_version() > 0 {
         state.open(database.clone());
@@ -347,6 +347,7 @@ async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: 
     if let Some(schema) = schema {
         apply(settings, schema, (state, &database)).await?;
     }
+    startup_keys::finish(settings, state).await?;
     state.open(database);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Installs admin keys from files at startup, and checks or reports whether the database is open.
+//! Installs or creates admin keys at startup, and checks or reports whether the database is open.
 //!
 //! Invariant: this finishes before the database answers its first request.
 
@@ -6,21 +6,25 @@ use crate::schema_file::StartError;
 use crate::terminal::{CliError, Exit};
 use std::fs;
 use std::path::Path;
-use vivarium_http::admin_key;
 use vivarium_http::config::Settings;
+use vivarium_http::{AppState, admin_key};
 use vivarium_schema::auth::{Installed, Secret, Token, TokenKind};
+use vivarium_schema::database::MAIN;
 use vivarium_schema::{Databases, TransactionError};
+use vivarium_storage::DatabaseId;
 
 /// The name of the key from `--admin-key-file`.
 const KEY_NAME: &str = "admin";
 /// That of a demo, which must not replace the key `admin` of a folder that it is given.
 const DEMO_KEY_NAME: &str = "demo";
 
-/// Installs the key of `--admin-key-file`, and one that `key create --data` has left in the folder.
+/// Installs the key of `--admin-key-file`, and one that `key create --data` has left in the folder. Creates the first key
+/// if a stored schema has access rules.
 ///
 /// # Errors
 /// When a key cannot be read or committed, or an exposed server has none.
-pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), StartError> {
+pub async fn secure(settings: &Settings, state: &AppState) -> Result<(), StartError> {
+    let databases = state.databases();
     if let Some(path) = &settings.auth.admin_key_file {
         if !path.exists() {
             let (secret, _) = Token::generate(TokenKind::Key, databases.main().node().runtime());
@@ -33,19 +37,48 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
         install(databases, read(&pending)?.as_str(), &settings.data.join(admin_key::FILE_NAME)).await?;
         fs::remove_file(&pending).map_err(|error| file_error("delete", &pending, &error))?;
     }
-    let is_closed = databases.is_closed().map_err(start_error)?;
-    if !is_closed && (settings.is_exposed() || settings.sql.is_exposed()) {
+    if databases.is_closed().map_err(start_error)? {
+        return Ok(());
+    }
+
+    if settings.is_exposed() || settings.sql.is_exposed() {
         return Err(StartError::Fatal(settings.missing_admin_key().into()));
     }
+    // A dropped database counts too: it is in every backup, and can be brought back.
+    let all = Vec::from_iter(databases.list_local().map_err(start_error)?.iter().map(|info| info.id));
+    create_first(settings, state, &all).await
+}
+
+/// Creates the first key if the startup schema has added access rules, and logs who is an admin without a key.
+///
+/// # Errors
+/// When the key cannot be committed or saved.
+pub async fn finish(settings: &Settings, state: &AppState) -> Result<(), StartError> {
+    create_first(settings, state, &[MAIN]).await?;
+
     if settings.auth.dev && !settings.is_project {
         tracing::info!("development mode: programs on this machine are admins without a key");
-    } else if !is_closed {
+    } else if !state.databases().is_closed().map_err(start_error)? {
         tracing::info!(
             "the database is open to every program on this machine: `vivarium key create admin --role admin` turns authentication on"
         );
     }
-    if !is_closed && !settings.http.hosts.is_empty() {
-        tracing::warn!(hosts = ?settings.http.hosts, "there is no key yet: clients that use these names are admins too");
+    Ok(())
+}
+
+async fn create_first(settings: &Settings, state: &AppState, databases: &[DatabaseId]) -> Result<(), StartError> {
+    if settings.auth.dev {
+        return Ok(());
+    }
+
+    let created = admin_key::create_first(state, databases).await.map_err(start_error)?;
+    if created.is_some_and(|key| key.file.is_none()) {
+        let folder = settings.data.display();
+        let message = format!(
+            "The first admin key could not be saved in {folder}. Make that folder writable, and run `vivarium key create \
+             admin --role admin --data {folder}`."
+        );
+        return Err(StartError::Fatal(CliError::new(Exit::File, message)));
     }
     Ok(())
 }

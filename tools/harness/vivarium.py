@@ -35,8 +35,13 @@ class Node(Server):
         self.start()
 
     @property
+    def key_file(self) -> Path:
+        return self.folder / (KEY_FILE if WITH_KEY in self.options else "data/admin-key")
+
+    @property
     def key(self) -> str:
-        return (self.folder / KEY_FILE).read_text().strip() if WITH_KEY in self.options else ""
+        """The admin key of `WITH_KEY`, or else the one that the node has created for a schema with access rules."""
+        return self.key_file.read_text().strip() if WITH_KEY in self.options or self.key_file.exists() else ""
 
     def start(self, wrapper: Sequence[str] = ()) -> None:
         self.spawn([*wrapper, self.binary, "serve", "--data=data", *self.options], self.settings)
@@ -71,7 +76,7 @@ class Node(Server):
         """A command of the binary, directed at this node."""
         line = [self.binary, *arguments, f"--url=http://127.0.0.1:{self.port}"]
         if self.key:
-            line.append(f"--key-file={self.folder / KEY_FILE}")
+            line.append(f"--key-file={self.key_file}")
         return line
 
     def command(self, *arguments: object) -> None:

@@ -29,8 +29,9 @@ def test_a_slow_action_runs_once_and_needs_no_retries(tmp_path: Path) -> None:
         module.write_text(MODULE)
         config = tmp_path / "vivarium.toml"
         config.write_text(f'[functions.destinations.model]\nurl = "http://127.0.0.1:{model.getsockname()[1]}"')
+        arguments = [f"--functions={module}", f"--config={config}", "--dev-access"]
         with (
-            vivarium_db.start(SCHEMA, arguments=[f"--functions={module}", f"--config={config}"]) as server,
+            vivarium_db.start(SCHEMA, arguments=arguments) as server,
             httpx.Client(trust_env=False, event_hooks={"response": [answer_once_accepted]}) as http,
         ):
             db = Vivarium(server.url, retries=0, http=http)

@@ -13,6 +13,7 @@ import pytest
 from conftest import numbers
 from faults import Faulty
 
+import vivarium_db
 from vivarium_db import Meta, Vivarium, _snapshots, errors
 
 SCHEMA = """
@@ -71,6 +72,13 @@ class Tasks:
 
     def exported(self) -> str:
         return self.http.get("/admin/export", params={"collection": "Task"}).text
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Vivarium]:
+    """Requests without a key stay an admin's, although the schema has rules."""
+    with vivarium_db.start(arguments=["--dev-access"]) as db:
+        yield db
 
 
 @pytest.fixture

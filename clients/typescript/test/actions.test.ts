@@ -31,6 +31,7 @@ const server = new Server('actions', [
   `--schema=${saved('actions.graphql', SCHEMA)}`,
   `--functions=${saved('actions.js', MODULE)}`,
   `--config=${saved('actions.toml', config)}`,
+  '--dev-access',
 ]);
 await server.start();
 after(async () => {

@@ -58,7 +58,7 @@ pub enum Origin {
     Local,
     /// Any other page on this machine: as `Local`, but `public` once the schema has a rule.
     ForeignPage,
-    /// Anything else: always `public`.
+    /// Anything else, including the clients of a proxy on this machine: always `public`.
     Remote,
 }
 
@@ -116,6 +116,11 @@ impl Session {
     /// Whether it has a credential that a commit can revoke.
     pub fn is_revocable(&self) -> bool {
         matches!(self.claim, Claim::Token(_) | Claim::Jwt(_))
+    }
+
+    /// Whether it has no credential, outside development mode.
+    pub fn is_anonymous(&self) -> bool {
+        matches!(self.claim, Claim::Anonymous(_))
     }
 
     /// Its credential, if that is a JWT.

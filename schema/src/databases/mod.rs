@@ -5,6 +5,7 @@ mod changes;
 mod cleanup;
 pub(crate) mod copy;
 mod directory;
+mod first_key;
 mod listing;
 mod maintenance;
 mod needed_keys;

@@ -9,7 +9,7 @@ use async_graphql::{Context, Object, Result, SimpleObject};
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_http::{AppState, Caller, Privilege, admin_key};
-use vivarium_schema::auth::{self, Expiry, KeyInfo, NewKey, ROTATION_GRACE, Secret, Token};
+use vivarium_schema::auth::{self, Expiry, KeyInfo, NewKey, ROTATION_GRACE, Token};
 use vivarium_schema::control::Keys;
 use vivarium_schema::{Code, Session};
 use vivarium_storage::runtime::BoxFuture;
@@ -46,6 +46,15 @@ pub struct IssuedKey {
     file: Option<String>,
 }
 
+/// The cluster admin key `first-admin`, which a server without keys creates for its first access rule.
+#[derive(SimpleObject)]
+pub struct FirstKey {
+    /// The bearer token.
+    token: String,
+    /// The file in which the server saved the token, if it did.
+    file: Option<String>,
+}
+
 #[derive(Default)]
 pub struct KeyQuery;
 
@@ -75,7 +84,9 @@ impl KeyMutation {
         name: String,
         roles: Vec<String>,
         #[graphql(desc = "Create a cluster key. Needs a cluster admin.", default)] cluster: bool,
-        #[graphql(desc = "By default 90 days, and unlimited for admin keys.")] expires_in_seconds: Option<BigInt>,
+        #[graphql(desc = "By default 90 days, and unlimited for admin and @backup keys.")] expires_in_seconds: Option<
+            BigInt,
+        >,
         #[graphql(default)] never_expires: bool,
     ) -> Result<IssuedKey> {
         let expiry = match (expires_in_seconds, never_expires) {
@@ -89,7 +100,7 @@ impl KeyMutation {
         let key = NewKey { name, roles: roles.into_iter().collect(), expiry };
         let issued =
             Keys::of(database_of(context)?).create(session_of(context)?, scope(cluster), key).await.map_err(refused)?;
-        let file = if issued.first { save(key_file(context)?, issued.token.clone()).await } else { None };
+        let file = if issued.first { admin_key::save(context.data()?, issued.token.clone()).await } else { None };
         Ok(IssuedKey::of(issued, file, context.data()?))
     }
 
@@ -105,7 +116,7 @@ impl KeyMutation {
         let is_saved = cluster && is_saved(context, &name).await?;
         let rotated = Keys::of(database_of(context)?).rotate(session_of(context)?, scope(cluster), &name, grace).await;
         let issued = rotated.map_err(refused)?;
-        let file = if is_saved { save(key_file(context)?, issued.token.clone()).await } else { None };
+        let file = if is_saved { admin_key::save(context.data()?, issued.token.clone()).await } else { None };
         Ok(IssuedKey::of(issued, file, context.data()?))
     }
 
@@ -150,6 +161,19 @@ impl IssuedKey {
     }
 }
 
+/// Creates the first key if the request has given its database an access rule. Only a cluster admin gets the key.
+pub(super) fn create_first<'a>(context: &'a Context<'_>) -> BoxFuture<'a, Result<Option<FirstKey>>> {
+    Box::pin(async move {
+        let caller = context.data::<Caller>()?;
+        let database = database_of(context)?.id();
+        let created =
+            admin_key::create_first_after(context.data()?, &caller.session, database).await.map_err(refused)?;
+
+        let shown = created.filter(|_| caller.has(Privilege::ClusterAdmin));
+        Ok(shown.map(|key| FirstKey { token: key.token.expose().to_owned(), file: key.file }))
+    })
+}
+
 fn key_file(context: &Context<'_>) -> Result<PathBuf> {
     Ok(context.data::<AppState>()?.data_dir().join(admin_key::FILE_NAME))
 }
@@ -162,16 +186,5 @@ fn is_saved<'a>(context: &'a Context<'_>, name: &'a str) -> BoxFuture<'a, Result
         };
         let identity = database_of(context)?.identify_local(&Session::token(token)).await;
         Ok(identity.is_ok_and(|identity| identity.principal.name.strip_prefix("cluster-key:") == Some(name)))
-    })
-}
-
-/// Writes the key file and returns its path. A failure is only logged: the key is committed, and the caller needs its token.
-fn save(path: PathBuf, token: Secret) -> BoxFuture<'static, Option<String>> {
-    Box::pin(async move {
-        let write = move || admin_key::write(&path, token.expose()).and_then(|()| path.canonicalize());
-        let saved = tokio::task::spawn_blocking(write).await.ok()?;
-        let path =
-            saved.inspect_err(|error| tracing::warn!(%error, "cannot save the admin key in the data folder")).ok()?;
-        Some(path.display().to_string())
     })
 }

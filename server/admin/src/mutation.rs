@@ -7,6 +7,7 @@ use super::cluster::{self, RemoveMemberResult, TransferLeadershipResult};
 use super::collections::Size;
 use super::context::database_of;
 use super::error::unexpected;
+use super::keys::{self, FirstKey};
 use super::module::ModuleInput;
 use super::setup_warnings::SetupWarnings;
 use async_graphql::{Context, Enum, Object, SimpleObject, Union};
@@ -44,8 +45,9 @@ impl CoreMutation {
             ApplyOptions { dry_run, force, accept, expected_version, actor, functions, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
             Ok(mut applied) => {
+                let first_key = keys::create_first(context).await?;
                 SetupWarnings::extend(context, &sdl, module, &mut applied.changes).await?;
-                Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied)))
+                Ok(ApplySchemaResult::Applied(AppliedSchema { first_key, ..AppliedSchema::from(applied) }))
             }
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),
             Err(database::Error::Refused(reason)) => {
@@ -104,6 +106,8 @@ pub enum DiffSchemaResult {
 /// A schema that was applied, or in a dry run would have been.
 #[derive(SimpleObject)]
 pub struct AppliedSchema {
+    /// Set for a cluster admin if this change made the server create its first key. Send it with all later requests.
+    first_key: Option<FirstKey>,
     /// The schema's version now.
     version: u32,
     /// What changed; empty when nothing did.
@@ -249,6 +253,7 @@ pub struct VersionMismatch {
 impl From<database::Applied> for AppliedSchema {
     fn from(applied: database::Applied) -> AppliedSchema {
         AppliedSchema {
+            first_key: None,
             version: applied.version,
             lost_values: applied.changes.iter().filter_map(|change| change.lost_values).sum::<u64>().into(),
             changes: applied.changes.into_iter().map(Change::from).collect(),

@@ -3,6 +3,7 @@
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
 use super::error::refused;
+use super::keys;
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_schema::reinstate::{self, Choice, Restores};
 
@@ -99,11 +100,11 @@ impl UndropMutation {
         accept_access: bool,
     ) -> Result<RestoreReport> {
         let choice = Choice { names, accept_access };
-        Ok(Restores::of(database_of(context)?)
-            .undrop(session_of(context)?, &choice, schema_version)
-            .await
-            .map_err(refused)?
-            .into())
+        let report = Restores::of(database_of(context)?).undrop(session_of(context)?, &choice, schema_version).await;
+        let report = report.map_err(refused)?;
+
+        keys::create_first(context).await?;
+        Ok(report.into())
     }
 
     /// Gives up the unfinished undrop or restore. What it has declared stays closed. False if there is none.

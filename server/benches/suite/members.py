@@ -80,7 +80,7 @@ def _compare(sides: Sides, scan: Scan, tokens: dict[str, str]) -> None:
     loads: dict[str, Load] = {
         side: Http([node], [scan.graphql], token=tokens[side]) for side, node in sides.nodes.items()
     }
-    loads[ADMIN] = Http([sides.nodes[NEW]], [scan.graphql])
+    loads[ADMIN] = Http([sides.nodes[NEW]], [scan.graphql], token=sides.nodes[NEW].key)
     loads[POSTGRES] = Sql(sides.postgres, scan.sql, url_options=AS_MEMBER)
     slices = sides.run.measure(loads)
 

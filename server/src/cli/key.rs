@@ -41,7 +41,7 @@ pub struct Create {
     /// A role: admin, monitor, @backup, @forward, or a role from the schema's rules; may be repeated
     #[arg(long = "role", value_name = "ROLE", required = true, value_delimiter = ',')]
     roles: Vec<String>,
-    /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin keys, otherwise 90d]
+    /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin and @backup keys, otherwise 90d]
     #[arg(long, value_name = "DURATION", value_parser = quantity::seconds)]
     expires: Option<Limit>,
     /// Create a cluster admin key in the data folder of a stopped server, for example to replace a lost one
@@ -306,6 +306,28 @@ impl IssuedKey {
         }
         Ok(())
     }
+}
+
+/// Runs a command that may add access rules, and tells the user if a local server has created its first key for them.
+///
+/// # Errors
+/// Those of `command`.
+pub(super) fn mentioning_first_key(
+    client: &Client,
+    command: impl FnOnce() -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let missing = client.local_key_file().filter(|file| !file.exists());
+    let outcome = command();
+
+    if let Some(file) = missing.filter(|file| file.exists()) {
+        output::print_info(&format!(
+            "The schema has access rules, so the server has created the admin key first-admin in {}. Commands on this \
+             machine find it there. Give it to the playground and to your scripts: a request without a key now has the \
+             role public.",
+            file.display()
+        ));
+    }
+    outcome
 }
 
 fn fetch_keys(client: &Client) -> Result<Vec<KeyInfo>, CliError> {

@@ -374,9 +374,11 @@ impl Diff {
 impl Apply {
     fn run(self) -> Result<(), CliError> {
         let (files, client) = (Files::read(&self.file, self.functions.as_deref())?, self.targets.server.client()?);
-        let Some(pattern) = &self.targets.databases else { return self.print(&self.send(&client, &files)?) };
-        let format = if self.json { Format::JsonLines } else { Format::Text };
-        each_database::run(&client, pattern, format, &|client| self.send(client, &files).map(Outcome::into_report))
+        super::key::mentioning_first_key(&client, || {
+            let Some(pattern) = &self.targets.databases else { return self.print(&self.send(&client, &files)?) };
+            let format = if self.json { Format::JsonLines } else { Format::Text };
+            each_database::run(&client, pattern, format, &|client| self.send(client, &files).map(Outcome::into_report))
+        })
     }
 
     fn send(&self, client: &Client, files: &Files) -> Result<Outcome, CliError> {

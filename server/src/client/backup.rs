@@ -8,6 +8,9 @@ use vivarium_backup::{Error, ErrorKind, FetchError};
 
 /// Longer than the server waits for a leader.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// A server saves its first key right after committing it. A rejected request waits this many intervals for the file.
+const KEY_POLLS_MAX: usize = 40;
+const KEY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl From<CliError> for FetchError {
     fn from(failure: CliError) -> FetchError {
@@ -27,6 +30,7 @@ impl Client {
     /// # Errors
     /// [`FetchError`].
     pub fn fetch_backup(&self, path: &str) -> Result<impl Read + use<>, FetchError> {
+        let had_key = self.credential().is_some();
         let request = self.authorize(self.agent.get(self.target.url(path)));
         let request = request.map_err(|error| self.unreachable(&error))?.config();
         let request = request.timeout_global(None).timeout_per_read(Some(SILENCE_MAX)).build();
@@ -41,6 +45,7 @@ impl Client {
             (410, Some(error)) => FetchError::Gap(error.message),
             (409, Some(error)) if error.extensions["code"] == "INVALID_CURSOR" => FetchError::Diverged(error.message),
             (429 | 500.., Some(error)) => FetchError::Postponed(error.message),
+            (401, Some(error)) if !had_key && self.finds_new_key() => FetchError::Postponed(error.message),
             (_, Some(error)) => self.refused(&error).into(),
             (404, None) => {
                 let message = format!("{} does not offer continuous backups. Upgrade the server.", self.url());
@@ -48,5 +53,15 @@ impl Client {
             }
             (_, None) => self.not_vivarium(status).into(),
         })
+    }
+
+    /// Whether a local server has just created its first key. That must not end a backup which began without one.
+    #[expect(clippy::disallowed_methods, reason = "the backup cannot continue without the key")]
+    fn finds_new_key(&self) -> bool {
+        let is_saved = |_| {
+            std::thread::sleep(KEY_POLL_INTERVAL);
+            self.credential().is_some()
+        };
+        self.local.is_some() && (0..KEY_POLLS_MAX).any(is_saved)
     }
 }

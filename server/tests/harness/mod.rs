@@ -155,6 +155,8 @@ pub struct Server {
     pub url: String,
     pub endpoint: Endpoint,
     stderr: Mutex<Receiver<String>>,
+    /// The file `admin-key` of the folder that `--data` names.
+    key_file: Option<PathBuf>,
 }
 
 impl Server {
@@ -176,6 +178,8 @@ impl Server {
             program.args(["--listen", "127.0.0.1:0"]);
         }
         use_small_log(&mut program);
+        let data = program.get_args().skip_while(|argument| *argument != "--data").nth(1);
+        let key_file = data.map(|data| program.get_current_dir().unwrap_or(Path::new("")).join(data).join("admin-key"));
         let mut child = program.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let mut words = BufReader::new(child.stderr.take().unwrap());
         let (sender, stderr) = channel();
@@ -194,7 +198,12 @@ impl Server {
             return Err((status, stderr.iter().collect()));
         };
         let endpoint = Endpoint::new(&url.split_once("://").unwrap().1.replace("0.0.0.0", "127.0.0.1"), namespace);
-        Ok(Server { child, url: url.to_owned(), endpoint, stderr: Mutex::new(stderr) })
+        Ok(Server { child, url: url.to_owned(), endpoint, stderr: Mutex::new(stderr), key_file })
+    }
+
+    /// The admin key in its data folder, as commands find it. A server creates one for its first access rule.
+    pub fn admin_key(&self) -> Option<String> {
+        Some(std::fs::read_to_string(self.key_file.as_ref()?).ok()?.trim().to_owned())
     }
 
     /// Sends SIGKILL, which simulates a crash. Returns the output so far.
@@ -288,6 +297,11 @@ impl Server {
         self.call(path, token, &[], Some(body))
     }
 
+    /// A POST of JSON, with the key of [`Server::admin_key`] if there is one.
+    pub fn post_as_admin(&self, path: &str, body: &Value) -> Reply {
+        self.post(path, self.admin_key().as_deref(), body)
+    }
+
     /// A GET, optionally with a bearer token.
     pub fn get(&self, path: &str, token: Option<&str>) -> Reply {
         self.call(path, token, &[], None)
@@ -303,14 +317,16 @@ impl Server {
         self.request("POST", path, &headers, body.to_string().as_bytes())
     }
 
-    /// Runs a query or mutation and returns the whole response.
+    /// Runs a query or mutation, with the key of [`Server::admin_key`] if there is one, and returns the whole response.
     pub fn ask(&self, query: &str, variables: Value) -> Value {
         self.try_ask(query, variables).unwrap()
     }
 
     pub fn try_ask(&self, query: &str, variables: Value) -> std::io::Result<Value> {
         let body = json!({ "query": query, "variables": variables }).to_string();
-        let headers = [("content-type", "application/json")];
+        let bearer = self.admin_key().map(|key| format!("Bearer {key}"));
+        let mut headers = vec![("content-type", "application/json")];
+        headers.extend(bearer.as_deref().map(|bearer| ("authorization", bearer)));
         let reply = self.send(&request("POST", "/graphql", &headers, body.as_bytes()))?;
         serde_json::from_slice(&reply.body).map_err(std::io::Error::other)
     }

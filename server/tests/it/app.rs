@@ -71,8 +71,9 @@ pub fn create_key(server: &Server, prefix: &str, admin: Option<&str>, arguments:
     created["createKey"]["token"].as_str().unwrap().to_owned()
 }
 
+/// Creates the cluster key `admin`. A server with access rules has `first-admin` already.
 pub fn first_key(server: &Server) -> String {
-    create_key(server, "", None, r#"name: "admin", roles: ["admin"], cluster: true"#)
+    create_key(server, "", server.admin_key().as_deref(), r#"name: "admin", roles: ["admin"], cluster: true"#)
 }
 
 /// A well-formed token that no server knows.

@@ -299,7 +299,8 @@ fn only_names_of_this_machine_are_answered() {
         assert_eq!(ask("localhost.evil.example:4000", path), 421, "{path}");
         assert_eq!(ask("127.0.0.1:1", path), 200, "{path}");
         assert_eq!(ask("[::1]:4000", path), 200, "{path}");
-        assert_eq!(ask("db.internal", path), 200, "{path}");
+        // A client that uses a public name is a visitor.
+        assert_eq!(ask("db.internal", path), if path == "/metrics" { 401 } else { 200 }, "{path}");
     }
     let admin = server.request(
         "POST",

@@ -19,7 +19,7 @@ export async function start(binary) {
   const path = (name) => join(folder, name);
   await writeFile(path("schema.graphql"), SDL);
   await writeFile(path("vivarium.toml"), CONFIG);
-  const options = ["--data", path("data"), "--config", path("vivarium.toml")];
+  const options = ["--data", path("data"), "--config", path("vivarium.toml"), "--dev-access"];
   // No answer may depend on the server's own zone or language.
   const env = { ...process.env, TZ: "Pacific/Chatham", LC_ALL: "tr_TR.UTF-8" };
   const server = startServer(binary, ["serve", ...options], { env });

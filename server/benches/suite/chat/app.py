@@ -103,7 +103,8 @@ def start_nodes(cleanup: ExitStack, binary: Path, count: int) -> list[Node]:
     folder = temporary_folder(cleanup)
     (folder / "config.toml").write_text(issuer.configure(folder))
     (folder / "app.js").write_text(MODULE)
-    options = [f"--config={folder / 'config.toml'}", f"--functions={folder / 'app.js'}"]
+    # All users come from one address, so no rate limit may apply to it, and the setup sends no key.
+    options = [f"--config={folder / 'config.toml'}", f"--functions={folder / 'app.js'}", "--dev-access"]
     if count == 1:
         return [Node(cleanup, binary, folder, SCHEMA, *options)]
     return start_cluster(cleanup, binary, folder, SCHEMA, count, *options)

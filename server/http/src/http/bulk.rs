@@ -10,6 +10,7 @@ use super::handlers::Upload;
 use super::response::{self, HttpError, respond};
 use super::service::HttpService;
 use super::{body, export, guard};
+use crate::admin_key;
 use crate::auth::Caller;
 use crate::import_preview::{self, ImportParams};
 use crate::schema_proposal::{self, ProposalParams};
@@ -115,8 +116,11 @@ pub async fn restore(context: &RequestContext<'_>, caller: Caller, request: Requ
     let (exemptions, client) = (context.service.exemptions(), request.remote_addr().as_socket_addr().copied());
     let _exemption = client.map(|client| exemptions.begin(client));
     let session = caller.session.clone();
+    let state = context.service.state().clone();
     write(context, caller, request, Payload::Step, move |database, step: RestoreStep| async move {
-        Restores::of(&database).step(&session, step).await.map_err(TransactionError::into_failure)
+        let outcome = Restores::of(&database).step(&session, step).await.map_err(TransactionError::into_failure)?;
+        admin_key::create_first_after(&state, &session, database.id()).await.map_err(TransactionError::into_failure)?;
+        Ok(outcome)
     })
     .await
 }
@@ -132,10 +136,13 @@ pub async fn restore_database(
     let exemptions = context.service.exemptions();
     let _exemption = client.map(|client| exemptions.begin(client));
     let session = caller.session.clone();
-    let databases = context.service.state().databases().clone();
+    let state = context.service.state().clone();
     let spare_bytes = context.service.metrics().disk.spare_bytes();
     write(context, caller, request, Payload::Step, move |_, step: UploadStep| async move {
-        databases.upload(&session, &step, spare_bytes).await.map_err(TransactionError::into_failure)
+        let upload =
+            state.databases().upload(&session, &step, spare_bytes).await.map_err(TransactionError::into_failure)?;
+        admin_key::create_first_after(&state, &session, upload.copy).await.map_err(TransactionError::into_failure)?;
+        Ok(upload)
     })
     .await
 }

@@ -37,8 +37,6 @@ pub struct RequestContext<'a> {
     pub client: Option<SocketAddr>,
     /// Set once a large body has been read.
     pub body: OnceLock<CountedBody>,
-    /// From this machine to a loopback name, with no sign of a proxy.
-    is_direct: bool,
 }
 
 /// A [`RequestContext`] without its trace and its body, for a response that outlives its handler.
@@ -50,7 +48,6 @@ pub struct DetachedContext {
     origin: Origin,
     address: IpAddr,
     client: Option<SocketAddr>,
-    is_direct: bool,
 }
 
 impl DetachedContext {
@@ -63,7 +60,6 @@ impl DetachedContext {
             origin: context.origin,
             address: context.address(),
             client: context.client,
-            is_direct: context.is_direct,
         }
     }
 
@@ -79,7 +75,6 @@ impl DetachedContext {
             forwarded: OnceLock::new(),
             client: self.client,
             body: OnceLock::new(),
-            is_direct: self.is_direct,
         }
     }
 }
@@ -122,7 +117,7 @@ impl<'a> RequestContext<'a> {
     pub fn of(service: &'a HttpService, request: &Request, request_id: &'a str) -> Option<RequestContext<'a>> {
         let (route, database_name) = Route::find(request.uri().path())?;
         let options = service.options();
-        let origin = if options.exposed || !client_address::peer(request).is_loopback() {
+        let origin = if options.exposed || !is_direct(request) {
             Origin::Remote
         } else if !cors::is_cross_origin(request) {
             if cors::is_from_app_page(request) { Origin::ForeignPage } else { Origin::Local }
@@ -132,9 +127,6 @@ impl<'a> RequestContext<'a> {
         } else {
             Origin::ForeignPage
         };
-        let is_direct = origin != Origin::Remote
-            && host::authority(request).is_some_and(|name| host::is_local(host::without_port(name)))
-            && !request.headers().keys().any(|name| FORWARDING.contains(&name.as_str()));
         let address = client_address::of(request, &options.http, options.rate_limits.ipv6_prefix_bits);
         Some(RequestContext {
             service,
@@ -147,7 +139,6 @@ impl<'a> RequestContext<'a> {
             forwarded: OnceLock::new(),
             client: request.remote_addr().as_socket_addr().copied(),
             body: OnceLock::new(),
-            is_direct,
         })
     }
 
@@ -160,7 +151,7 @@ impl<'a> RequestContext<'a> {
         address: IpAddr,
     ) -> RequestContext<'a> {
         let (route, _) = Route::find("/graphql").expect("the table has this route");
-        let (route, is_direct) = (Route { path: "the SQL port", ..route }, origin == Origin::Local);
+        let route = Route { path: "the SQL port", ..route };
         RequestContext {
             service,
             route,
@@ -172,7 +163,6 @@ impl<'a> RequestContext<'a> {
             forwarded: OnceLock::new(),
             client: None,
             body: OnceLock::new(),
-            is_direct,
         }
     }
 
@@ -195,7 +185,7 @@ impl<'a> RequestContext<'a> {
 
     /// Whether `--dev` applies to this client.
     pub fn is_development(&self) -> bool {
-        self.is_direct && self.service.options().dev
+        self.origin != Origin::Remote && self.service.options().dev
     }
 
     /// Whether the local store has no key yet.
@@ -205,7 +195,7 @@ impl<'a> RequestContext<'a> {
 
     /// Whether this client could act as an admin anyway, so that rate limits do not apply.
     pub fn is_unlimited(&self) -> bool {
-        self.is_development() || (self.is_direct && self.is_open())
+        self.is_development() || (self.origin != Origin::Remote && self.is_open())
     }
 
     /// Guards requests that browsers send across origins without a preflight.
@@ -300,4 +290,12 @@ impl<'a> RequestContext<'a> {
         Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited, message)
             .with_header(header::RETRY_AFTER, retry_after(wait)))
     }
+}
+
+/// Whether a request comes from this machine to a loopback name, with no sign of a proxy.
+fn is_direct(request: &Request) -> bool {
+    let has_local_name = host::authority(request).is_some_and(|name| host::is_local(host::without_port(name)));
+    let is_forwarded = request.headers().keys().any(|name| FORWARDING.contains(&name.as_str()));
+    client_address::peer(request).is_loopback()
+        && ((has_local_name && !is_forwarded) || mutant("proxy-client-is-admin"))
 }

@@ -30,7 +30,8 @@ type Review { stars: Int! product: Product }
 type Product { id: ID! stars: Int }`;
 
 const schemaFile = join(scratch, 'federation.graphql');
-const server = new Server('federation', ['--schema', schemaFile]);
+// Requests without a key are an admin's, although the schema has a rule.
+const server = new Server('federation', ['--schema', schemaFile, '--dev-access']);
 const asPublic = { 'vivarium-as': 'role=public' };
 let ids: string[];
 

@@ -39,7 +39,8 @@ fn an_encrypted_backup_needs_an_identity_and_detects_damage() {
         cli(&dir, "restore damaged --identity first --data restored").fail(1, "cannot be used");
     }
     cli(&dir, "restore backup --identity first --data restored").succeed();
-    assert!(Instance::serve(dir, "restored").cli(READ_NOTES).succeed().contains("in-main"));
+    let restored = Instance::serve(dir, "restored");
+    assert!(restored.cli(&format!("{READ_NOTES} --key-file data/admin-key")).succeed().contains("in-main"));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::harness::certificates::Authority;
 use crate::harness::{Server, TestDir};
-use crate::instance::{Instance, READ_NOTES, cli, column, convert_to_utf16};
+use crate::instance::{Instance, NOTES, READ_NOTES, cli, column, convert_to_utf16};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -16,9 +16,9 @@ fn saved_key(dir: &TestDir) -> String {
 #[test]
 fn the_first_key_closes_the_server_and_local_commands_keep_working() {
     let instance = Instance::open();
-    instance.add_notes("main");
     instance.cli("key create ci --role reader").fail(4, "first key");
     let (token, message) = instance.cli("key create admin --role admin").exit(0);
+    instance.add_notes("main");
     assert!(message.contains(&format!("{}/#key={token}", instance.server.url)), "{message}");
     assert_eq!(saved_key(&instance.dir), token);
     assert!(instance.cli(READ_NOTES).succeed().contains("in-main"));
@@ -33,6 +33,23 @@ fn the_first_key_closes_the_server_and_local_commands_keep_working() {
     instance.cli("status").key("wrong").fail(4, "The key in VIVARIUM_KEY");
     instance.cli("status").key(&format!("{token}\nmore")).fail(2, "one key");
     instance.cli("status --key-file missing").fail(8, "missing");
+}
+
+#[test]
+fn the_first_rule_of_any_database_creates_a_key_that_commands_find() {
+    let instance = Instance::open();
+    instance.declare("main", "type Tag @collection { id: ID! }");
+    instance.cli("database create blog").succeed();
+    instance.dir.write("notes.graphql", NOTES);
+    let apply = "schema apply notes.graphql --database blog";
+    instance.cli(&format!("{apply} --dry-run")).succeed();
+    assert_eq!(instance.server.get("/admin/backup", None).status, 200);
+
+    instance.cli(apply).fail(0, "has created the admin key first-admin");
+    assert_eq!(instance.server.get("/admin/backup", None).status, 401);
+    assert!(instance.accepts(&saved_key(&instance.dir)));
+    assert_eq!(instance.cli("key create admin --role admin").json()["first"], false);
+    assert_eq!(column(&instance.cli("key list").json(), "name"), ["admin", "first-admin"]);
 }
 
 #[test]

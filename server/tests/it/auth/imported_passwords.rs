@@ -1,6 +1,7 @@
 //! Users who move in with the hashes of their passwords.
 
-use crate::app::{SCHEMA, login};
+use crate::app::{SCHEMA, UNLIMITED, login};
+use crate::harness::{Server, TestDir};
 use crate::instance::Instance;
 
 /// From Python's bcrypt and argon2-cffi, with their passwords.
@@ -14,10 +15,17 @@ const USERS: [(&str, &str, &str); 3] = [
     ),
 ];
 
+fn start() -> Instance {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data"), "--config", &dir.write("vivarium.toml", UNLIMITED)]);
+    let instance = Instance { server, dir };
+    instance.declare("main", SCHEMA);
+    instance
+}
+
 #[test]
 fn a_table_of_another_system_brings_its_passwords() {
-    let instance = Instance::open();
-    instance.declare("main", SCHEMA);
+    let instance = start();
     let rows = String::from_iter(USERS.map(|(email, hash, _)| format!("{email},\"{hash}\"\n")));
     instance.dir.write("User.csv", &format!("email,encrypted_password\n{rows}di@example.com,\"\"\n"));
     instance.cli("import User.csv --columns encrypted_password=$passwordHash").succeed();
@@ -38,8 +46,7 @@ fn a_table_of_another_system_brings_its_passwords() {
 
 #[test]
 fn an_import_says_how_many_hashes_it_did_not_use() {
-    let instance = Instance::open();
-    instance.declare("main", SCHEMA);
+    let instance = start();
     instance.dir.write("User.csv", "email\nada@example.com\nbob@example.com\n");
     instance.cli("import User.csv").succeed();
 
@@ -53,8 +60,7 @@ fn an_import_says_how_many_hashes_it_did_not_use() {
 
 #[test]
 fn the_first_sign_in_replaces_a_bcrypt_hash() {
-    let instance = Instance::open();
-    instance.declare("main", SCHEMA);
+    let instance = start();
     // bcrypt reads only 72 bytes of a password, and argon2 all of it.
     let line =
         r#"{"email":"ada@example.com","$passwordHash":"$2b$04$xfE4BehquSRkHx2SwrvmUObDVMn0TB3UfziAtZzu7YfOAqzmlGTDq"}"#;

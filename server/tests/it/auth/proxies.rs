@@ -9,7 +9,7 @@ fn hosts_and_origins_take_addresses_ports_and_wildcards() {
     let dir = TestDir::new();
     let (hosts, origins) = ("fd00::1, db.example:8443,*.example.org,", "https://pr-*.example.org,https://app.example");
     let server = Server::start(&["--data", &dir.text("data"), "--host", hosts, "--origin", origins]);
-    let status = |host| server.call("/metrics", None, &[("host", host)], None).status;
+    let status = |host| server.call("/auth/session", None, &[("host", host)], None).status;
     assert_eq!(["[fd00::1]:4000", "db.example:8443", "a.example.org", "db.localhost"].map(status), [200; 4]);
     assert_eq!(["[fd00::2]:4000", "db.example:8444", "a.b.example.org"].map(status), [421; 3]);
 
@@ -21,6 +21,24 @@ fn hosts_and_origins_take_addresses_ports_and_wildcards() {
     assert_eq!(session("https://app.example"), (true, true));
     assert_eq!(session("https://pr-7.example.org"), (true, false));
     assert!(!session("https://pr-7.other.example.org").0);
+}
+
+#[test]
+fn without_a_key_the_client_of_a_proxy_is_a_visitor() {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data"), "--host", "db.example"]);
+    let status = |headers: &[(&str, &str)]| server.call("/admin/backup", None, headers, None).status;
+    assert_eq!(status(&[]), 200);
+
+    for sign in [
+        ("host", "db.example"),
+        ("x-forwarded-for", "192.0.2.1"),
+        ("x-real-ip", "192.0.2.1"),
+        ("forwarded", "for=192.0.2.1"),
+    ] {
+        assert_eq!(status(&[sign]), 401, "{sign:?}");
+        assert_eq!(server.call("/auth/session", None, &[sign], None).json()["admin"], false, "{sign:?}");
+    }
 }
 
 #[test]
@@ -61,5 +79,7 @@ fn links_stay_under_the_path_prefix() {
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
     assert_killed("links-leave-the-path-prefix", "auth::proxies::links_stay_under_the_path_prefix");
+    assert_killed("proxy-client-is-admin", "auth::proxies::without_a_key_the_client_of_a_proxy_is_a_visitor");
+    assert_killed("rules-need-no-key", "auth::startup::the_admin_who_applies_the_first_rule_gets_the_key");
     assert_killed("proxied-page-is-admin", "auth::browsers::in_development_tools_are_admins_and_apps_obey_the_rules");
 }

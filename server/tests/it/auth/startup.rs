@@ -2,6 +2,7 @@
 
 use crate::app::*;
 use crate::harness::{Server, TestDir, fail};
+use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
 
 #[test]
@@ -17,6 +18,37 @@ fn an_open_database_says_so_until_its_first_key() {
     let server = dir.serve();
     unauthenticated(&server.get("/metrics", None));
     assert!(!server.stop().1.contains("the database is open"));
+}
+
+#[test]
+fn a_folder_with_rules_gets_its_key_at_the_start_unless_it_is_in_development() {
+    let dir = TestDir::new();
+    let schema = dir.write("schema.graphql", SCHEMA);
+    let server = Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--dev"]);
+    sign_up(&server, ADA);
+    assert_eq!(server.admin_key(), None);
+    server.stop();
+
+    let server = Server::start(&["--data", &dir.text("data")]);
+    let users = query("{ users { nodes { email } } }");
+    assert!(!server.post("/graphql", None, &users).text().contains(ADA));
+    assert!(server.post_as_admin("/graphql", &users).text().contains(ADA));
+    let log = server.stop().1;
+    assert!(log.contains("first-admin") && !log.contains("vivk_") && !log.contains("the database is open"), "{log}");
+}
+
+#[test]
+fn the_admin_who_applies_the_first_rule_gets_the_key() {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data")]);
+    let apply = format!(
+        "mutation {{ applySchema(sdl: {SCHEMA:?}) {{ ... on AppliedSchema {{ firstKey {{ token file }} }} }} }}"
+    );
+    let first_key = || data(&server.post_as_admin("/admin/graphql", &query(&apply)))["applySchema"]["firstKey"].take();
+
+    let created = first_key();
+    assert_eq!(created, json!({ "token": server.admin_key().unwrap(), "file": dir.text("data/admin-key") }));
+    assert!(first_key().is_null());
 }
 
 #[test]

@@ -66,8 +66,10 @@ pub fn await_coverage(dir: &TestDir, time: Timestamp, options: &[&str]) -> Value
 
 /// Writes a key-value pair, and returns the commit's time.
 pub fn put(server: &Server, value: &str) -> Timestamp {
-    let reply =
-        server.request("PUT", "/kv/b/k", &[("content-type", "application/json")], json!(value).to_string().as_bytes());
+    let bearer = server.admin_key().map(|key| format!("Bearer {key}"));
+    let mut headers = vec![("content-type", "application/json")];
+    headers.extend(bearer.as_deref().map(|bearer| ("authorization", bearer)));
+    let reply = server.request("PUT", "/kv/b/k", &headers, json!(value).to_string().as_bytes());
     let version = reply.header("etag").unwrap_or_else(|| panic!("{}", reply.text()));
     Timestamp::from_microsecond(version.trim_matches('"').parse().unwrap()).unwrap()
 }

@@ -51,7 +51,7 @@ pub(super) fn status(server: &Server) -> Value {
 
 pub(super) fn await_restorable(server: &Server, time: Timestamp) {
     until("the backup reaches the time", || {
-        let reply = server.post("/admin/graphql", None, &json!({ "query": "{ backup { restorableUntil } }" }));
+        let reply = server.post_as_admin("/admin/graphql", &json!({ "query": "{ backup { restorableUntil } }" }));
         (reply.json()["data"]["backup"]["restorableUntil"].as_str()?.parse::<Timestamp>().unwrap() >= time)
             .then_some(())
     });

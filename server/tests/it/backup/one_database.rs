@@ -33,7 +33,7 @@ impl Tenant<'_> {
     }
 
     fn ask(&self, database: &str, operation: &str) -> Value {
-        data(&self.server.post(&format!("/db/{database}/graphql"), None, &query(operation)))
+        data(&self.server.post_as_admin(&format!("/db/{database}/graphql"), &query(operation)))
     }
 
     /// Fills the tenant, changes it, and erases a record. Returns a time before the change, and the state then.
@@ -72,7 +72,8 @@ impl Tenant<'_> {
         assert_eq!(&self.ask(name, STATE), state);
         let docs = self.ask(name, "{ docs { nodes { name file { url } } } }")["docs"]["nodes"].take();
         assert_eq!(column(&docs, "name"), ["kept"]);
-        let download = self.server.get(&format!("/db/{name}{}", docs[0]["file"]["url"].as_str().unwrap()), None);
+        let url = format!("/db/{name}{}", docs[0]["file"]["url"].as_str().unwrap());
+        let download = self.server.get(&url, self.server.admin_key().as_deref());
         assert!(download.body == Sample::large().bytes);
         let listed = self.cli(&format!("database list {name}")).json()[0].take();
         assert_eq!((&listed["copy"]["closed"], &listed["quotas"]["cost"]), (&json!(true), &json!("90000")));
@@ -189,7 +190,7 @@ fn a_copy_of_the_original_is_guarded_by_the_schema_of_the_tenant_that_was_put_ba
     tenant.cli("database drop shop").succeed();
     let restore = "restore all.backup --database shop --encryption-key-file keys";
     let (_, said) = tenant.cli(&format!("{restore} --as shop")).exit(0);
-    assert!(!said.contains("is closed") && !said.contains("in clear"), "{said}");
+    assert!(said.contains("The copy is closed") && !said.contains("in clear"), "{said}");
 
     tenant.cli("schema apply guarded.graphql --force --database shop").succeed();
     let (_, said) = tenant.cli(&format!("{restore} --as past")).exit(0);

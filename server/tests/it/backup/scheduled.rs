@@ -18,7 +18,8 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
         server.get("/metrics", Some(&admin)).metric(&format!("vivarium_backup_{name}_seconds")).unwrap()
     };
     run(&admin, "database create blog").succeed();
-    let key = run(&admin, "key create nightly --role @backup").succeed();
+    let (key, created) = run(&admin, "key create nightly --role @backup").exit(0);
+    assert!(created.contains("expires: never"), "{created}");
     let blog_key = run(&admin, "key create nightly --role @backup --database blog").succeed();
 
     let gets = "/graphql?query=%7B__typename%7D /schema.graphql /openapi.json /rest/notes /kv/b/k /collections /db \
@@ -56,7 +57,7 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
     let [older, newest, blog, mine] = <[String; 4]>::try_from(names()).unwrap();
     assert!(older.ends_with(old[1]) && blog.starts_with("vivarium-blog-") && mine == "vivarium-mine.backup");
     let keys = |name: &str| column(&cli(dir, &format!("backup verify series/{name}")).json()["keys"], "name").len();
-    assert_eq!((keys(&newest), keys(&blog)), (4, 1));
+    assert_eq!((keys(&newest), keys(&blog)), (5, 1));
     assert!(metric("last_success_timestamp") > 0.0 && metric("follow_lag").is_nan());
 
     // Backups of this second and the next are not replaced.

@@ -140,7 +140,7 @@ pub fn assert_is(reply: &Reply, file: &Sample) {
 /// Asserts, among all else, that each file has its bytes and that no other bytes are left.
 #[track_caller]
 pub fn assert_verified(server: &Server) {
-    let report = data(&server.post("/admin/graphql", None, &query("{ verify { problems } }")));
+    let report = data(&server.post_as_admin("/admin/graphql", &query("{ verify { problems } }")));
     assert_eq!(report["verify"]["problems"], json!([]));
 }
 

@@ -50,7 +50,7 @@ fn a_function_and_an_action_store_an_upload_whose_bytes_they_never_see() {
     }
     error(&call("attach", "regretted"), "REJECTED");
     let entries =
-        data(&server.post("/graphql", None, &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
+        data(&server.post_as_admin("/graphql", &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
     let expected = ["argument name,sha256,size,type", "trigger note.txt 3"].map(|text| [text; 2]).concat();
     assert_eq!(column(&entries["entries"]["nodes"], "text"), expected);
     assert_verified(server);
@@ -133,7 +133,7 @@ fn a_function_sees_the_name_and_the_type_that_are_stored() {
     let operation = "mutation ($file: Upload!, $label: String) { keep(album: { files: [$file] }, label: $label) }";
     let keep = |file: &Sample, label: Option<&str>| {
         let variables = json!({ "file": file.json(), "label": label });
-        server.post("/graphql", None, &json!({ "query": operation, "variables": variables }))
+        server.post_as_admin("/graphql", &json!({ "query": operation, "variables": variables }))
     };
     let picture = |declared: &str| Sample::new("album/a", declared, &Sample::picture().bytes);
 

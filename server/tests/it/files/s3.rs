@@ -185,7 +185,7 @@ fn a_function_signs_one_object_of_a_store_and_its_requests_are_signed() {
         assert!(message.contains(words) && !message.contains("X-Amz"), "{message}");
     }
     let plain =
-        videos.server.post("/graphql", None, &query(r#"mutation { sign(to: "plain", request: { path: "/a" }) }"#));
+        videos.server.post_as_admin("/graphql", &query(r#"mutation { sign(to: "plain", request: { path: "/a" }) }"#));
     assert!(plain.text().contains("add s3 to functions.destinations.plain"), "{}", plain.text());
 
     videos.create_and_delete("/a+b.mp4");

@@ -30,6 +30,7 @@ fn a_module_is_applied_kept_and_removed_with_the_schema() {
     dir.write("app.js", MODULE);
     convert_to_utf16(dir, "app.js");
     instance.cli("schema apply app.graphql").fail(4, "add --functions FILE");
+    instance.cli("key create admin --role admin").succeed();
     let (plan, notes) = instance.cli("schema apply app.graphql --functions ./app.js").exit(0);
     assert!(notes.starts_with("The schema is at version 1.") && !plan.contains("Warning"), "{plan}{notes}");
     assert!(notes.contains("set functions.secret_files.events") && notes.contains("set functions.destinations."));

@@ -19,7 +19,7 @@ export async function hang(_, tx) {
 const CONFIG: &str = "[limits]\nfunction_interrupts_max = 4000000000\nfunction_time_ms = 600000\ntimeout_ms = 600000";
 
 fn jobs(server: &Server) -> Value {
-    data(&server.post("/admin/graphql", None, &query("{ jobs { attempts error } }")))["jobs"].take()
+    data(&server.post_as_admin("/admin/graphql", &query("{ jobs { attempts error } }")))["jobs"].take()
 }
 
 #[test]

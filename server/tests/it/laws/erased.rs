@@ -260,7 +260,7 @@ impl History {
         let identity = json!({ "id": id, "provider": "sso", "createdAt": "2025-01-01T00:00:00Z" });
         let login = format!("patient-{record}");
         let rows = json!([{ "record": { "login": login, "$identities": [identity] } }]);
-        let written = self.server().post("/admin/import", None, &json!({ "collection": "Patient", "rows": rows }));
+        let written = self.server().post_as_admin("/admin/import", &json!({ "collection": "Patient", "rows": rows }));
         assert_eq!(written.json()["created"], 1, "{}", written.text());
         login
     }
@@ -285,7 +285,7 @@ impl History {
         request.answer("400 Bad Request", &quoted);
         let status = json!({ "query": "{ jobStatus { failed } }" });
         let failed =
-            || self.server().post("/admin/graphql", None, &status).json()["data"]["jobStatus"]["failed"].take();
+            || self.server().post_as_admin("/admin/graphql", &status).json()["data"]["jobStatus"]["failed"].take();
         until("the job and the request are given up", || (failed() == 2).then_some(()));
         let charts = "{ diagnosis: HEPATITIS } ".repeat(50);
         self.data(&format!("mutation {{ createCharts(data: [{charts}]) {{ affectedCount }} }}"));

@@ -9,12 +9,17 @@ use serde_json::json;
 const NODES: [usize; 3] = [1, 2, 3];
 
 /// A cluster with one replica of each shard, and its admin key.
-fn spread(schema: &'static str) -> (Cluster, String) {
-    let mut deployment = Deployment::new(NODES.len(), schema);
+fn spread(schema: &str) -> (Cluster, String) {
+    // The harness sends no key, so the rules come after the shards have settled.
+    let mut deployment = Deployment::new(NODES.len(), "type Seed @collection { id: ID! }");
     deployment.arguments = vec!["--config".into(), deployment.test_dir.write("vivarium.toml", UNLIMITED)];
     let cluster = Cluster::bootstrap(deployment);
     cluster.spread(1);
     let admin = cluster.with(1, first_key);
+
+    let apply = format!("mutation {{ applySchema(sdl: {schema:?}, force: true) {{ __typename }} }}");
+    let applied = cluster.with(1, |server| data(&server.post("/admin/graphql", Some(&admin), &query(&apply))));
+    assert_eq!(applied["applySchema"]["__typename"], "AppliedSchema");
     (cluster, admin)
 }
 

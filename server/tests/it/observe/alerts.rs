@@ -63,6 +63,8 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     let keys = deployment.test_dir.write("keys", &"a".repeat(64));
     let config = deployment.test_dir.write("vivarium.toml", &format!("{CONFIG}[encryption]\nkey_file = {keys:?}"));
     deployment.arguments = ["--config", config.as_str(), "--sql-listen", "127.0.0.1:0"].map(str::to_owned).into();
+    // Prometheus and the commands send no key, also after a function has been declared.
+    deployment.arguments.push("--dev-access".to_owned());
     deployment.authority = Some(Authority::new());
     deployment.slow_disks = Some(SlowDisks::new());
     deployment.disks.push(SmallDisk::mount(&deployment.test_dir.path("node-3"), "256m"));

@@ -45,18 +45,21 @@ fn a_page_of_another_origin_needs_a_preflight_to_write() {
 }
 
 #[test]
-fn before_the_first_key_rules_hold_for_pages_but_not_for_local_programs() {
+fn rules_hold_for_pages_and_for_local_programs_without_a_key() {
     let dir = TestDir::new();
     let server = Server::start(&["--data", &dir.text("data"), "--schema", &dir.write("schema.graphql", NOTICES)]);
+    let admin = Client::of(&server, &server.admin_key().unwrap());
+    admin.create("/collections", json!({ "name": "Thing" }));
+    admin.create("/rest/things", json!({}));
+
     let local = Client::anonymous(&server);
-    local.create("/collections", json!({ "name": "Thing" }));
-    local.create("/rest/things", json!({}));
-    let page = local.with("origin", "https://other.example");
-    for path in ["/collections", "/db"] {
-        problem(&page.get(path), 401, "UNAUTHENTICATED");
+    for visitor in [local.with("origin", "https://other.example"), local] {
+        for path in ["/collections", "/db"] {
+            problem(&visitor.get(path), 401, "UNAUTHENTICATED");
+        }
+        problem(&visitor.get("/rest/things"), 404, "NOT_FOUND");
+        visitor.read("/rest/notices");
     }
-    problem(&page.get("/rest/things"), 404, "NOT_FOUND");
-    page.read("/rest/notices");
 }
 
 #[test]

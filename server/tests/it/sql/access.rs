@@ -159,10 +159,14 @@ fn a_row_that_is_written_back_keeps_the_reference_that_its_role_cannot_see() {
 
 #[test]
 fn a_session_loses_its_rights_with_its_key_or_its_rules() {
-    let server = SqlServer::with(SCHEMA, "");
-    let mut keyless = server.session(PEOPLE);
-    let admin = first_key(&server);
+    let server = SqlServer::start();
+    let mut keyless = server.session("");
+    let apply = format!("mutation {{ applySchema(sdl: {SCHEMA:?}) {{ __typename }} }}");
+    data(&server.post("/admin/graphql", None, &query(&apply)));
     keyless.fails("SELECT * FROM people", "28000");
+    assert_eq!(server.sign_in("someone", "main", "").err().unwrap(), "28P01");
+    server.session(PEOPLE);
+    let admin = first_key(&server);
 
     let (mut clerk, mut reader) = (as_role(&server, &admin, "clerk"), as_role(&server, &admin, "reader"));
     clerk.run("BEGIN; DELETE FROM people");

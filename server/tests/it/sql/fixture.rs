@@ -23,7 +23,7 @@ impl SqlServer {
         SqlServer::with("", "")
     }
 
-    /// An open database with this schema and configuration.
+    /// A database with this schema and configuration. It is open unless the schema has access rules.
     pub fn with(schema: &str, config: &str) -> SqlServer {
         SqlServer::start_in(TestDir::new(), schema, config, &[])
     }
@@ -55,9 +55,12 @@ impl SqlServer {
         SqlServer { address: sql_address(&server), server, dir }
     }
 
-    /// A session without a key, after it has run `setup`.
+    /// An admin's session, after it has run `setup`. It has no key, unless the server has created `first-admin`.
     pub fn session(&self, setup: &str) -> Client {
-        let mut client = self.sign_in("someone", "main", "").unwrap();
+        let mut client = match self.admin_key() {
+            Some(key) => self.sign_in("first-admin", "main", &key).unwrap(),
+            None => self.sign_in("someone", "main", "").unwrap(),
+        };
         client.run(setup);
         client
     }
@@ -69,7 +72,7 @@ impl SqlServer {
 
     /// The value of a metric.
     pub fn metric(&self, name: &str) -> f64 {
-        self.get("/metrics", None).metric(name).unwrap_or(0.0)
+        self.get("/metrics", self.admin_key().as_deref()).metric(name).unwrap_or(0.0)
     }
 }
 

@@ -19,7 +19,7 @@ const CLINIC: &str = r#"
     type Post @collection { id: ID! votes: Int @readOnly ledger: Ledger @readOnly }"#;
 
 fn sdl(server: &SqlServer) -> String {
-    let schema = server.post("/admin/graphql", None, &query("{ schema { sdl } }"));
+    let schema = server.post_as_admin("/admin/graphql", &query("{ schema { sdl } }"));
     data(&schema)["schema"]["sdl"].as_str().unwrap().to_owned()
 }
 

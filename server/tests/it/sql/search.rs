@@ -103,7 +103,7 @@ fn search_has_the_order_and_the_scores_of_graphql() {
     for text in ["shok wave", "filler 17"] {
         let list =
             format!("{{ posts(search: {{ text: {text:?} }}, first: 1000) {{ edges {{ score node {{ no }} }} }} }}");
-        let answer = data(&server.post("/graphql", None, &query(&list)));
+        let answer = data(&server.post_as_admin("/graphql", &query(&list)));
         let row = |edge: &serde_json::Value| format!("{}|{}", edge["node"]["no"], edge["score"].as_f64().unwrap());
         let expected = Vec::from_iter(answer["posts"]["edges"].as_array().unwrap().iter().map(row));
         let found = session.extended(&[statement("SELECT no, score FROM search('posts', $1)", &[text.as_bytes()])]);
