@@ -63,7 +63,7 @@ impl Agenda {
         let has_pending_change = snapshot.peek_in(Space::Meta, &pending).await?.is_some();
         let mut agenda = Agenda { has_pending_change, clock, ..Agenda::default() };
         agenda.add(has_dead_links(snapshot, database).await?.then_some(AT_ONCE));
-        let hold_end = Control::expiry_hold_end(node, database, snapshot)?.filter(|end| now < *end);
+        let hold_end = Control::expiry_hold_end(node, database, snapshot, now)?;
         agenda.add_expiry(snapshot, database, &outline.queues, hold_end, &mut reads).await?;
         let has_jobs = jobs::has_any(snapshot, database).await?;
         if has_jobs {

@@ -9,6 +9,7 @@ mod first_key;
 mod listing;
 mod maintenance;
 mod needed_keys;
+mod restore_marks;
 mod waking;
 
 use crate::auth::api_key::KeyRing;

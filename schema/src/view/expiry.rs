@@ -6,7 +6,7 @@ use super::{Fork, UNCOMMITTED, View};
 use crate::TransactionError;
 use crate::catalog::{Collection, FieldKind, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
-use crate::horizon::{DeletedRecord, Expiring, Horizons};
+use crate::horizon::{DeletedRecord, Expiring, Horizons, hold};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Space, key};
@@ -29,6 +29,11 @@ impl<'a> View<'a> {
             collections.chain([Expiring::Buckets]).for_each(|data| horizons.set(data, now));
         }
         Ok(horizons)
+    }
+
+    /// Whether the database was restored and still keeps its expired data at `now`.
+    pub(crate) fn is_on_hold(&mut self, now: i64) -> Result<bool, TransactionError> {
+        Ok(hold::end(self.transaction, self.database, now)?.is_some())
     }
 
     /// Replaces the horizons that the transaction has read.

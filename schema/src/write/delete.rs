@@ -147,6 +147,10 @@ fn delete_within<'f>(
         let Some(to_delete) = cascade(working_set, &references, collection, ids, &mut budget).await? else {
             return Ok(None);
         };
+        // An erasure must not wait, and removes what it reaches whatever the `@ttl` is.
+        if !working_set.is_erasing && to_delete.keys().any(|id| working_set.view.may_hide_expired(*id)) {
+            Box::pin(working_set.check_not_held(&to_delete)).await?;
+        }
         let is_redacted = working_set.is_restricted() && !mutant("delete-error-names-hidden-records");
         if is_redacted {
             Box::pin(restrict_visible(working_set, &to_delete, path)).await?;

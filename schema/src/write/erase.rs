@@ -121,6 +121,7 @@ impl Writer<'_> {
     ) -> Result<delete::Records, TransactionError> {
         let Some(collection) = self.view.catalog().collection(collection) else { return Ok(delete::Records::new()) };
         let mut working_set = self.working_set();
+        working_set.is_erasing = true;
         let mut existing = Vec::from_iter(ids.iter().copied());
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);

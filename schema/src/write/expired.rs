@@ -1,7 +1,8 @@
-//! Deleting an expired record for a write that needs its id or one of its unique keys.
+//! Deleting an expired record for a write that needs its id or one of its unique keys, unless a restore holds it.
 
-use super::delete;
+use super::delete::{self, Records};
 use super::working_set::WorkingSet;
+use crate::horizon::Horizons;
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
@@ -43,11 +44,44 @@ impl WorkingSet<'_> {
         Ok(())
     }
 
+    /// Fails if the hold of a restore keeps one of the records that a write is about to delete.
+    pub(super) async fn check_not_held(&mut self, records: &Records) -> Result<(), TransactionError> {
+        for (collection, ids) in records {
+            let Some(horizons) = self.held_under(*collection).await? else { continue };
+            let ids = Vec::from_iter(ids.iter().copied());
+            if !self.view.expired_under(&horizons, *collection, &ids).await?.is_empty() {
+                return Err(held().into());
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`WorkingSet::check_not_held`], for a cascade that is too large to compute. Any held collection in it counts.
+    pub(super) async fn check_cascade_not_held(&mut self, root: CollectionId) -> Result<(), TransactionError> {
+        let catalog = self.catalog;
+        for collection in &catalog.collections {
+            if catalog.cascades_from(collection.id, |each| each.id == root)
+                && let Some(horizons) = self.held_under(collection.id).await?
+                && catalog.cascades_from(collection.id, |each| horizons.concerns(each.id))
+            {
+                return Err(held().into());
+            }
+        }
+        Ok(())
+    }
+
+    /// The horizons of expired data, if they may hide records of the collection and the hold of a restore lasts.
+    async fn held_under(&mut self, collection: CollectionId) -> Result<Option<Horizons>, TransactionError> {
+        let Some(horizons) = self.view.backlog(collection).await? else { return Ok(None) };
+        Ok(self.view.is_on_hold(self.now_micros)?.then(|| horizons.of_expired()))
+    }
+
     /// Deletes expired records as the sweeper would: without rules.
     async fn evict(&mut self, collection: CollectionId, mut ids: Vec<DocumentId>) -> Result<(), TransactionError> {
         sometimes("a write deletes an expired record that has its key");
         self.load_documents(collection, ids.clone()).await?;
         ids.retain(|id| self.exists(collection, *id));
+        self.check_not_held(&Records::from([(collection, ids.iter().copied().collect())])).await?;
         let (collection, mark) = (self.collection(collection), self.deferred.mark());
         let policy = self.view.replace_policy(None);
         let may_expire = self.catalog.cascades_from(collection.id, |each| each.ttl.is_some());
@@ -70,4 +104,11 @@ impl WorkingSet<'_> {
         self.deferred.since(mark, |failure| *failure = obstacle());
         deleted.map_err(|abort| if matches!(abort, TransactionError::Failed(_)) { obstacle().into() } else { abort })
     }
+}
+
+/// It names no record, because the caller may not be allowed to read it.
+fn held() -> ApiError {
+    let message = "This write would delete an expired record, which a restored database keeps for a day so that a wrong \
+                   @ttl can be corrected. To end that hold, an admin runs `vivarium jobs resume`.";
+    ApiError::new(Code::PreconditionFailed, message)
 }

@@ -39,6 +39,7 @@ pub(super) async fn delete(
         return Ok(());
     }
 
+    Box::pin(working_set.check_cascade_not_held(collection.id)).await?;
     sometimes("a large cascade is left to the sweeper");
     for id in ids {
         horizons.set(Expiring::Record(collection.id, *id), Some(working_set.now_micros));

@@ -34,6 +34,8 @@ pub(super) struct WorkingSet<'a> {
     pub(super) origin: Origin,
     /// Its writes leave every key as SQL shows it, so no `onUpdate` applies.
     pub(super) keeps_keys: bool,
+    /// Its deletes are part of an erasure.
+    pub(super) is_erasing: bool,
     /// Ids that an import has drawn for the records that it creates, the last record's first.
     pub(super) drawn_ids: Vec<Option<DocumentId>>,
     /// Records that may still be written through relations.
@@ -77,6 +79,7 @@ impl<'a> WorkingSet<'a> {
             deferred: writer.deferred,
             origin: writer.origin,
             keeps_keys: false,
+            is_erasing: false,
             drawn_ids: Vec::new(),
             nested_left: NESTED_MAX,
             checks,

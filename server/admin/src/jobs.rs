@@ -146,7 +146,7 @@ impl JobMutation {
         database_of(context)?.pause_jobs(session_of(context)?).await.map_err(refused)
     }
 
-    /// Ends the pause of `pauseJobs` or of a restore. False if there was none.
+    /// Ends the pause of `pauseJobs` or of a restore, and a restore's hold on expired data. False if there was none.
     async fn resume_jobs(&self, context: &Context<'_>) -> Result<bool> {
         database_of(context)?.resume_jobs(session_of(context)?).await.map_err(refused)
     }

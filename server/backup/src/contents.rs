@@ -44,6 +44,9 @@ pub struct Contents {
     /// The databases whose schema has a module, and whose jobs were not paused. A restore pauses them.
     #[serde(skip)]
     pub with_functions: Vec<String>,
+    /// The databases that have a collection with `@ttl`. A restore holds their expired records.
+    #[serde(skip)]
+    pub with_ttl: Vec<String>,
     /// Record counts, sorted by database and collection name.
     pub collections: Vec<CollectionCount>,
     /// All records.
@@ -111,6 +114,7 @@ struct DeltaNames {
 struct NamedCollection {
     id: CollectionId,
     name: String,
+    ttl: Option<IgnoredAny>,
 }
 
 impl CatalogNames {
@@ -263,7 +267,10 @@ impl ContentsBuilder {
             .catalogs
             .iter()
             .filter(|(id, catalog)| catalog.logic.is_some() && is_live(id) && !self.paused.contains(id));
+        let has_ttl = |catalog: &CatalogNames| catalog.collections.iter().any(|each| each.ttl.is_some());
+        let with_ttl = self.catalogs.iter().filter(|(id, catalog)| has_ttl(catalog) && is_live(id));
         Ok(Contents {
+            with_ttl: with_ttl.map(|(id, _)| self.database_name(*id)).collect(),
             with_functions: with_functions.map(|(id, _)| self.database_name(*id)).collect(),
             database_id,
             position,

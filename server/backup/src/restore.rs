@@ -8,6 +8,7 @@ use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Locati
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error as NodeError, LoggedCommit, NodeOptions, restore_and_replay};
+use vivarium_schema::Databases;
 use vivarium_storage::{Error as Storage, Result as StorageResult, Store, Version};
 
 /// What was restored from a continuous backup.
@@ -97,6 +98,7 @@ async fn restore(
         options,
         &mut divert(iter::from_fn(|| next_chunk().transpose()), &mut snapshot_failure),
         &mut divert(commits, &mut log_failure),
+        &|snapshot| Databases::restore_marks(snapshot, options.runtime.now_micros()),
     )
     .await;
     if let Some(failure) = snapshot_failure.or(log_failure) {

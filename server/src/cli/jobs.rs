@@ -63,7 +63,7 @@ enum Action {
     },
     /// Stop running jobs and sending requests; new ones are still queued
     Pause(Targets),
-    /// End a pause, such as that of a restored database
+    /// End a pause, such as that of a restored database, which then deletes its expired data
     Resume(Targets),
     /// Show what functions have printed on this node, and how they failed, oldest first
     Log {

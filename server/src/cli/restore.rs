@@ -189,7 +189,7 @@ fn suggest_folder(path: &Path) {
     }
 }
 
-/// Explains that the restored databases run no jobs yet.
+/// Explains that the restored databases run no jobs and delete no expired records yet.
 fn describe_jobs(contents: &Contents) {
     let command = |name: &String| match name.as_str() {
         MAIN_NAME => "\n    vivarium jobs resume".to_owned(),
@@ -198,9 +198,15 @@ fn describe_jobs(contents: &Contents) {
     if !contents.with_functions.is_empty() {
         output::print_info(&format!(
             "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. With @account(mail:),\n\
-             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served.\n\
-             Resuming also deletes expired records, so correct a wrong @ttl first:\n{}",
+             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served:\n{}",
             String::from_iter(contents.with_functions.iter().map(command))
+        ));
+    }
+    if !contents.with_ttl.is_empty() {
+        output::print_info(&format!(
+            "\nExpired records are hidden but kept for a day, and a write that would delete one fails. Correct a wrong \
+             @ttl first.\nThen let the server delete expired records again:\n{}",
+            String::from_iter(contents.with_ttl.iter().map(command))
         ));
     }
 }

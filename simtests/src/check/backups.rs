@@ -9,6 +9,9 @@ use vivarium_storage::engine::REQUIRED_LEVEL_KEY;
 /// The first byte of credentials, and the kinds of the tokens of sessions and mails, of mailed codes and of spent flows.
 const CREDENTIALS: u8 = 0x0b;
 const TOKENS: [u8; 4] = [4, 5, 10, 11];
+/// The first and the last byte of the mark with which a restore holds the expired data of a database.
+const EXPIRY: u8 = 0x12;
+const HOLD: u8 = 3;
 
 /// What a transaction on the cluster read for a point in time.
 #[derive(Clone, Debug)]
@@ -39,6 +42,7 @@ pub fn compare(point: &RecoveryPoint, restored: &Cells, only: Option<u32>) -> Re
             (Space::Meta, [CREDENTIALS, _, _, _, _, kind, ..]) if TOKENS.contains(kind) => found.is_none(),
             // A restore writes these itself.
             (Space::Meta, [VOTERS | LEVELS | LOST_VERSIONS, ..]) if !is_required_level => true,
+            (Space::Meta, [EXPIRY, _, _, _, _, HOLD]) => true,
             _ if only.is_some() && owner.is_some() && owner != only => found.is_none(),
             // The backup of one database may have cells of the cluster, and need not.
             _ if only.is_some() && owner.is_none() && !is_required_level => true,

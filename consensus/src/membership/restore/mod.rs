@@ -16,7 +16,7 @@ use serde::Serialize;
 use vivarium_storage::engine::{Position, Scan};
 use vivarium_storage::key::InCopy;
 use vivarium_storage::{
-    Key, KeyRange, MetaKind, Mutation, RestoreMarker, Result as StorageResult, Space, Store, Version, Wal,
+    Key, KeyRange, MetaKind, Mutation, RestoreMarker, Result as StorageResult, Snapshot, Space, Store, Version, Wal,
 };
 
 /// The result of a restore.
@@ -37,17 +37,19 @@ pub async fn restore(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
 ) -> Result<Restored> {
-    restore_and_replay(options, chunks, &mut std::iter::empty()).await
+    restore_and_replay(options, chunks, &mut std::iter::empty(), &|_| Ok(Vec::new())).await
 }
 
-/// As [`restore`], and applies the commits that followed the snapshot.
+/// As [`restore`], and applies the commits that followed the snapshot. `marks` gets the resulting state, and returns
+/// further writes for the restore's own commit.
 ///
 /// # Errors
-/// As [`restore`]; `Corrupt` for commits that are out of order; errors from `commits`.
+/// As [`restore`]; `Corrupt` for commits that are out of order; errors from `commits` and `marks`.
 pub async fn restore_and_replay(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
     commits: &mut (dyn Iterator<Item = StorageResult<LoggedCommit>> + Send),
+    marks: &(dyn Fn(&Snapshot) -> Result<Vec<Mutation>> + Sync),
 ) -> Result<Restored> {
     let restoring = RestoreMarker::begin(&options.dir)?;
     let folder = restoring.folder();
@@ -56,7 +58,8 @@ pub async fn restore_and_replay(
     check_has_all_shards(&store)?;
     replay::replay(&store, commits)?;
     let wal = Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?;
-    let position = reset_membership(&store, options)?;
+    let marked = marks(&store.snapshot())?;
+    let position = reset_membership(&store, options, marked)?;
     store.persist()?;
     let closed = store.closed();
     drop(store);
@@ -75,7 +78,7 @@ pub async fn restore_and_replay(
 
 /// Applies synthetic entries that clear the member table, move the watermark to now and make this node the sole voter.
 /// New versions are later than all that the source cluster issued.
-fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
+fn reset_membership(store: &Store, options: &NodeOptions, marks: Vec<Mutation>) -> Result<Position> {
     let Position { index, term, version } = store.position();
     let mut writes = MemberTable::read(&store.snapshot())?.delete_all();
     for key in cells_of_the_original(store)? {
@@ -83,6 +86,7 @@ fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
             writes.push(Mutation { space: Space::Meta, key, value: None });
         }
     }
+    writes.extend(marks);
     let (version, command) = recovery_commit(version, writes, &options.runtime);
     let payloads = [
         Payload::Command(command.into()),

@@ -146,7 +146,8 @@ async fn a_replay_omits_filtered_writes_and_skipped_duplicates() {
     node.close().await.unwrap();
 
     let options = options(&dir.path().join("restored"));
-    restore_and_replay(&options, &mut chunks.into_iter(), &mut page.commits.into_iter().map(Ok)).await.unwrap();
+    let mut commits = page.commits.into_iter().map(Ok);
+    restore_and_replay(&options, &mut chunks.into_iter(), &mut commits, &|_| Ok(Vec::new())).await.unwrap();
     let node = Node::open(options).await.unwrap();
     assert_eq!(read(&node, "a").await.unwrap(), b"first");
     assert_eq!(read(&node, "b").await.unwrap(), b"kept");

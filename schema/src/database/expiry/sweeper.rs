@@ -119,7 +119,7 @@ impl Sweeper {
                 self.cursors.iter().filter_map(Cursor::oldest).chain(deletions).min().filter(|head| *head <= now);
             lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
         }
-        let hold_end = Control::expiry_hold_end(database.node(), database.id(), &mut snapshot)?;
+        let hold_end = Control::expiry_hold_end(database.node(), database.id(), &mut snapshot, now)?;
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         let committer = Committer { database, catalog_version: schema.version, now };
         // A deletion is due whatever the clock says, but it may need any shard.
@@ -149,7 +149,7 @@ impl Sweeper {
             committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
         }
         let has_jumped = new.and_then(Clock::jump).is_some() && !mutant("clock-jump-deletes-records");
-        let is_paused = has_jumped || hold_end.is_some_and(|end| now < end);
+        let is_paused = has_jumped || hold_end.is_some();
         for cursor in &mut self.cursors {
             let mut pass = Pass {
                 committer: &committer,

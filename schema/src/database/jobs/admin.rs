@@ -8,6 +8,7 @@ use super::selection::JobSelection;
 use crate::auth::Scope;
 use crate::catalog::{Schedule, Times};
 use crate::database::transact::Attempt;
+use crate::horizon::hold;
 use crate::{Database, Session, TransactionError, counted};
 use std::time::Duration;
 use vivarium_consensus::Error;
@@ -174,7 +175,7 @@ impl Database {
         Box::pin(self.set_pause(session, Some(Pause::ByAdmin)))
     }
 
-    /// Ends the pause of an admin or a restore. Returns false if there was none.
+    /// Ends the pause of an admin or a restore, and a restore's hold on expired data. Returns false if there was none.
     ///
     /// # Errors
     /// As [`Database::jobs`].
@@ -186,8 +187,14 @@ impl Database {
         let changed = self.transact(self.control_options().without_quota(), |attempt| {
             Box::pin(async move {
                 attempt.require_admin(session, Scope::Database).await?;
+                let now_micros = now(attempt);
+                let ends_hold = new.is_none() && hold::end(&mut attempt.transaction, self.id(), now_micros)?.is_some();
+                if ends_hold {
+                    hold::release(&mut attempt.transaction, self.id());
+                }
+
                 if Control::pause(self, &mut attempt.transaction)?.is_some() == new.is_some() {
-                    return Ok(false);
+                    return if ends_hold { attempt.audit("jobs.resume", "").map(|()| true) } else { Ok(false) };
                 }
                 let reason = "Older releases have no jobs.";
                 crate::feature_level::require(

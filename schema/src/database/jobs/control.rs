@@ -2,18 +2,17 @@
 //!
 //! The cell names the cluster in which it may. A restore makes a new cluster, so every copy begins paused.
 //!
-//! The pause of a restored database also holds back the deletion of expired data, so that an admin can first correct the
-//! backup's `@ttl`. That hold ends after a day by itself, because a database that has no jobs may never be resumed.
+//! The pause of a restored database also implies the [hold](crate::horizon::hold) on its expired data. That covers the
+//! restores of earlier releases, which wrote no mark.
 
 use crate::Database;
+use crate::horizon::hold;
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::key::InCopy;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, Key, MetaKind};
-
-const EXPIRY_HOLD_MICROS: i64 = 86_400_000_000;
 
 /// Why no job runs, and no request leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,23 +54,24 @@ impl Control {
         Ok(control.is_paused.then_some(Pause::ByAdmin))
     }
 
-    /// When expired data is deleted again, although the pause of a restore lasts. The time may have passed.
+    /// When expired data is deleted again, if the hold of a restore lasts at `now`.
     pub(in crate::database) fn expiry_hold_end(
         node: &Node,
         database: DatabaseId,
         transaction: &mut Transaction,
+        now: i64,
     ) -> Result<Option<i64>> {
-        let Some(control) = meta::get::<Control>(transaction, &key(database))? else { return Ok(None) };
         if mutant("restored-copy-deletes-expired-data") {
             return Ok(None);
         }
 
-        let restored_micros = if control.cluster == node.status().cluster {
-            control.restored_micros
-        } else {
-            Some(transaction.lineage()?.since.0)
+        let restored_micros = match meta::get::<Control>(transaction, &key(database))? {
+            Some(control) if control.cluster == node.status().cluster => control.restored_micros,
+            Some(_) => Some(transaction.lineage()?.since.0),
+            None => None,
         };
-        Ok(restored_micros.map(|micros| EXPIRY_HOLD_MICROS.saturating_add_unsigned(micros)))
+        let of_pause = restored_micros.and_then(|micros| hold::end_after(micros, now));
+        Ok(of_pause.max(hold::end(transaction, database, now)?))
     }
 
     /// Whether there is such a cell. It joins the read set.
@@ -94,6 +94,10 @@ impl Control {
         pause: Option<Pause>,
     ) {
         let restored_micros = (pause == Some(Pause::Restored)).then(|| node.runtime().now_micros());
+        if let Some(micros) = restored_micros {
+            hold::begin(transaction, database, micros);
+        }
+
         let control = Control { cluster: node.status().cluster, is_paused: pause.is_some(), restored_micros };
         meta::put(transaction, key(database), &control);
         transaction.exempt(key(database));

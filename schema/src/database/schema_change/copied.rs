@@ -85,8 +85,8 @@ pub(crate) async fn seal(
 
 /// Whether `source` was restored, and still keeps its expired data.
 pub(crate) fn holds_expiry(node: &Node, source: DatabaseId, transaction: &mut Transaction) -> Result<bool, Error> {
-    let hold_end = Control::expiry_hold_end(node, source, transaction)?;
-    Ok(hold_end.is_some_and(|end| node.runtime().now_micros().cast_signed() < end))
+    let now = node.runtime().now_micros().cast_signed();
+    Ok(Control::expiry_hold_end(node, source, transaction, now)?.is_some())
 }
 
 /// Gives a copy its first catalog, and a queue that has only its schedules.

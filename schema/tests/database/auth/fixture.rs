@@ -6,7 +6,9 @@ use crate::schema_change::cluster::Cluster;
 pub use crate::schema_change::cluster::{soon, until};
 use serde_json::Value;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, FeatureLevel, Node, NodeOptions, Transaction, restore};
+use vivarium_consensus::{
+    CommitOptions, Consistency, Error, FeatureLevel, Node, NodeOptions, Transaction, restore_and_replay,
+};
 use vivarium_schema::auth::{Expiry, Identity, NewKey, Scope, Secret, SignedIn, SignedUp, Token};
 use vivarium_schema::control::{Accounts, Keys};
 use vivarium_schema::database::{ApplyOptions, backup_filter};
@@ -62,7 +64,11 @@ impl Host {
         let options =
             NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(8), cluster: None };
         let mut chunks = self.node().store().unwrap().snapshot().export_newest().retain(backup_filter(only));
-        restore(&options, &mut chunks).await.unwrap();
+        restore_and_replay(&options, &mut chunks, &mut std::iter::empty(), &|snapshot| {
+            Databases::restore_marks(snapshot, options.runtime.now_micros())
+        })
+        .await
+        .unwrap();
         Host::in_folder(dir, 9).await
     }
 

@@ -1,4 +1,4 @@
-//! The restore of a state from more than a day ago, which counts as a jump of the clock.
+//! What waits after a restore: expired records, and the jobs of a state from more than a day ago.
 
 use crate::harness::TestDir;
 use crate::harness::cluster::until;
@@ -59,4 +59,26 @@ fn each_command_names_the_pause_that_remains() {
     instance.cli("jobs pause").succeed();
     instance.cli("expiry confirm-clock").fail(0, "`vivarium jobs resume` ends the pause");
     assert_eq!(instance.cli("jobs resume").exit(0).1, "Resumed jobs and deliveries.");
+}
+
+#[test]
+fn a_restored_database_without_functions_keeps_its_expired_records_until_it_is_resumed() {
+    let instance = Instance::open();
+    let sdl =
+        r#"type Event @collection @ttl(field: "at", after: "P1D") { id: ID! name: String! @unique at: DateTime! }"#;
+    instance.declare("main", sdl);
+    instance.cli("backup --out one.backup").succeed();
+    let dir = instance.stop();
+    cli(&dir, "restore one.backup --data restored").fail(0, "    vivarium jobs resume");
+
+    let restored = Instance::serve(dir, "restored");
+    let create = r#"mutation { createEvent(data: { name: "a", at: "2020-01-01T00:00:00Z" }) { __typename } }"#;
+    restored.server.data(create, json!({}));
+    let count = || restored.server.data("{ events { totalCount } }", json!({}))["events"]["totalCount"].take();
+    until("the event is hidden", || (count() == 0).then_some(()));
+    assert_eq!(restored.server.ask(create, json!({}))["errors"][0]["extensions"]["code"], "PRECONDITION_FAILED");
+    assert_eq!(restored.cli("jobs").json()["paused"], json!(null));
+
+    assert_eq!(restored.cli("jobs resume").exit(0).1, "Resumed jobs and deliveries.");
+    restored.server.data(create, json!({}));
 }

@@ -4,6 +4,8 @@
 //! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written. That of
 //! a record ends in the commit that removes the record.
 
+pub(crate) mod hold;
+
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,6 +17,7 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Meta
 const CURRENT: u8 = 0;
 const REPLACED: u8 = 1;
 pub(crate) const CLOCK: u8 = 2;
+const HOLD: u8 = 3;
 /// Replaced horizons that one commit prunes.
 const PRUNED_MAX: usize = 100;
 
@@ -148,6 +151,12 @@ impl Horizons {
     /// Only the horizons of deleted records.
     pub(crate) fn of_deleted(mut self) -> Horizons {
         self.0.retain(|data, _| matches!(data, Expiring::Record(..)));
+        self
+    }
+
+    /// Only the horizons of expired data.
+    pub(crate) fn of_expired(mut self) -> Horizons {
+        self.0.retain(|data, _| !matches!(data, Expiring::Record(..)));
         self
     }
 
