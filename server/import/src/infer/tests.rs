@@ -46,7 +46,7 @@ fn a_table_gets_the_narrowest_types_that_lose_nothing() {
 #[test]
 fn a_column_that_no_option_can_type_says_why() {
     let file = [("births.csv", "day,at\n03/04/45,2024-10-27 02:30\n03/04/24,2024-10-28 02:30\n")];
-    let options = json!({ "dateOrder": "dmy", "timeZone": "Europe/Berlin" });
+    let options = json!({ "timeZone": "Europe/Berlin" });
     assert_snapshot!(inferred(&file, &serde_json::from_value(options).unwrap()).unwrap(), @r#"
     type Birth @collection {
       id: ID!

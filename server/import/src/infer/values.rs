@@ -227,15 +227,15 @@ impl Values {
         fitting.extend(is_uuid.then_some(Scalar::Uuid));
         let is_dated = (8..=40).contains(&text.len()) && may_be_date(text);
         let is_iso = is_dated && text.get(..10).is_some_and(|date| coerces(Scalar::Date, date));
+        if is_dated && !is_iso && has_open_century(text) {
+            self.hint = Some("Dates with a year that fits two centuries. With four digits they have a type.");
+            return fitting;
+        }
         let is_ordered = is_dated && options.date_order.is_some();
         if !is_iso && !is_ordered {
             return fitting;
         }
         let order = options.date_order.unwrap_or(DateOrder::Dmy);
-        if lacks_century(text, options, order) {
-            self.hint = Some("Dates with a year that fits two centuries. With four digits they have a type.");
-            return fitting;
-        }
         if !text.contains(':') {
             fitting.extend(datetime::date(text, options, order).is_ok().then_some(Scalar::Date));
             return fitting;
@@ -272,11 +272,15 @@ pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut
 }
 
 /// Whether a text begins with a date that is rejected only because its year has two digits.
-fn lacks_century(text: &str, options: &ReadOptions, order: DateOrder) -> bool {
+fn has_open_century(text: &str) -> bool {
     let date = if text.contains(':') { text.split(' ').next().unwrap_or(text) } else { text };
     let Some((start, year)) = date.split_at_checked(date.len().saturating_sub(2)) else { return false };
 
-    datetime::date(date, options, order).is_err() && datetime::date(&format!("{start}20{year}"), options, order).is_ok()
+    [DateOrder::Dmy, DateOrder::Mdy].into_iter().any(|order| {
+        let options = ReadOptions { date_order: Some(order), ..ReadOptions::default() };
+        let is_date = |text: &str| datetime::date(text, &options, order).is_ok();
+        !is_date(date) && is_date(&format!("{start}20{year}"))
+    })
 }
 
 /// Whether a time is no finer than microseconds.
