@@ -11,10 +11,13 @@ import { type PendingWrite, pendingWrite } from './pending-write.js';
 import { decodeUtf8, isBrowser, onAbort, randomKey, resolveUrl, throwIfAborted, untilAborted } from './platform.js';
 import { sendFollowing } from './redirect.js';
 import { type Session, versionOf } from './session.js';
-import { encodeBody } from './upload.js';
+import { copyOf, encodeBody, uploadBytesOf } from './upload.js';
 
 /** The routes on which the server honours `Idempotency-Key`. */
 const IDEMPOTENT_ROUTE = /^\/(graphql(\?|$)|kv\/|rest\/)/;
+
+/** A body that can be sent several times. */
+type Body = string | ArrayBuffer | FormData | null;
 
 interface Target {
   request: Request;
@@ -226,6 +229,8 @@ async function prepare(target: Target, init: RequestInit | undefined): Promise<C
   const { method, credentials } = request;
   const headers = new Headers(request.headers);
   const body = isRead ? null : await bodyOf(request, init);
+  // Each attempt gets a boundary of its own, which `fetch` puts into this header.
+  if (body instanceof FormData) headers.delete('content-type');
   const isRepeatable = isRead || IDEMPOTENT_ROUTE.test(path);
   let write: Write | undefined;
   if (isWrite(target, body)) {
@@ -240,19 +245,21 @@ async function prepare(target: Target, init: RequestInit | undefined): Promise<C
   return { path, init: sent, signal, isRepeatable, followsRedirects, write };
 }
 
-function isWrite({ path, isRead }: Target, body: string | ArrayBuffer | null): boolean {
+function isWrite({ path, isRead }: Target, body: Body): boolean {
   return !isRead && (!/^(\/admin)?\/graphql/.test(path) || mayMutate(body));
 }
 
-/** A body that can be sent several times. React Native cannot always convert a request to an `ArrayBuffer`. */
-async function bodyOf(request: Request, init: RequestInit | undefined): Promise<string | ArrayBuffer | null> {
+/** React Native cannot always convert a request to an `ArrayBuffer`, and WebKitGTK cannot if the request has a file. */
+async function bodyOf(request: Request, init: RequestInit | undefined): Promise<Body> {
   if (typeof init?.body === 'string') return init.body;
+  if (init?.body instanceof FormData) return copyOf(init.body);
   if (init?.body || request.body) return request.arrayBuffer();
   return (await request.text()) || null;
 }
 
 /** True if in doubt: the server ignores the idempotency key of a query. */
-function mayMutate(body: string | ArrayBuffer | null): boolean {
+function mayMutate(body: Body): boolean {
+  if (body instanceof FormData) return true;
   try {
     const { query } = JSON.parse(typeof body === 'string' ? body : decodeUtf8([new Uint8Array(body ?? [])]));
     return typeof query !== 'string' || /\bmutation\b/.test(query);
@@ -264,7 +271,7 @@ function mayMutate(body: string | ArrayBuffer | null): boolean {
 /** Reads a JSON body here, so that a connection that breaks within it is retried too. */
 async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise<Answer | NetworkError> {
   let isStreaming = false;
-  const uploadMs = ((call.init.body as ArrayBuffer | null)?.byteLength ?? 0) / UPLOAD_BYTES_PER_MS_MIN;
+  const uploadMs = uploadBytesOf(call.init.body) / UPLOAD_BYTES_PER_MS_MIN;
   try {
     return await attempt.timed(async () => {
       const init = { ...call.init, headers };

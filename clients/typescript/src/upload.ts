@@ -20,3 +20,18 @@ export function encodeBody(body: object): string | FormData {
   for (const [at, file] of files.entries()) form.set(`${at}`, file);
   return form;
 }
+
+/** Reads the files into memory, because one on a disk may change between two attempts. */
+export async function copyOf(form: FormData): Promise<FormData> {
+  const copy = new FormData();
+  for (const [name, part] of [...form]) {
+    copy.append(name, typeof part === 'string' ? part : new File([await part.arrayBuffer()], part.name, part));
+  }
+  return copy;
+}
+
+/** The size of a binary body, or of the files of a form. */
+export function uploadBytesOf(body: unknown): number {
+  if (!(body instanceof FormData)) return (body as ArrayBuffer | null)?.byteLength ?? 0;
+  return [...body.values()].reduce((bytes, part) => bytes + ((part as File).size ?? 0), 0);
+}
