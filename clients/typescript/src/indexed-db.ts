@@ -59,22 +59,18 @@ export class IndexedDb {
       }
     };
     const timer = setTimeout(abort, this.timeoutMs);
-    const worked = async () => {
-      const result = await work({
-        states: transaction.objectStore('writes'),
-        contents: transaction.objectStore('contents'),
-        responses: transaction.objectStore('responses'),
-        reserves: transaction.objectStore('reserves'),
-        values: transaction.objectStore('results'),
-        sizes: transaction.objectStore('sizes'),
-      });
-      // Otherwise the commit waits for this tab, which may be frozen by then.
-      if (mode !== 'read') transaction.commit();
-      return result;
+    const tables = {
+      states: transaction.objectStore('writes'),
+      contents: transaction.objectStore('contents'),
+      responses: transaction.objectStore('responses'),
+      reserves: transaction.objectStore('reserves'),
+      values: transaction.objectStore('results'),
+      sizes: transaction.objectStore('sizes'),
     };
 
     try {
-      const [result] = await Promise.all([worked(), completed]);
+      // It commits by itself after its last request. After an early `commit()`, WebKit ignores a request that fails.
+      const [result] = await Promise.all([work(tables), completed]);
       return result;
     } catch (error) {
       abort();

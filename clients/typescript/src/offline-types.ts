@@ -22,7 +22,7 @@ export interface StoredWrite<Data = unknown, Variables = Record<string, unknown>
 }
 
 export interface FailedWrite extends StoredWrite {
-  /** An `OutcomeUnknownError` if the write may have committed, and else a `VivariumError`. */
+  /** An `OutcomeUnknownError` if it may have committed, a `StorageError` if the browser has lost it, or a `VivariumError`. */
   readonly error: Error;
 }
 

@@ -6,7 +6,7 @@ import { StorageError } from './errors.js';
 import { type IndexedDb, settled, type Tables } from './indexed-db.js';
 import { COMMITTED_MAX, RESERVE_BYTES, RESULTS_MAX, WAITING_MAX } from './limits.js';
 import type { Tabs } from './tabs.js';
-import { bytesOf, type NewRow, type Parts, type Row, type State } from './write-row.js';
+import { bytesOf, lostRow, type NewRow, type Parts, type Row, type State } from './write-row.js';
 
 export interface StoredResult {
   /** The value as JSON, which keeps the digits of long numbers. */
@@ -52,7 +52,8 @@ export class UserStore {
     return this.database.transact('read', async tables => {
       const current = new Map<string, Parts>();
       const complete = async (state: State): Promise<Row> => {
-        const parts: Parts = this.parts.get(state.key) ?? (await settled(tables.contents.get(state.position)));
+        const parts = this.parts.get(state.key) ?? (await partsOf(tables, state));
+        if (!parts) return lostRow(state);
         if (state.commit) parts.response ??= await settled(tables.responses.get(state.position));
         current.set(state.key, parts);
         return { ...state, ...parts };
@@ -118,10 +119,11 @@ export class UserStore {
   }
 
   /** It tells the other tabs as `add` does. */
-  removeFailed({ position, key }: Row, tabs: Tabs): Promise<void> {
+  removeFailed({ position, key, failure }: Row, tabs: Tabs): Promise<void> {
     return this.durably(async tables => {
       const state: State | undefined = await settled(tables.states.get(position));
-      if (state?.key === key && state.failure) this.removeRow(tables, position);
+      // The failure of a lost row is not stored.
+      if (state?.key === key && !state.commit && (state.failure || failure)) this.removeRow(tables, position);
       tabs.notify();
     });
   }
@@ -227,6 +229,16 @@ export class UserStore {
   private range(): IDBKeyRange {
     return IDBKeyRange.bound([this.owner], [this.owner, []]);
   }
+}
+
+/** Returns nothing if the contents are missing, or if Chromium has lost the file in which it keeps a large value. */
+function partsOf({ contents }: Tables, { position }: State): Promise<Parts | undefined> {
+  const request = contents.get(position);
+  // Otherwise its failure aborts the transaction.
+  request.addEventListener('error', event => event.preventDefault());
+  return settled(request).catch(error => {
+    if (error.name !== 'NotReadableError') throw error;
+  });
 }
 
 function isOverQuota(error: unknown): boolean {

@@ -20,13 +20,17 @@ export interface Failure {
   /** The server's, if it has responded. */
   errors: ResponseErrors | undefined;
   mayHaveCommitted: boolean;
+  /** Whether the browser has lost the contents. */
+  isLost?: boolean;
 }
 
 interface StoredFile {
   /** Where the operation has it, as in `variables.pictures.0`. */
   at: string;
   name: string;
-  blob: Blob;
+  /** WebKit cannot store a `Blob` in a private window. The rows of 0.5.0 have one, which also has the type. */
+  blob: ArrayBuffer | Blob;
+  type?: string;
 }
 
 /** What a row has of the request. */
@@ -85,7 +89,7 @@ export async function contentOf(body: string | FormData, bytesMax: number): Prom
     const file = body.get(part) as File;
     bytes += file.size;
     if (bytes > bytesMax) throw new StorageError(`The write takes more than the ${bytesMax} bytes of the store.`);
-    files.push({ at, name: file.name, blob: new Blob([await file.arrayBuffer()], { type: file.type }) });
+    files.push({ at, name: file.name, blob: await file.arrayBuffer(), type: file.type });
   }
 
   const content = { operation, files, bytes };
@@ -97,14 +101,22 @@ export async function contentOf(body: string | FormData, bytesMax: number): Prom
 /** The operation of a row, with its files in their places. */
 export function operationOf(row: Content): { variables?: Record<string, unknown> } {
   const operation = parse(row.operation) as Record<string, unknown>;
-  for (const { at, name, blob } of row.files) {
+  for (const { at, name, blob, type = (blob as Blob).type } of row.files) {
     const names = at.split('.');
     const last = names.pop() as string;
     const parent = names.reduce((value, member) => value?.[member] as typeof value, operation);
     if (parent?.[last] !== null) throw new TypeError(`The file at ${at} is under a name with a dot.`);
-    parent[last] = new File([blob], name, { type: blob.type });
+    parent[last] = new File([blob], name, { type });
   }
   return operation;
+}
+
+/** Stands for a row whose contents cannot be read. If it was waiting, it has failed, so that the later ones go on. */
+export function lostRow(state: State): Row {
+  const row = { ...state, operation: '{}', files: [] };
+  const message = 'The browser has lost the contents of this write. Make the change again.';
+  const failure = { message, errors: undefined, mayHaveCommitted: state.doubtSince !== undefined, isLost: true };
+  return isWaiting(state) ? { ...row, failure } : row;
 }
 
 export function failureOf(error: Error, { mayHaveCommitted }: Pick<Failure, 'mayHaveCommitted'>): Failure {
@@ -112,7 +124,7 @@ export function failureOf(error: Error, { mayHaveCommitted }: Pick<Failure, 'may
   return { message: error.message, errors, mayHaveCommitted };
 }
 
-export function errorOfFailure(key: string, { message, errors, mayHaveCommitted }: Failure): Error {
-  const error = errors ? new VivariumError(errors) : new NetworkError(message);
+export function errorOfFailure(key: string, { message, errors, mayHaveCommitted, isLost }: Failure): Error {
+  const error = errors ? new VivariumError(errors) : new (isLost ? StorageError : NetworkError)(message);
   return mayHaveCommitted ? new OutcomeUnknownError(key, error) : error;
 }

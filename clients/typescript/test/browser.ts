@@ -13,6 +13,7 @@ export const IN_TAB = `const location = { href: 'http://app.test/' };
 const never = () => new Promise<never>(() => {});
 
 type Message = { kind: string };
+type Table = 'writes' | 'contents' | 'responses' | 'reserves' | 'results' | 'sizes';
 
 interface LockRequest {
   tab: Tab;
@@ -78,13 +79,16 @@ export class Browser {
   }
 
   /** The rows of a table. */
-  async table(
-    name: 'writes' | 'contents' | 'responses' | 'reserves' | 'results' | 'sizes',
-  ): Promise<Record<string, unknown>[]> {
+  table(name: Table): Promise<Record<string, unknown>[]> {
+    return this.request(name, table => table.getAll());
+  }
+
+  /** Runs a request on a table, past the client. */
+  async request<Result>(name: Table, make: (table: IDBObjectStore) => IDBRequest<Result>): Promise<Result> {
     const settled = <T>(request: IDBRequest<T>) =>
       new Promise<T>(resolve => request.addEventListener('success', () => resolve(request.result)));
     const database = await settled(this.indexedDB.open('vivarium'));
-    return settled(database.transaction(name).objectStore(name).getAll()).finally(() => database.close());
+    return settled(make(database.transaction(name, 'readwrite').objectStore(name))).finally(() => database.close());
   }
 }
 

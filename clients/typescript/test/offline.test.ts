@@ -680,6 +680,39 @@ test('a write that could not be read again is not stored', async t => {
   assert.deepEqual(await browser.table('writes'), []);
 });
 
+test('a write whose contents the browser has lost fails alone, and can be dismissed', async t => {
+  const { browser, network, load } = start(t);
+  const room = 'lost contents';
+  const { send } = await load();
+  network.isOnline = false;
+  for (const text of ['lost', 'kept']) await send({ room, text });
+  await browser.request('contents', table => table.delete(1));
+
+  network.isOnline = true;
+  const { db } = await load();
+  await record(t, db.live(Posts, { room })).reaches(state => shown(state) === 'kept' && db.pendingWrites === 0);
+  assert.deepEqual(await chat.stored(room), ['kept']);
+  const [write = assert.fail(), ...others] = db.outbox.get().failed;
+  assert.deepEqual([write.name, write.error.name, others], ['send', 'StorageError', []]);
+  await write.dismiss();
+  assert.deepEqual(db.outbox.get().failed, []);
+});
+
+test('a file is stored as bytes, and one that 0.5.0 has stored as a Blob keeps its type too', async t => {
+  const { browser, network, load } = start(t);
+  const write = (await load()).db.write('file', 'mutation { nothing }');
+  network.isOnline = false;
+  for (const name of ['new', 'old']) await write({ file: new File([name], name, { type: 'text/csv' }) });
+  const [{ operation, files } = {}] = await browser.table('contents');
+  assert.ok((files as { blob: unknown }[])[0]?.blob instanceof ArrayBuffer);
+  const old = { at: 'variables.file', name: 'old', blob: new Blob(['old'], { type: 'text/csv' }) };
+  await browser.request('contents', table => table.put({ operation, files: [old] }, 2));
+
+  const stored = (await load()).db.outbox.get().waiting.map(({ variables }) => variables.file as File);
+  const described = await Promise.all(stored.map(async file => `${file.type} ${await file.text()}`));
+  assert.deepEqual(described, ['text/csv new', 'text/csv old']);
+});
+
 test('a row has the members that the pages of earlier deploys have written', async t => {
   const { browser, load } = start(t);
   const { db } = await load();

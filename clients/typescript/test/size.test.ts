@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { build, type Plugin } from 'esbuild';
 
-const BYTES_MAX = 12_700;
+const BYTES_MAX = 13_000;
 /** Of a part that is loaded on demand, without what the entries have. */
 const PART_BYTES_MAX = 2_500;
 /** Of the part that only the option `offline` loads. */
-const DEVICE_BYTES_MAX = 7_600;
+const DEVICE_BYTES_MAX = 7_800;
 
 /** Bundles `contents` without the files in `loaded`. Returns its size, its files, and those that it loads on demand. */
 async function bundle(contents: string, loaded: string[] = []) {
@@ -40,7 +40,7 @@ async function bundle(contents: string, loaded: string[] = []) {
   return { bytes: gzipSync(outputFiles[0]?.contents ?? assert.fail(), { level: 9 }).length, files, parts };
 }
 
-test('the package has no dependency, and both entries are under 12.7 kB, minified and gzipped', async t => {
+test('the package has no dependency, and both entries are under 13 kB, minified and gzipped', async t => {
   assert.equal(JSON.parse(readFileSync('package.json', 'utf8')).dependencies, undefined);
   const entries = await bundle("export * from '@vivarium-db/client'; export * from '@vivarium-db/client/react';");
   t.diagnostic(`${entries.bytes} bytes`);
