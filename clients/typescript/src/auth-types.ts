@@ -58,7 +58,10 @@ export interface Auth {
   /** With the code or the token of `sendCode`. A new address signs up. */
   signIn(form: ({ email: string; code: string } | { token: string }) & NewUser): Promise<Entered>;
   signIn(form: Credentials): Promise<SignedIn>;
-  /** Forgets the session at once, in all tabs. It throws if the server could not be told to end it. */
+  /**
+   * Forgets the session at once, in all tabs, and revokes it. It throws if the server could not be reached. With the
+   * option `session`, the client then revokes it when the server is back, also after a reload.
+   */
   signOut(): Promise<void>;
   /**
    * With the option `offline`, a sign-out first deletes what is stored for the user. If a stored write waits or has
@@ -71,7 +74,7 @@ export interface Auth {
   sendCode(form: { email: string }): Promise<void>;
   /** Has a token mailed, for `verify` or `setPassword`. */
   sendMail(form: { email: string; kind: 'VERIFY' | 'RESET' }): Promise<void>;
-  /** Confirms an address. Without `password`, it sends the JWT of the option `token`, if there is one. */
+  /** Verifies an address. It needs the `password` of the sign-up, or else a JWT in the option `token`. */
   verify(form: { token: string; password?: string | undefined }): Promise<void>;
   /** With a mailed `token` it signs in, and returns the session. A first password needs a fresh session, and no `old`. */
   setPassword(
@@ -80,8 +83,11 @@ export interface Auth {
       | { new: string; token: string }
       | { new: string; token: string; data: object | undefined },
   ): Promise<SignedIn | null>;
-  /** With `email`, in a fresh session, it has a token mailed there. With that token it changes the address. */
-  changeEmail(form: { email: string } | { token: string }): Promise<void>;
+  /**
+   * If the schema verifies addresses, `email` has a token sent there, in a fresh session, and that `token` changes the
+   * address. Otherwise `email` and `password` change the login at once.
+   */
+  changeEmail(form: { email: string; password?: string | undefined } | { token: string }): Promise<void>;
   /** Leaves for the provider, and returns null; `finish` goes on. With `browse` or `idToken` it returns the result. */
   withProvider(provider: string, options?: ProviderOptions): Promise<ProviderResult | null>;
   /** The same in a fresh session, whose user gets the identity. */

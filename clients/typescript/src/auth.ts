@@ -1,9 +1,9 @@
 // `db.auth`. Signing out is here, and the other calls are loaded on demand.
 
 import type { Auth } from './auth-types.js';
-import { errorOf, OutcomeUnknownError, VivariumError } from './errors.js';
-import { post } from './fetch.js';
+import { VivariumError } from './errors.js';
 import { onDemand } from './on-demand.js';
+import { revoke } from './revocation.js';
 import type { Session } from './session.js';
 
 const LOADED = [
@@ -48,11 +48,5 @@ async function endSession(session: Session): Promise<void> {
   const own = session.account.read();
   session.account.replace(own);
   const token = own ?? (await session.token());
-  if (!token) return;
-  const options = { headers: { authorization: `Bearer ${token}` }, isRepeatable: true };
-  const [response, text] = await post(session, '/auth/sign-out', {}, options).catch(error => {
-    // A sign-out can be repeated, so its outcome does not matter.
-    throw error instanceof OutcomeUnknownError ? error.cause : error;
-  });
-  if (!response.ok && !text.includes('"UNAUTHENTICATED"')) throw errorOf(response, text);
+  if (token) await revoke(session, token);
 }

@@ -23,6 +23,7 @@ import { loadDevice, writer } from './offline.js';
 import type { Drafter, OutboxState, Writer } from './offline-types.js';
 import { onDemand, preload } from './on-demand.js';
 import { isBrowser } from './platform.js';
+import { resumeRevocations } from './revocation.js';
 import { type Options, Session, type SessionState } from './session.js';
 import { sessionStore } from './session-store.js';
 import { type Store, storeOf } from './store.js';
@@ -108,10 +109,11 @@ export interface Client {
   ): LiveStore<LiveListState<NodeOf<Data>>, ListResult<NodeOf<Data>>>;
 }
 
-/** Creates a client for one database. It sends no request to it, and does not need to be closed. */
+/** Creates a client for one database. It sends no request, except an unfinished sign-out, and need not be closed. */
 export function connect(options: Options): Client {
   const session = new Session(options);
   if (isBrowser()) preload();
+  resumeRevocations(session);
   const stores = storesOf(session);
   if (options.offline && isBrowser()) loadDevice(stores);
   const [url] = session.nodes;

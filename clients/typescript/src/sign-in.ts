@@ -6,6 +6,7 @@ import type { Auth, ProviderOptions, ProviderResult } from './auth-types.js';
 import { errorOf, isUnauthenticated, localError, OutcomeUnknownError } from './errors.js';
 import { post, probe, retryingFetch } from './fetch.js';
 import { parse, stringify } from './json.js';
+import { revoke } from './revocation.js';
 import type { Session, Token } from './session.js';
 
 /** After the others it does not matter whether the server has acted: the user just tries again. */
@@ -120,7 +121,10 @@ function keep<Answer extends object>(session: Session, answer: Answer): (Answer 
   const entered = parseSession(JSON.stringify(answer));
   if (!entered) return null;
   const { token, expiresAt, user } = entered;
+  const previous = session.account.read();
   if (session.options.token === undefined) session.account.save({ token, expiresAt, user });
+  // A client without a storage may run on an app's server, and sign in many users who keep their own tokens.
+  if (previous && session.options.session) revoke(session, previous).catch(() => {});
   return answer as Answer & SignedIn;
 }
 

@@ -39,6 +39,54 @@ test('a session outlives its page, and other tabs follow it', async t => {
   await assert.rejects(open({ token }).request(WHO), { code: 'UNAUTHENTICATED' });
 });
 
+const isRevoked = (token: string) =>
+  open({ token })
+    .request(WHO)
+    .then(
+      () => false,
+      error => error.code === 'UNAUTHENTICATED',
+    );
+
+test('a sign-out during an outage revokes the session later, in the same page or in the next', async () => {
+  const session = new SharedStorage();
+  const network = new Network();
+  const db = open({ session, fetch: network.fetch, retries: 0 });
+  for (const resume of [() => db.request('{ __typename }'), () => open({ session })]) {
+    const { token } = (await db.auth.signUp(newUser())) ?? assert.fail();
+    network.isOnline = false;
+    await assert.rejects(db.auth.signOut(), NetworkError);
+    assert.deepEqual([db.session.get().user, await isRevoked(token)], [null, false]);
+
+    network.isOnline = true;
+    await resume();
+    await until('an empty storage', () => session.items.size === 0);
+    assert.ok(await isRevoked(token));
+  }
+});
+
+test('a sign-in revokes the session that it replaces, but only in a storage', async () => {
+  const onServer = open();
+  const kept = (await onServer.auth.signUp(newUser())) ?? assert.fail();
+  await onServer.auth.signUp(newUser());
+
+  const inPage = open({ session: new SharedStorage() });
+  const replaced = (await inPage.auth.signUp(newUser())) ?? assert.fail();
+  const current = (await inPage.auth.signUp(newUser())) ?? assert.fail();
+  await until('the revocation', () => isRevoked(replaced.token));
+  assert.deepEqual([await isRevoked(kept.token), await isRevoked(current.token)], [false, false]);
+  assert.deepEqual(inPage.session.get().user, current.user);
+});
+
+test('a login changes with the password, and a wrong password signs nobody out', async () => {
+  const db = open();
+  const ada = newUser();
+  const { email } = newUser();
+  await db.auth.signUp(ada);
+  await assert.rejects(db.auth.changeEmail({ email, password: 'wrong horse' }), { code: 'UNAUTHENTICATED' });
+  await db.auth.changeEmail({ email, password: ada.password });
+  assert.deepEqual(await db.request(WHO), { me: { email, name: null } });
+});
+
 for (const [transport, options] of [
   ['a socket', {}],
   ['NDJSON', { WebSocket: null }],
