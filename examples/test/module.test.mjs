@@ -82,7 +82,7 @@ test('dev follows the imports of functions.ts, and errors name their sources', a
   write('other/sum.ts', `import { parse } from "marked";\n${sum('return 1;')}\nparse(null);`);
   await fails(apply, /--> other\/sum\.ts:7:.*\n.*\n7 \| parse\(null\)/);
   write('other/sum.ts', sum('return 1 +;'));
-  await fails(apply, /Unexpected ";"\s+sum\.ts:4:/);
+  await fails(apply, /Unexpected ";"\s+sum\.ts:4:(?!.*node:)/s);
 });
 
 test('a minified bundle of real packages has only its own operations', async () => {

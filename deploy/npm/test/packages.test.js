@@ -129,7 +129,7 @@ test('a renamed field makes the check fail where it is used', async () => {
   const renamed = 'isDone: Boolean! @rename(from: "done")';
   writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace('done: Boolean!', renamed));
   await until('the types change', () => dev.assertRuns() && read('vivarium/graphql.ts') !== types);
-  assert.match(await machine.run(4, 'app', 'npm', 'run', 'check'), /src\/Tasks\.tsx:\d+/);
+  assert.match(await machine.run(4, 'app', 'npm', 'run', 'check'), /src\/operations\.ts:\d+/);
   // This waits for the server too.
   await dev.stop('SIGKILL');
 });

@@ -7,13 +7,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { HANG_MS, stopAll, until } from '../../../tools/harness/process.mjs';
-import { add, askForMail, click, enterCode, screenshot, shows } from './page.js';
+import { add, askForMail, click, enterCode, row, screenshot, shows } from './page.js';
 import { bash, codeBlocks } from './shell.js';
 
 /** @typedef {import('../../../tools/harness/process.mjs').Command} Command */
 /** @typedef {import('playwright-core').Page} Page */
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
+const LONG = { skip: !process.env.LONG_TESTS && 'it needs LONG_TESTS' };
 const SCHEMA = 'vivarium/schema.graphql';
 /** The chat has the same packages. Its lock file keeps their own dependencies from changing between runs. */
 const LOCK = new URL('../../../examples/chat/package-lock.json', import.meta.url);
@@ -86,10 +87,8 @@ test("the list follows its owner's writes, and nobody else reaches it", async ()
   assert.match(await runAs('bob', deleteAll).ends(), /"affectedCount": ?1\b/);
   await ada.getByLabel('Water the fern').click();
   await ada.getByRole('checkbox', { name: 'Water the fern', checked: true }).waitFor();
-  await add(ada, ' ');
-  await ada.getByText('A task has 1 to 200 characters.').waitFor();
   await screenshot(ada, 'tasks');
-  await ada.getByRole('listitem').filter({ hasText: 'Buy moss' }).getByRole('button').click();
+  await click(row(ada, 'Buy moss'), 'Delete');
   await shows(ada, ['Water the fern']);
 });
 
@@ -108,6 +107,7 @@ test("another user's link is offered with a warning, and an unsent write waits f
   await page.goto(`${ada.url()}sign-in#spent`);
   await click(page, 'Sign in with the link');
   await page.getByRole('alert').waitFor();
+  await click(page, 'Continue without it');
 
   await page.route('**/graphql', route => route.abort());
   await add(page, 'Of Eve');
@@ -116,7 +116,7 @@ test("another user's link is offered with a warning, and an unsent write waits f
   await page.getByText('Some of your changes are not saved.').waitFor();
   await screenshot(page, 'link');
   await click(page, 'Sign in with the link');
-  await page.getByText('1 change waits').waitFor({ state: 'detached' });
+  await page.getByLabel('New task').waitFor();
   await page.unrouteAll();
   await page.getByText('joe@example.com').waitFor();
 
@@ -127,11 +127,28 @@ test("another user's link is offered with a warning, and an unsent write waits f
   await page.close();
 });
 
-test('the function enforces its limit', async () => {
+test('the function enforces its limit, for which a deleted task makes room', async () => {
   const task = '{ text: "x", owner: { connect: { email: "bob@example.com" } } }';
   await asAdmin(`mutation { createTasks(data: [${Array(99).fill(task)}]) { affectedCount } }`);
   await runAs('bob', 'mutation { addTask(text: "The last") { id } }').ends();
   assert.match(await runAs('bob', 'mutation { addTask(text: "One more") { id } }').ends(4), /You have 100 tasks/);
+
+  const deletedAt = new Date().toISOString();
+  const where = '{ text: { eq: "The last" } }';
+  await asAdmin(`mutation { updateTasks(where: ${where}, data: { deletedAt: "${deletedAt}" }) { affectedCount } }`);
+  await runAs('bob', 'mutation { addTask(text: "One more") { id } }').ends();
+  assert.match(await runAs('bob', '{ tasks { totalCount } }').ends(), /"totalCount": ?100\b/);
+});
+
+test('a write that waits while `dev` is stopped is sent after its next start on a free port', LONG, async () => {
+  const url = await dev.listens();
+  const { port } = new URL(ada.url());
+  await dev.stop();
+  await add(ada, 'While it was stopped');
+  await ada.getByText('1 change waits').waitFor();
+  dev = inApp(`npm run dev -- --host 127.0.0.1 --port ${port}`);
+  assert.equal(await dev.listens(), url);
+  await shows(ada, ['While it was stopped', 'Water the fern']);
 });
 
 test('the examples of AGENTS.md work', async () => {
@@ -142,8 +159,22 @@ test('the examples of AGENTS.md work', async () => {
   assert.match(await inApp(commands.text).ends(), /Water the fern.*Note +user/s);
 });
 
-test('the build names the line of a wrong write, tsc that of a wrong function, and the probe a wrong rule', async () => {
+test('`dev` names a missing rule, and prints a syntax error once, without a stack trace', async () => {
+  writeFileSync(join(app, 'tags.ts'), "graphql('subscription { tags(first: 9) { nodes { id } } }');");
+  writeFileSync(join(app, SCHEMA), `${read(SCHEMA)}type Tag @collection { id: ID! }\n`);
+  await dev.prints(/(`tags`.*no @access rule allows it)/);
+  rmSync(join(app, 'tags.ts'));
+
+  const functions = read('vivarium/functions.ts');
+  const { length } = dev.output;
+  writeFileSync(join(app, 'vivarium/functions.ts'), `${functions}const broken = (;\n`);
+  await dev.prints(/(Unexpected ";")/);
+  writeFileSync(join(app, 'vivarium/functions.ts'), functions);
   await dev.stop();
+  assert.deepEqual(dev.output.slice(length).match(/Unexpected ";"|node:/g), ['Unexpected ";"']);
+});
+
+test('the build names the line of a wrong write, tsc that of a wrong function, and the probe a wrong rule', async () => {
   await ada.close();
   /** @type {(path: string, from: string, to: string, command: string, code: number) => Promise<string>} */
   async function refusal(path, from, to, command, code) {
@@ -152,15 +183,28 @@ test('the build names the line of a wrong write, tsc that of a wrong function, a
     const check = inApp(command);
     return check.ends(code).finally(() => writeFileSync(join(app, path), text));
   }
-  const line = read('src/Tasks.tsx').split('addTask(text:')[0].split('\n').length;
-  const ofWrite = await refusal('src/Tasks.tsx', 'addTask(text:', 'addTask(title:', 'npm run build', 4);
-  assert.ok(ofWrite.includes(`src/Tasks.tsx:${line}`), ofWrite);
+  const line = read('src/operations.ts').split('addTask(key:')[0].split('\n').length;
+  const ofWrite = await refusal('src/operations.ts', 'addTask(key:', 'addTask(name:', 'npm run build', 4);
+  assert.ok(ofWrite.includes(`src/operations.ts:${line}`), ofWrite);
   const ofFunction = await refusal('vivarium/functions.ts', 'tasks.totalCount', 'tasks.count', 'npm run check', 2);
   assert.match(ofFunction, /^vivarium\/functions\.ts\(\d+,\d+\): error/m);
   for (const command of ['npm run check', 'npm run build']) {
     const ofRule = await refusal(SCHEMA, 'where: { owner: { _is: "me" } }', 'role: "user"', command, 1);
     assert.match(ofRule, /^NEW +sees +A stranger has .*DELETE of Task/m);
   }
+});
+
+test('the preview is a production build on the development data, and opens without its servers', LONG, async () => {
+  const preview = inApp('npm run preview -- --host 127.0.0.1 --port 0');
+  const page = await visit(await preview.prints(/Local: +(http:\S+)\n/));
+  await askForMail(page, 'ada@example.com');
+  await enterCode(page, await preview.prints(/with the code (\d+),/));
+  await page.getByText('Water the fern').waitFor();
+  await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
+  await preview.stop();
+  await page.reload();
+  await page.getByText('Offline').waitFor();
+  await page.close();
 });
 
 test('a build without the URL of the database names the variable, and so does its page', async () => {

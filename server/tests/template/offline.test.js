@@ -92,7 +92,8 @@ test('a write that is refused later shows in every tab, also after a reload, unt
   await deleteAll();
   await shows(page, []);
   await site.stop();
-  await add(page, ' ');
+  await page.getByLabel('New task').evaluate(input => input.removeAttribute('maxlength'));
+  await add(page, 'x'.repeat(201));
   await add(page, 'After the refused one');
   const second = await profile.visit(site.url);
   await second.getByText('2 changes wait').waitFor();

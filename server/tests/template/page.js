@@ -5,8 +5,20 @@ import { until } from '../../../tools/harness/process.mjs';
 
 /** @typedef {import('playwright-core').Page} Page */
 
-/** @type {(page: Page, name: string) => Promise<void>} */
-export const click = (page, name) => page.getByRole('button', { name }).click();
+let clicks = 0;
+
+/**
+ * Successive clicks hit different places, because the app ignores the second half of a double click.
+ * @type {(within: Page | import('playwright-core').Locator, name: string) => Promise<void>}
+ */
+export function click(within, name) {
+  return within.getByRole('button', { name }).click({ position: { x: 6 + 10 * (clicks++ % 3), y: 12 } });
+}
+
+/** The row of a task, also of a deleted one. @type {(page: Page, text: string) => import('playwright-core').Locator} */
+export function row(page, text) {
+  return page.getByRole('listitem').filter({ has: page.getByText(new RegExp(`^(Deleted “)?${text}”?$`)) });
+}
 
 /** @type {(page: Page, name: string) => Promise<unknown>} */
 export async function screenshot(page, name) {
@@ -36,9 +48,9 @@ export function lists(page, texts) {
   return until(`the tasks ${texts}`, async () => `${await page.locator('li label').allTextContents()}` === `${texts}`);
 }
 
-/** Waits until the list has these tasks, and none is a draft. @type {(page: Page, texts: string[]) => Promise<unknown>} */
+/** Waits until the list has these tasks, and no write waits. @type {(page: Page, texts: string[]) => Promise<unknown>} */
 export async function shows(page, texts) {
   await lists(page, texts);
-  await page.locator('li input:disabled').first().waitFor({ state: 'detached' });
+  await page.locator('.waiting').waitFor({ state: 'detached' });
   return lists(page, texts);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Follows a new app in a browser, from `vivarium init` outside the checkout to a page that works offline. The argument is the
 # server binary. Needs Node 26, npm, Caddy and Chromium (on PATH, or named by CHROMIUM).
-# SCREENSHOTS names a folder for pictures of the page. LONG_TESTS=1 kills the browser 200 times.
+# SCREENSHOTS names a folder for pictures of the page. LONG_TESTS=1 adds the slow tests, and kills the browser 200 times.
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath -e "${1:?usage: $0 BINARY}")
 CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
@@ -22,4 +22,4 @@ for file in ../../template/{cli/launcher/*.js,app/deploy/*.js,app/vivarium/*.ts}
     (cd "${file%/*}" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" "${file##*/}")
 done
 (cd ../../template/app && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" vite.config.ts)
-node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js offline.test.js
+node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js usage.test.js offline.test.js

@@ -22,6 +22,9 @@ export class Site {
   /** @type {Interceptor | undefined} Gets each POST of a page to the database. */
   intercept;
   url = '';
+  #isReachable = true;
+  /** @type {Set<import('node:stream').Duplex>} */
+  #sockets = new Set();
   #databaseUrl = '';
   #address = '';
   /** @type {import('../../../tools/harness/process.mjs').Command | undefined} */
@@ -45,6 +48,12 @@ export class Site {
   /** The URL at which pages reach the database. It has another origin than theirs. */
   get databaseUrl() {
     return this.#databaseUrl;
+  }
+
+  /** Whether pages reach the database. Their own files stay reachable. */
+  set isReachable(/** @type {boolean} */ isReachable) {
+    this.#isReachable = isReachable;
+    if (!isReachable) for (const socket of this.#sockets) socket.destroy();
   }
 
   async install() {
@@ -79,16 +88,33 @@ export class Site {
     return (this.#database ?? assert.fail()).prints(new RegExp(`(?:${mail}[^]*?){${earlier}}${mail} (\\d+),`));
   }
 
+  /** Requests an email for a new address, and returns its sign-in link. */
+  async linkOf(/** @type {string} */ email) {
+    await this.#post('/auth/mail', '', { email, kind: 'SIGN_IN' });
+    const printed = new RegExp(`"${email}", with the code \\d+, for \\S+ (\\S+)\\n`);
+    return `${this.url}sign-in#${await (this.#database ?? assert.fail()).prints(printed)}`;
+  }
+
+  /** Whether a token is that of a valid session. */
+  async accepts(/** @type {string} */ token) {
+    const { data, errors } = await this.#post('/graphql', token, { query: '{ me { id } }' });
+    if (errors) assert.equal(errors[0].extensions.code, 'UNAUTHENTICATED');
+    return Boolean(data?.me);
+  }
+
   /** Runs an operation as an admin, and returns its data. */
   async admin(/** @type {string} */ query) {
     const key = readFileSync(join(this.app, 'vivarium/.dev/admin-key'), 'utf8').trim();
-    const headers = { 'content-type': 'application/json', authorization: `Bearer ${key}` };
-    const body = JSON.stringify({ query });
-    const { data, errors } = await (
-      await fetch(`http://${this.#address}/graphql`, { method: 'POST', headers, body })
-    ).json();
+    const { data, errors } = await this.#post('/graphql', key, { query });
     assert.equal(errors, undefined);
     return data;
+  }
+
+  /** Goes directly to the database. @param {string} path @param {string} token @param {object} body */
+  async #post(path, token, body) {
+    const headers = { 'content-type': 'application/json', authorization: token && `Bearer ${token}` };
+    const init = { method: 'POST', headers, body: JSON.stringify(body) };
+    return (await fetch(`http://${this.#address}${path}`, init)).json();
   }
 
   /** @type {import('node:http').RequestListener} */
@@ -107,6 +133,7 @@ export class Site {
   async #relay(incoming, outgoing) {
     const { method, headers, url } = incoming;
     const body = await buffer(incoming);
+    if (!this.#isReachable) return void outgoing.destroy();
     const forward = async () => {
       const upstream = request(`http://${this.#address}${url}`, { method, headers, agent: false });
       const [response] = await once(upstream.end(body), 'response');
@@ -118,6 +145,9 @@ export class Site {
 
   /** @param {IncomingMessage} incoming @param {import('node:stream').Duplex} socket */
   #tunnel({ url, headers }, socket) {
+    if (!this.#isReachable) return void socket.destroy();
+    this.#sockets.add(socket);
+    socket.on('close', () => this.#sockets.delete(socket));
     const upstream = connect(Number(this.#address.split(':')[1]), '127.0.0.1');
     const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
     upstream.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`);

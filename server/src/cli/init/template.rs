@@ -18,8 +18,10 @@ macro_rules! files {
 pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-workspace.yaml",
     "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/outside.js",
     "deploy/programs.js", "deploy/server.sh", "deploy/settings.js",
-    "AGENTS.md", "index.html", "src/App.tsx", "src/Header.tsx", "src/Outbox.tsx", "src/SignIn.tsx", "src/Tasks.tsx",
-    "src/Update.tsx", "src/db.ts", "src/main.tsx", "src/service-worker.ts", "src/style.css",
+    "AGENTS.md", "index.html", "src/App.tsx", "src/Header.tsx", "src/Outbox.tsx", "src/SignIn.tsx",
+    "src/SignInLink.tsx", "src/TaskRow.tsx", "src/Tasks.tsx", "src/TextForm.tsx", "src/Update.tsx", "src/db.ts",
+    "src/double-click.ts", "src/main.tsx", "src/operations.ts", "src/service-worker.ts", "src/style.css",
+    "src/useRequest.ts",
     "tsconfig.json", "vite.config.ts", "package.json");
 
 /// The first schema, with its module and the accepted lines of its probe.

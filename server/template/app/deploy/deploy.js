@@ -21,13 +21,13 @@ import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.
 /** @typedef {import('./settings.js').Settings} Settings */
 /** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
-/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
+/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
 
 /** A package begins with its description, which is far shorter than this. */
 const PACKAGE_HEAD_BYTES = 256 * 1024;
 /** A restore trusts the host's clock, by which data expires, only if this machine's clock agrees with it. */
 const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
-const SAFETY_LABELS = { SAFE: 'safe', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
+const SAFETY_LABELS = { SAFE: 'safe', ACCESS: 'access', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
 
 /** @type {(change: Change) => boolean} */
 const isWarning = ({ coordinate, description }) => coordinate === 'schema' && description.startsWith('Warning:');

@@ -4,10 +4,11 @@ import { OutcomeUnknownError, type StoredWrite, VivariumError } from '@vivarium-
 import { useOutbox } from '@vivarium-db/client/react';
 import { db } from './db';
 
-const VERBS: Record<string, string> = { addTask: 'Add', setDone: 'Update', deleteTask: 'Delete' };
+const VERBS: Record<string, string> = { addTask: 'Add', setText: 'Edit', deleteTask: 'Delete', restoreTask: 'Restore' };
 
 function describe({ name, variables }: StoredWrite) {
-  return `${VERBS[name] ?? name} ${variables.text ? `“${variables.text}”` : 'a task'}`;
+  const verb = name === 'setDone' ? (variables.done ? 'Finish' : 'Reopen') : (VERBS[name] ?? name);
+  return `${verb} ${variables.text ? `“${variables.text}”` : 'a task'}`;
 }
 
 function headingOf(error: Error) {
@@ -15,6 +16,11 @@ function headingOf(error: Error) {
   // An action that fails after it has begun keeps what it has done so far.
   const isPartial = error instanceof VivariumError && error.errors[0].extensions.outcome === 'PARTIAL';
   return isPartial ? 'Perhaps partly saved' : 'Not saved';
+}
+
+function reasonOf(error: Error) {
+  if (error instanceof OutcomeUnknownError) return 'Check the list before you try again.';
+  return error instanceof VivariumError && error.code === 'NOT_FOUND' ? 'The task does not exist.' : error.message;
 }
 
 export function Outbox() {
@@ -28,7 +34,7 @@ export function Outbox() {
             <strong>
               {headingOf(write.error)}: {describe(write)}
             </strong>
-            {write.error instanceof OutcomeUnknownError ? 'Check the list before you try again.' : write.error.message}
+            {reasonOf(write.error)}
           </p>
           <button type="button" onClick={write.dismiss}>
             Dismiss

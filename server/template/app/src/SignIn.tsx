@@ -1,92 +1,86 @@
-// Signs a user in with a mailed code, or with the link in that mail. A new address signs up.
+// Signs a user in with an emailed code. A new address signs up.
 
-import { useOutbox } from '@vivarium-db/client/react';
-import { type SubmitEvent, useState } from 'react';
-import { db } from './db';
+import { type SubmitEvent, useEffect, useState } from 'react';
+import { db, SIGNED_IN } from './db';
+import { useRequest } from './useRequest';
 
-const tokenOfLink = () => (location.pathname === '/sign-in' ? location.hash.slice(1) : '');
+/** The server sends an address at most one email in this time. */
+const RESEND_MS = 60_000;
 
 export function SignIn() {
-  const [token, setToken] = useState(tokenOfLink);
-  const [isMailed, setIsMailed] = useState(false);
-  const [error, setError] = useState<Error>();
+  const [email, setEmail] = useState('');
+  const [code, setCode] = useState('');
+  const [isSent, setIsSent] = useState(false);
+  const [mayResend, setMayResend] = useState(false);
+  const { run, isBusy, failure } = useRequest();
 
-  async function enter(form: FormData) {
-    const email = String(form.get('email'));
-    if (token) {
-      // A link works once. It waits for a click, because mail scanners open links too.
-      history.replaceState(null, '', '/');
-      await db.auth.signIn({ token }).finally(() => setToken(''));
-    } else if (isMailed) {
-      await db.auth.signIn({ email, code: String(form.get('code')) });
-    } else {
-      await db.auth.sendCode({ email });
-      setIsMailed(true);
-    }
+  useEffect(() => {
+    if (!isSent || mayResend) return;
+    const timer = setTimeout(() => setMayResend(true), RESEND_MS);
+    return () => clearTimeout(timer);
+  }, [isSent, mayResend]);
+
+  async function sendCode() {
+    await db.auth.sendCode({ email });
+    setCode('');
+    setIsSent(true);
+    setMayResend(false);
   }
 
-  function submit(event: SubmitEvent<HTMLFormElement>) {
+  function submit(event: SubmitEvent) {
     event.preventDefault();
-    setError(undefined);
-    enter(new FormData(event.currentTarget)).catch(setError);
+    run(isSent ? () => db.auth.signIn({ email, code }) : sendCode);
   }
 
   return (
     <form className="sign-in" onSubmit={submit}>
       <div>
         <h1>Sign in to Tasks</h1>
-        {!token && <p className="hint">You get a code by mail. A new address creates an account.</p>}
+        <p className="hint">You get a code by email. A new address creates an account.</p>
       </div>
-      {!token && (
+      {localStorage.getItem(SIGNED_IN) && (
+        <aside>Your session has ended. Unsent changes are saved when you sign in to the same account.</aside>
+      )}
+      <label>
+        Email
+        <input
+          type="email"
+          autoComplete="email"
+          value={email}
+          onChange={event => {
+            setEmail(event.target.value);
+            setIsSent(false);
+          }}
+          readOnly={isBusy}
+          required
+        />
+      </label>
+      {isSent && (
         <label>
-          Email <input name="email" type="email" autoComplete="email" onChange={() => setIsMailed(false)} required />
+          Code, from {import.meta.env.DEV ? 'the terminal' : 'your inbox'}
+          <input
+            ref={focus}
+            inputMode="numeric"
+            autoComplete="one-time-code"
+            value={code}
+            onChange={event => setCode(event.target.value)}
+            required
+          />
         </label>
       )}
-      {isMailed && (
-        <label>
-          Code, from {import.meta.env.DEV ? 'the terminal' : 'your mail'}
-          <input name="code" inputMode="numeric" autoComplete="one-time-code" required />
-        </label>
+      <button type="submit" aria-disabled={isBusy}>
+        {isBusy ? 'Please wait…' : isSent ? 'Sign in' : 'Send a code'}
+      </button>
+      {isSent && (
+        <button type="button" disabled={!mayResend} onClick={() => run(sendCode)}>
+          Send a new code{!mayResend && ' (after a minute)'}
+        </button>
       )}
-      <button type="submit">{token || isMailed ? 'Sign in' : 'Send a code'}</button>
-      {error && <p role="alert">{error.message}</p>}
+      {failure && <p role="alert">{failure}</p>}
     </form>
   );
 }
 
-/** For a link that is opened while a user is signed in. The client keeps that user's unsent writes. */
-export function LinkOffer() {
-  const [token, setToken] = useState(tokenOfLink);
-  const [error, setError] = useState<Error>();
-  const { loading, waiting, failed } = useOutbox(db);
-
-  function close() {
-    history.replaceState(null, '', '/');
-    setToken('');
-  }
-
-  function accept() {
-    close();
-    db.auth.signIn({ token }).catch(setError);
-  }
-
-  if (error) return <p role="alert">{error.message}</p>;
-  if (!token || loading) return null;
-  return (
-    <aside className="link-offer">
-      <p>You have opened a sign-in link. If it is for another account, it signs you out of this one.</p>
-      {waiting.length + failed.length > 0 && (
-        <p>
-          <strong>Some of your changes are not saved.</strong> They stay in this browser until you sign in to this
-          account again.
-        </p>
-      )}
-      <button type="button" onClick={accept}>
-        Sign in with the link
-      </button>
-      <button type="button" onClick={close}>
-        Ignore it
-      </button>
-    </aside>
-  );
+function focus(input: HTMLInputElement | null) {
+  input?.focus();
 }

@@ -8,3 +8,6 @@ if (!import.meta.env.VITE_VIVARIUM_URL) {
 
 /** With `offline`, the last results and the writes of `db.write` outlast a reload. */
 export const db = connect({ url: import.meta.env.VITE_VIVARIUM_URL, session: localStorage, offline: true });
+
+/** This item of localStorage stays until the user signs out. If it is there without a user, the session has ended. */
+export const SIGNED_IN = 'signed-in';

@@ -2,18 +2,29 @@
 
 import type { Functions } from './functions.d';
 
+/** Deleted tasks count too, until addTask needs their room. */
 const TASKS_MAX = 100;
 
 /** A function is one transaction, so two calls at once cannot exceed the limit. */
-export const addTask: Functions['addTask'] = async ({ text }, tx) => {
-  // tx.run obeys the caller's rules, so it counts only the caller's tasks. tx.admin obeys none.
+export const addTask: Functions['addTask'] = async (task, tx) => {
+  const key = task.key ?? crypto.randomUUID();
+  // tx.admin obeys no rules. tx.run obeys the caller's, so it reaches only the caller's tasks.
+  const taken = await tx.admin('query ($key: UUID!) { task(by: { key: $key }) { id } }', { key });
+  if (taken.task) return tx.fail('KEY_TAKEN', 'Another task has this key. Choose a new one.');
+
   const { tasks } = await tx.run('{ tasks { totalCount } }');
-  if (tasks.totalCount >= TASKS_MAX) return tx.fail('TOO_MANY', `You have ${TASKS_MAX} tasks. Delete one first.`);
+  if (tasks.totalCount >= TASKS_MAX) {
+    const { deleteTasks } = await tx.run(
+      'mutation { deleteTasks(where: { deletedAt: { isNull: false } }) { affectedCount } }',
+    );
+    if (deleteTasks.affectedCount === 0) return tx.fail('TOO_MANY', `You have ${TASKS_MAX} tasks. Delete one first.`);
+  }
+
   const { createTask } = await tx.admin(
-    `mutation ($text: String!, $owner: ID!) {
-      createTask(data: { text: $text, owner: { connect: { id: $owner } } }) { task { id } }
+    `mutation ($key: UUID!, $text: String!, $owner: ID!) {
+      createTask(data: { key: $key, text: $text, owner: { connect: { id: $owner } } }) { task { id } }
     }`,
-    { text: text.trim(), owner: tx.user?.id ?? '' },
+    { key, text: task.text.trim(), owner: tx.user?.id ?? '' },
   );
   return createTask.task.id;
 };

@@ -1,0 +1,68 @@
+// One task. Each write gets the whole task, so that Outbox.tsx can name it. The server ignores undeclared variables.
+
+import { useRef, useState } from 'react';
+import { flushSync } from 'react-dom';
+import { deleteTask, restoreTask, setDone, setText, type Task } from './operations';
+import { TextForm } from './TextForm';
+
+interface Props {
+  task: Task;
+  /** Shows the error of a write that could not be stored. */
+  report(write: Promise<unknown>): Promise<unknown>;
+}
+
+export function TaskRow({ task, report }: Props) {
+  const [isEditing, setIsEditing] = useState(false);
+  // A task that was deleted here keeps its row until the next reload, so that the delete can be undone.
+  const [mayUndo, setMayUndo] = useState(false);
+  const editButton = useRef<HTMLButtonElement>(null);
+
+  function stopEditing() {
+    flushSync(() => setIsEditing(false));
+    editButton.current?.focus();
+  }
+
+  async function save(text: string) {
+    if (text !== task.text) await report(setText({ ...task, text }));
+    stopEditing();
+  }
+
+  function deleteOrRestore() {
+    setMayUndo(true);
+    report(task.deletedAt ? restoreTask(task) : deleteTask({ ...task, deletedAt: new Date().toISOString() }));
+  }
+
+  if (task.deletedAt && !mayUndo && !isEditing) return null;
+  if (isEditing) {
+    return (
+      <li>
+        <TextForm label="Text of the task" action="Save" initial={task.text} onSave={save} onCancel={stopEditing} />
+      </li>
+    );
+  }
+  return (
+    <li>
+      {task.deletedAt ? (
+        <p role="status">Deleted “{task.text}”</p>
+      ) : (
+        <>
+          <label>
+            <input
+              type="checkbox"
+              checked={task.done}
+              onChange={() => report(setDone({ ...task, done: !task.done }))}
+            />
+            {task.text}
+          </label>
+          <button type="button" ref={editButton} onClick={() => setIsEditing(true)}>
+            Edit
+          </button>
+        </>
+      )}
+      {/* One button for both, so that it keeps the keyboard's focus. */}
+      <button type="button" onClick={deleteOrRestore}>
+        {task.deletedAt ? 'Undo' : 'Delete'}
+      </button>
+    </li>
+  );
+}
