@@ -12,6 +12,7 @@ use vivarium_oracle::encrypted::with_drawn_fields;
 use vivarium_oracle::order::OrderKey;
 use vivarium_schema::database::{ApplyOptions, verify};
 use vivarium_schema::plan::Limits;
+use vivarium_schema::sdl::Exemption;
 use vivarium_schema::{Database, Request, Response, Session};
 use vivarium_storage::cipher::MasterKeys;
 use vivarium_storage::runtime::Runtime;
@@ -69,7 +70,8 @@ impl Server {
 
     /// Applies another schema to the existing records.
     pub async fn apply(&mut self, name: &'static str, schema: &str) {
-        let options = ApplyOptions { force: true, ..ApplyOptions::default() };
+        // Generated rules may open both sides of a relation, as those of a stored schema can.
+        let options = ApplyOptions { force: true, exemption: Exemption::All, ..ApplyOptions::default() };
         let schema = &with_drawn_fields(schema, self.encrypted);
         self.database.apply_schema(schema, options).await.unwrap_or_else(|error| panic!("{schema}\n{error:?}"));
         self.name = name;

@@ -40,69 +40,32 @@ async fn a_plan_says_who_loses_or_gains_access() {
         plans.push(plan(db, &STAFF.replace(from, to)).await);
     }
     assert_snapshot!(plans.join("\n"), @r#"
-    Safe User: Users without verifiedAt cannot sign in until they have verified their address. This concerns 1 of 2 records.
-    Breaking User: /auth/sign-up answers 202 without a session from now on. The app needs a page that posts the mailed token to /auth/verify.
+    Access User: Users without verifiedAt cannot sign in until they have verified their address. This concerns 1 of 2 records.
+    Breaking User: /auth/sign-up responds with 202 and no session from now on. The app needs a page that posts the emailed token and the password to /auth/verify. /auth/email takes such a token in place of the password.
 
-    Safe User: Users sign in with their nick from now on. Those without one cannot sign in. This concerns all 2 records.
+    Access User: Users sign in with their nick from now on. Those without one cannot sign in. This concerns all 2 records.
 
-    Safe User: Removes login from @account: nobody can sign in with a password, and all sessions end. This concerns 2 records.
-    Safe User: A JWT belongs to the user whose name is its sub. Users without one match no JWT. This concerns no record now.
+    Access User: Removes login from @account: nobody can sign in with a password, and all sessions end. This concerns 2 records.
+    Access User: A JWT belongs to the user whose name is its sub. Users without one match no JWT. This concerns no record now.
 
-    Safe User: Removes role from @account: users lose the roles in their records, and that access. This concerns 2 records.
+    Access User: Removes role from @account: users lose the roles in their records, and that access. This concerns 2 records.
 
-    Safe User: Removes @account: its users can no longer sign in, and their sessions end. This concerns 2 records.
+    Access User: Removes @account: its users can no longer sign in, and their sessions end. This concerns 2 records.
 
     Breaking Role.CHIEF: Renames EDITOR to CHIEF. Records that hold it keep it.
-    Safe Draft: A rule still says role: "EDITOR". Users whose role becomes CHIEF lose that access.
-    Safe Draft: A rule already says role: "CHIEF". Users whose role was EDITOR gain that access.
+    Access Draft: A rule still says role: "EDITOR". Users whose role becomes CHIEF lose that access.
+    Access Draft: A rule already says role: "CHIEF". Users whose role was EDITOR gain that access.
     Safe schema: A rule names the role "EDITOR", which the enum Role lacks, so only an API key or a JWT can have it.
 
     NeedsBackfill User.role: Changes the type from Role to Role!. Records without a value get the default.
     Safe User.role: Changes the default of new records.
-    Safe User: Users without role gain the access of its default. This concerns 1 of 2 records.
-    Safe User: New users get the role EDITOR by default, and its access.
+    Access User: Users without role gain the access of its default. This concerns 1 of 2 records.
+    Access User: New users get the role EDITOR by default, and its access.
 
     NeedsBackfill Draft.open: Changes the type from Boolean to Boolean!. Records without a value get the default.
     Safe Draft.open: Changes the default of new records.
-    Safe Draft.open: A rule reads the field, so the default can change who has access to a record. This concerns the only record.
+    Access Draft.open: A rule reads the field, so the default can change who has access to a record. This concerns the only record.
     "#);
-}
-
-#[tokio::test]
-async fn a_plan_says_when_a_verification_begins_to_need_the_password() {
-    let with =
-        |methods: &str| STAFF.replace(r#"role: "role""#, &format!(r#"verified: "verifiedAt", methods: [{methods}]"#));
-    let Host { main: db, .. } = &Host::open(&with("PASSWORD")).await;
-    let said = "Breaking User: /auth/verify needs the user's password";
-    for methods in ["PASSWORD, CODE", "PASSWORD, PROVIDER", "PASSWORD, PASSKEY"] {
-        assert!(plan(db, &with(methods)).await.contains(said), "{methods}");
-    }
-    let Host { main: db, .. } = &Host::open(&with("PASSWORD, CODE")).await;
-    for methods in ["PASSWORD, CODE, PASSKEY", "PASSWORD", "CODE"] {
-        assert!(!plan(db, &with(methods)).await.contains("Breaking"), "{methods}");
-    }
-}
-
-#[tokio::test]
-async fn a_plan_warns_of_early_records_until_sign_ups_are_pending() {
-    let early = r#"type User @collection @account(login: "email", verified: "at") @access(to: [CREATE], role: "user") {
-        id: ID! email: Email! @unique at: DateTime @access(to: [READ]) }"#;
-    let pending = early.replace(r#""at")"#, r#""at", pendingSignUps: true)"#);
-    let Host { main: db, .. } = &Host::open(early).await;
-    let mut plans = vec![plan(db, &early.replace("id: ID!", "id: ID! name: String")).await, plan(db, &pending).await];
-    let Host { main: db, .. } = &Host::open(&pending).await;
-    plans.push(plan(db, early).await);
-    assert_snapshot!(plans.join("\n"), @r"
-    Safe User.name: Adds the field.
-    Safe User.name: Opens the field to every caller that the rules of User admit.
-    Safe schema: Warning: a sign-up creates its User before the address is proved, so a stranger can create one for any address. Add pendingSignUps: true to @account.
-
-    Safe User: Adds pendingSignUps: a sign-up creates its record only when its address is proved. Open sign-ups can still be finished.
-    Breaking User: /auth/verify needs the user's password beside the token from now on. A page that posts only the token gets 400, and no new user can finish a sign-up there.
-
-    Safe User: Removes pendingSignUps: a sign-up creates its record at once. Open sign-ups can still be finished.
-    Safe schema: Warning: a sign-up creates its User before the address is proved, so a stranger can create one for any address. Add pendingSignUps: true to @account.
-    ");
 }
 
 #[tokio::test]
@@ -126,6 +89,7 @@ async fn a_plan_says_what_begins_to_expire() {
 
     Safe Click.link: Changes onDelete from SET_NULL to CASCADE.
     Safe Click: Records are deleted when their Link expires (onDelete: CASCADE).
+    Safe Click.link: Deleting a record of Link also deletes every Click whose link refers to it.
     "#);
 }
 
@@ -187,7 +151,13 @@ async fn a_plan_says_once_who_is_deleted_with_whom() {
 
     let fields =
         "copyOf: Card @relation(onDelete: CASCADE) pin: Pin } type Pin { to: Board @relation(onDelete: CASCADE)";
-    assert_snapshot!(plan(db, &boards.replace("copyOf: Card", fields)).await, @"");
+    assert_snapshot!(plan(db, &boards.replace("copyOf: Card", fields)).await, @r"
+    Safe Card.copyOf: Changes onDelete from RESTRICT to CASCADE.
+    Safe Card.pin: Adds the field.
+    Safe Pin: Adds the type.
+    Safe Card.copyOf: Deleting a record of Card also deletes every Card whose copyOf refers to it.
+    Safe Card.pin: Deleting a record of Board also deletes every Card whose pin.to refers to it.
+    ");
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`@account`", r#"@account(subject: "a") { a: String! @unique }"#),
     ("`methods` of accounts", r#"@account(login: "a", methods: [PASSWORD, PASSKEY]) { a: String! @unique }"#),
     (
-        "`pendingSignUps`",
+        "pending sign-up",
         r#"@account(login: "a", verified: "b", pendingSignUps: true) { a: String! @unique b: DateTime }"#,
     ),
     ("`@access`", r#"@access(to: READ, role: "a") { }"#),

@@ -18,9 +18,9 @@ pub(super) struct Consequence {
 }
 
 impl Consequence {
-    /// A change of who has access is safe, so that revoking access never needs `--force`.
-    fn safe(coordinate: &str, sentence: String, effect: Effect) -> Consequence {
-        Consequence { coordinate: coordinate.to_owned(), safety: Safety::Safe, sentence, effect }
+    /// A change of who has access is not breaking, so that revoking access never needs `--force`.
+    fn access(coordinate: &str, sentence: String, effect: Effect) -> Consequence {
+        Consequence { coordinate: coordinate.to_owned(), safety: Safety::Access, sentence, effect }
     }
 }
 
@@ -49,16 +49,16 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
             let users = Users { previous, next, known, collection };
             let all = [users.login(), users.verified(), users.subject(), users.role(), users.default_role()];
             let all = all.into_iter().flatten().chain(users.methods());
-            let all = all.map(|(sentence, effect)| Consequence::safe(&collection.name, sentence, effect));
+            let all = all.map(|(sentence, effect)| Consequence::access(&collection.name, sentence, effect));
             all.chain(users.broken_requests()).chain(users.renamed_roles()).collect()
         }
         (known, collection) => {
             let removed = known.map(|known| {
                 let sentence = "Removes @account: its users can no longer sign in, and their sessions end.";
-                Consequence::safe(&known.name, sentence.to_owned(), Effect::ConcernsAll(known.id))
+                Consequence::access(&known.name, sentence.to_owned(), Effect::ConcernsAll(known.id))
             });
             let added = collection.map(|collection| {
-                Consequence::safe(
+                Consequence::access(
                     &collection.name,
                     "Adds @account: its records are the users.".to_owned(),
                     Effect::None,
@@ -187,12 +187,12 @@ impl<'a> Users<'a> {
             for coordinate in rules_for(self.next, old) {
                 let sentence =
                     format!("A rule still says role: \"{old}\". Users whose role becomes {new} lose that access.");
-                consequences.push(Consequence::safe(&coordinate, sentence, Effect::None));
+                consequences.push(Consequence::access(&coordinate, sentence, Effect::None));
             }
             for coordinate in rules_for(self.next, new).intersection(&rules_for(self.previous, new)) {
                 let sentence =
                     format!("A rule already says role: \"{new}\". Users whose role was {old} gain that access.");
-                consequences.push(Consequence::safe(coordinate, sentence, Effect::None));
+                consequences.push(Consequence::access(coordinate, sentence, Effect::None));
             }
         }
         consequences

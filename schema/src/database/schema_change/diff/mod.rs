@@ -66,9 +66,6 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
         differ.add("schema", Safety::Safe, warning);
     }
-    if let Some(warning) = account::early_records(next) {
-        differ.add("schema", Safety::Safe, warning);
-    }
     differ.differences
 }
 
