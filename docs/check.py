@@ -6,7 +6,7 @@ Usage: docs/check.py BINARY
 Each page has its own working folder. Its requests go to the server that it started last, or else to its own
 `vivarium demo`. Its code blocks run in order, according to the words after the fence:
 
-    graphql       an operation; a line `# Variables: {...}` holds its variables.
+    graphql       an operation, which an admin sends; a line `# Variables: {...}` holds its variables.
                   Or a schema, which is applied to a new, empty server. One that begins with `extend` adds to the last.
     LANGUAGE from FILE
                   a quotation of that file of the repository, which is not run. Indentation is ignored.
@@ -121,6 +121,7 @@ class Reader:
         self.url = ""
         self.server: Process | None = None
         self.sdl = ""
+        self.key_file: Path | None = None
         self.values: dict[str, str] = {}
         self.stream: Iterator[str] = iter(())
 
@@ -158,6 +159,7 @@ class Reader:
                 raise CheckError(f"unknown kind of block: {block.kind!r}")
 
     def serve(self, command: str) -> str:
+        self.key_file = None
         self.server = server = start_process(self.cleanup, *self.shell(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}"))
         # `timeout` cannot pass a SIGKILL on.
         self.cleanup.callback(server.stop, signal.SIGTERM)
@@ -171,6 +173,7 @@ class Reader:
     def declare(self, sdl: str, folder: str) -> None:
         if not sdl.startswith("extend "):
             self.serve(f"vivarium serve --data {folder}")
+            self.key_file = self.folder / folder / "admin-key"
             self.sdl = ""
         self.sdl += sdl
         self.run(f"echo {quote(self.sdl)} | vivarium schema apply -")
@@ -178,7 +181,12 @@ class Reader:
     def request(self, operation: str) -> str:
         variables = re.search(r"^# Variables: (.*)", operation, re.MULTILINE)
         body = json.dumps({"query": operation, "variables": json.loads(variables[1]) if variables else None})
-        return f"curl -sSN localhost:4000/graphql -H 'content-type: application/json' -d {quote(body)}"
+        command = f"curl -sSN localhost:4000/graphql -H 'content-type: application/json' -d {quote(body)}"
+
+        # The server creates this key with the schema's first access rule.
+        if self.key_file and self.key_file.exists():
+            command += f" -H 'authorization: Bearer {self.key_file.read_text().strip()}'"
+        return command
 
     def subscribe(self, command: str, first_message: Block | None) -> None:
         self.stream = lines(self.start(command))
@@ -247,7 +255,8 @@ def check_operators(reader: Reader) -> None:
     kinds = [*scalars, "File", "Choice", "Inner"]
     lists = [f"f{kind}List: [{kind}!]" for kind in kinds if kind not in ("GeoPoint", "Vector", "File")]
     fields = " ".join([*(f"f{kind}: {kind}" for kind in kinds), *lists, "fWords: String @search"])
-    sdl = f"""type Thing @collection {{ id: ID! {fields} fOne: Thing fMany: [Thing!]! }}
+    sdl = f"""type Thing @collection {{ id: ID! {fields}
+            fOne: Thing @relation(inverse: null) fMany: [Thing!]! }}
         type Inner {{ fText: String }} enum Choice {{ A }}"""
     reader.follow(Block(0, "graphql", sdl))
     query = "{ __schema { types { name inputFields { name } enumValues { name } } } }"
