@@ -73,7 +73,7 @@ async fn the_edits_that_the_errors_name_keep_its_data_where_it_is() {
 async fn an_edit_of_ours_keeps_its_meaning_and_adds_no_error() {
     let host = open().await;
     let before = host.main.catalog().await.unwrap();
-    let tree = format!("{LOOSE}type Node @collection {{ id: ID! up: Node down: [Node!]! }}");
+    let tree = format!("{LOOSE}type Tree @collection {{ id: ID! up: Tree down: [Tree!]! }}");
     assert_eq!(broken_rules(&host, &tree, exempt(Exemption::Inherited)).await, ["relation-unpaired"]);
 
     host.main.apply_schema(&format!("{LOOSE}{NOTE}"), exempt(Exemption::Inherited)).await.unwrap();
