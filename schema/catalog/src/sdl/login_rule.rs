@@ -3,7 +3,7 @@
 use super::report::Report;
 use super::shape::Shapes;
 use crate::Input;
-use crate::access::{ADMIN, Parameter, USER_ID};
+use crate::access::{ADMIN, PUBLIC, Parameter, USER, USER_ID};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
 
 pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<'_>) {
@@ -15,6 +15,9 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
         users.name
     );
 
+    if is_set_by_creates(catalog, users) {
+        message += " Also add @access(to: [CREATE]), so that callers who create a user can still set it.";
+    }
     let readers = users.all_fields().filter(|field| field.id != login.id && field.rules.is_empty());
     for reader in readers.filter(|field| !field.is_derived() && users.depends_on(field, login.id)) {
         message += &format!(" {}.{} is computed from it, and then needs a rule too.", users.name, reader.name);
@@ -35,6 +38,14 @@ pub(super) fn exposed_login(catalog: &Catalog) -> Option<(&Collection, &Field)> 
             && !rule.filter.as_ref().is_some_and(|filter| selects_only_caller(users, filter))
     };
     users.rules.iter().any(admits_others).then_some((users, login))
+}
+
+/// Whether users are also created without a sign-up, which needs no rule of the login: with a JWT, or by staff.
+fn is_set_by_creates(catalog: &Catalog, users: &Collection) -> bool {
+    let has_jwts = catalog.account.is_some_and(|account| account.subject.is_some());
+    let creates = users.rules.iter().filter(|rule| rule.operations.contains(&AccessOperation::Create));
+    let mut roles = creates.flat_map(|rule| &rule.roles).filter(|role| *role != ADMIN);
+    roles.any(|role| has_jwts || ![PUBLIC, USER].contains(&role.as_str()))
 }
 
 /// Whether no other record than the caller's can match a filter.
