@@ -83,6 +83,7 @@ async fn functions_work_and_the_queue_is_paused_with_only_its_schedules() {
     let twin = finish(&host.databases, "twin").await;
     let (own, source) = (twin.job_status().await.unwrap(), host.main.job_status().await.unwrap());
     assert_eq!((own.pause, own.waiting, source.pause, source.waiting), (Some(Pause::ByAdmin), 1, None, 2));
+    host.databases.open_copy(&Session::admin(), "twin").await.unwrap();
     assert_eq!(functions::result(&twin, "return 6 * 7").await, "42");
 
     for (name, is_closed, pause) in [("tenant", false, None), ("trial", true, Some(Pause::ByAdmin))] {
