@@ -25,6 +25,8 @@ const UNMASK: &str = "@_unmask";
 /// Follows the problem of an operation that only an admin can run.
 const MISSING_RULE: &str =
     ". The schema has this name, but no @access rule allows it for the app's role. Add a rule to the schema";
+/// Replaces it for an update of the login, where a rule would let any session take the account over.
+const PROTECTED_LOGIN: &str = ". Leave the login out, and change it with /auth/email (changeEmail in the client)";
 
 /// What the check of an app has found.
 pub struct AppReport {
@@ -256,7 +258,9 @@ impl<'d, 's> Joined<'d, 's> {
         let Some(mut invalid) = problems.into_iter().find(|problem| self.counts(problem)) else {
             return checker.findings(schema, &text);
         };
-        if self.needs_rule(checker, &text) {
+        if checker.api.is_restricted && checker.whole.is_about_protected_login(&invalid.text) {
+            invalid.text.push_str(PROTECTED_LOGIN);
+        } else if self.needs_rule(checker, &text) {
             invalid.text.push_str(MISSING_RULE);
         }
         Findings { errors: vec![invalid], notes: Vec::new() }

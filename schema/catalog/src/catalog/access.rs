@@ -197,6 +197,16 @@ impl Catalog {
         field.rules.is_empty() && self.login_of(collection.id) == Some(field.id)
     }
 
+    /// Whether a validation error is about such a login in the input of an update.
+    pub fn is_about_protected_login(&self, message: &str) -> bool {
+        self.users().is_some_and(|users| {
+            let login = users.fields.iter().find(|field| self.is_protected_login(users, field));
+            login.is_some_and(|login| {
+                message.contains(&format!("`{}` does not exist on `{}`", login.name, users.update_type()))
+            })
+        })
+    }
+
     /// The collection of [`ME`], unless the API lacks that field. A declared name wins over it.
     pub fn me(&self) -> Option<&Collection> {
         self.users().filter(|users| users.operations.get && self.root_field_owner(ME).is_none())

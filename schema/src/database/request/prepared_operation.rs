@@ -212,11 +212,12 @@ fn with_hint(
         (None, true) => {
             " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`."
         }
+        (Some(policy), _) if policy.diagnostics && caller.schema.catalog.is_about_protected_login(&first.message) => {
+            drop_suggestion(&mut first.message);
+            " Leave the login out, and change it with /auth/email (changeEmail in the client)."
+        }
         (Some(policy), _) if policy.diagnostics && is_valid_for_admins() => {
-            // The name is right, so a similar name would mislead.
-            if let Some(suggestion) = first.message.find(" Did you mean ") {
-                first.message.truncate(suggestion);
-            }
+            drop_suggestion(&mut first.message);
             " The schema has this name, but no @access rule opens it to this caller's roles. Sign in with a role that \
              has access: `vivarium access` lists the rules."
         }
@@ -229,4 +230,11 @@ fn with_hint(
     };
     first.message.push_str(hint);
     failures
+}
+
+/// For a name that is right, where a similar name would mislead.
+fn drop_suggestion(message: &mut String) {
+    if let Some(suggestion) = message.find(" Did you mean ") {
+        message.truncate(suggestion);
+    }
 }

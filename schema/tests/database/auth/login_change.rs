@@ -71,6 +71,19 @@ fn no_write_of_a_user_changes_a_login_without_rules() {
 }
 
 #[test]
+fn diagnostics_advise_no_rule_for_an_update_of_the_login() {
+    run(async {
+        let host = Host::open(USERS).await;
+        let mut session = bearer(&host.sign_up(ANN).await.token);
+        session.diagnostics = true;
+        let text = format!(r#"mutation {{ updateUser({OWN}, data: {{ email: "{NEW}" }}) {{ __typename }} }}"#);
+        let response = json(&host.main.execute(request(&text, json!({})).into(), &session).await);
+        let message = response["errors"][0]["message"].as_str().unwrap();
+        assert!(message.contains("change it with /auth/email") && !message.contains("@access"), "{message}");
+    });
+}
+
+#[test]
 fn an_update_rule_of_the_login_decides_for_updates_and_for_a_change_with_the_password() {
     run(async {
         let host = Host::open(&with_login_rule("@access(to: [READ, UPDATE])")).await;
