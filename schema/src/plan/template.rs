@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use vivarium_storage::meter;
 
 /// The members of the filter of a list whose records its `where` narrows.
-const LIST_CONDITIONS: [&str; 5] = ["some", "every", "none", "count", "having"];
+pub(super) const LIST_CONDITIONS: [&str; 5] = ["some", "every", "none", "count", "having"];
 
 /// An input value that may contain variables.
 #[derive(Clone, Debug)]

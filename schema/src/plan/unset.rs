@@ -2,7 +2,7 @@
 //!
 //! Invariant: it reads no data, so a request is rejected in every state of the database or in none.
 
-use super::template::Template;
+use super::template::{LIST_CONDITIONS, Template};
 use super::tree::{ListSlot, Plan, Root, Slot, WritePlan};
 use super::variables::Variables;
 use crate::{ApiError, Code, Input};
@@ -160,7 +160,13 @@ impl Search<'_> {
             // An option such as `ignoreCase` has a default, and is no condition.
             Template::Constant(_) | Template::Variable(_) | Template::Defaulted(..) => {}
             Template::List(elements) => elements.iter().for_each(|element| self.condition(element)),
-            Template::Object(fields) => fields.iter().for_each(|(_, field)| self.condition(field)),
+            Template::Object(fields) => {
+                // A `where` among the conditions on a list narrows its records.
+                let is_of_list = fields.iter().any(|(name, _)| LIST_CONDITIONS.contains(&name.as_str()));
+                for (name, field) in fields {
+                    if is_of_list && name == "where" { self.filter(field) } else { self.condition(field) }
+                }
+            }
         }
     }
 

@@ -120,7 +120,7 @@ fn length_counts_code_points_in_checks_rules_and_filters() {
     let count = |filter: &str| admin.values(&format!("{{ bios(where: {filter}) {{ totalCount }} }}"));
     assert_eq!(count("{ text: { length: { eq: 2 }, ignoreCase: true } }"), "1");
     assert_eq!(count("{ not: { text: { length: { eq: 2 } } } }"), "2");
-    assert_eq!(count("{ text: { length: {} } }"), "4");
+    assert_eq!(count("{ text: { length: { gte: 0 } } }"), "3");
     admin.refused("BAD_USER_INPUT", "deleteBios(where: { text: { length: {} } })");
     assert_eq!(app.jwt(serde_json::json!({ "limit": 2 })).values("{ bios { totalCount } }"), "2");
     assert_eq!(app.jwt(serde_json::json!({ "limit": "2x" })).values("{ bios { totalCount } }"), "0");

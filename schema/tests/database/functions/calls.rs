@@ -42,25 +42,6 @@ fn a_function_is_in_the_api_of_its_roles_alone() {
 }
 
 #[test]
-fn the_text_user_id_in_a_variable_is_data() {
-    run(async {
-        let host = open_with("", r#"const QUOTED = "$user.id";"#).await;
-        let ann = user(&host.main, "ann", "a").await;
-        let code = r#"const count = async (...given) => (await tx.admin(...given)).users.totalCount;
-            return [await count('query ($id: ID!) { users(where: { id: { eq: $id } }) { totalCount } }', { id: '$user.id' }),
-                    await count('{ users(where: { id: { eq: "$user.id" } }) { totalCount } }')]"#;
-        assert_eq!(values(&call(&host.main, &ann, code).await), "0 1");
-    });
-}
-
-#[test]
-#[ignore = "make planted"]
-fn a_planted_bug_that_takes_a_variable_for_the_caller_is_detected() {
-    let test = "functions::calls::the_text_user_id_in_a_variable_is_data";
-    vivarium_storage::runtime::mutation_testing::assert_killed("function-variable-names-caller", test);
-}
-
-#[test]
 fn a_result_is_read_under_the_callers_rules() {
     run(async {
         let host = open().await;

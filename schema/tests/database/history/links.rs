@@ -30,14 +30,12 @@ async fn a_link_is_a_change_of_both_records_and_a_version_of_one() {
 
     forget_recent_writes(db).await;
     age_history(db).await;
-    let changes = "UPDATED tags tags UPDATED tags tags UPDATED text tags CREATED";
+    let changes = "UPDATED tags tags UPDATED tags tags UPDATED text tags tags CREATED";
     assert_eq!(values(&ask(db, admin, HISTORY).await), changes);
     let page = format!(r#"{{ postHistory(by: {{ name: "p" }}, first: 2, before: "{end}") {{ changedFields }} }}"#);
     let page = ask(db, admin, &page).await;
-    assert_eq!(values(&page), "tags text");
-    assert!(page["extensions"]["warnings"].to_string().contains("select changedLinks too"), "{page}");
-    assert_eq!(ask(db, admin, HISTORY).await["extensions"].get("warnings"), None);
-    assert_eq!(replay(db, admin, "postChanges { changedFields }", start, end).await.join(" "), "text tags tags");
+    assert_eq!(values(&page), "tags text tags");
+    assert_eq!(replay(db, admin, "postChanges { changedFields }", start, end).await.join(" "), "text tags tags tags");
     assert_eq!(replay(db, admin, "postChanges { kind }", start, end).await, ["UPDATED"]);
 }
 
@@ -83,8 +81,10 @@ async fn a_tombstone_and_an_erasure_change_the_records_at_the_other_end() {
     let end = write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
     // A commit of the sweep may lie between the two writes. From `start`, the first message would then end with that commit.
     let before_erasure = Version(end.0 - 1);
-    let refused = refusal(db, admin, &format!(r#"postChanges(after: "{before_erasure}") {{ changedLinks }}"#)).await;
-    assert_eq!(assert_error(&refused, "INVALID_CURSOR", "too many links of Post.tags")["oldest"], end.to_string());
+    for selection in ["changedLinks", "changedFields"] {
+        let refused = refusal(db, admin, &format!(r#"postChanges(after: "{before_erasure}") {{ {selection} }}"#)).await;
+        assert_eq!(assert_error(&refused, "INVALID_CURSOR", "too many links of Post.tags")["oldest"], end.to_string());
+    }
     assert!(replay(db, admin, "postChanges(kinds: [CREATED]) { changedLinks }", start, end).await.is_empty());
 }
 
@@ -114,19 +114,6 @@ async fn a_commit_that_links_many_records_names_only_those_that_changed() {
 }
 
 #[tokio::test]
-async fn a_history_whose_default_page_is_full_says_so() {
-    let (Host { main: db, .. }, reader) = (&Host::open(SCHEMA).await, &role("reader"));
-    create(db, "Post", "p", "").await;
-    assert_eq!(ask(db, reader, HISTORY).await["extensions"].get("warnings"), None);
-    for text in 0..20 {
-        update(db, "Post", "p", &format!(r#"text: "{text}""#)).await;
-    }
-    assert!(ask(db, reader, HISTORY).await["extensions"]["warnings"].to_string().contains("ends after 20 changes"));
-    let chosen = HISTORY.replace("})", "}, first: 20)");
-    assert_eq!(ask(db, reader, &chosen).await["extensions"].get("warnings"), None);
-}
-
-#[tokio::test]
 async fn a_stream_that_selects_no_links_outlasts_the_erasure_of_many() {
     let schema = SCHEMA.replace("text: String", "owner: Tag @relation(onDelete: CASCADE)");
     let (Host { main: db, .. }, admin) = (&Host::open(&schema).await, &Session::admin());
@@ -137,8 +124,8 @@ async fn a_stream_that_selects_no_links_outlasts_the_erasure_of_many() {
     let id = values(&ask(db, admin, r#"{ tag(by: { name: "t" }) { id } }"#).await);
     write(db, &format!(r#"eraseTags(ids: ["{id}"])"#)).await;
     let end = create(db, "Post", "later", "").await;
-    let changes = replay(db, admin, "postChanges { kind changedFields }", start, end).await.join(" ");
+    let changes = replay(db, admin, "postChanges { kind }", start, end).await.join(" ");
     // The sweep of the erased record's links may come before the end.
-    let others = Vec::from_iter(changes.split(' ').filter(|word| !["UPDATED", "tags"].contains(word)));
+    let others = Vec::from_iter(changes.split(' ').filter(|word| *word != "UPDATED"));
     assert_eq!(others, ["DELETED", "CREATED"]);
 }

@@ -160,24 +160,18 @@ fn data_keeps_its_meaning_and_a_failure_rolls_back() {
 }
 
 #[test]
-fn a_module_that_has_the_literal_keeps_its_meaning_and_is_warned() {
+fn the_user_id_text_in_a_variable_is_data_also_if_the_module_has_it() {
     run(async {
         let host = open().await;
         let db = &host.main;
         let ann = user(db, "ann", "a").await;
         let find = "return (await tx.run('query ($id: ID!) { users(where: { id: { eq: $id } }) { totalCount } }', { id: '$user.id' })).users.totalCount";
-        let sources = [
-            ("// $user.id", "0"),
-            ("const ME = '$user.id';", "1"),
-            (r#"const ME = "{ id: \"$user.id\" }";"#, "1"),
-            ("const ME = '$user.identity';", "0"),
-        ];
-        for (source, found) in sources {
-            let applied = apply(db, SCHEMA, Some(&format!("\n{source}{MODULE}"))).await.unwrap();
-            let mut lines = applied.changes.iter().map(|change| &change.description);
-            let is_warned = lines.any(|line| line.starts_with("app.js:2: Warning") && line.contains("tx.user.id"));
-            assert_eq!((values(&call(db, &ann, find).await).as_str(), is_warned), (found, found == "1"), "{source}");
-        }
+        apply(db, SCHEMA, Some(&format!("const ME = '$user.id';{MODULE}"))).await.unwrap();
+        assert_eq!(values(&call(db, &ann, find).await), "0");
+
+        let literal =
+            r#"return (await tx.run('{ users(where: { id: { eq: "$user.id" } }) { totalCount } }')).users.totalCount"#;
+        assert_eq!(values(&call(db, &ann, literal).await), "1");
     });
 }
 

@@ -138,7 +138,7 @@ fn an_overflowing_sum_fails_the_mutation_that_selects_it() {
 }
 
 #[test]
-fn groups_are_counted_and_a_default_page_that_is_not_the_last_is_a_warning() {
+fn groups_are_counted_and_are_whole_without_a_size() {
     let app = crate::access::fixture::App::open(
         r#"type Sale @collection @access(to: [READ], role: "public", where: { day: { lte: 101 } }) { id: ID! day: Int! }"#,
     );
@@ -146,12 +146,11 @@ fn groups_are_counted_and_a_default_page_that_is_not_the_last_is_a_warning() {
     app.admin().write(&format!("createSales(data: [{data}])"));
     let counts = "{ sales { all: groupCount(by: { day: true }) some: groupCount(by: { day: true }, having: { count: { gt: 1 } }) } }";
     assert_eq!([app.admin().values(counts), app.public().values(counts)], ["120 3", "101 3"]);
-    let warnings = |page: &str| {
+    let length = |page: &str| {
         let query = format!("{{ sales {{ days: groups(by: {{ day: true }} {page}) {{ key {{ day }} }} }} }}");
-        app.public().ask(&query)["extensions"]["warnings"].to_string()
+        app.public().ask(&query)["data"]["sales"]["days"].as_array().unwrap().len()
     };
-    assert!(warnings("").contains(r#"\"days\" ends after 100 groups"#), "{}", warnings(""));
-    assert_eq!([warnings("offset: 1"), warnings("first: 100")], ["null", "null"]);
+    assert_eq!([length(""), length("offset: 2"), length("first: 100")], [101, 99, 100]);
 }
 
 #[test]

@@ -158,6 +158,7 @@ async fn an_empty_condition_inside_a_filter_is_rejected_unless_the_filter_is_opt
         (json!({ "and": [{}, { "rank": { "eq": 1 } }] }), "1"),
         (json!({ "cards": { "some": {} } }), "1"),
         (json!({ "cards": { "none": {} } }), "1"),
+        (json!({ "cards": { "where": null, "count": { "eq": 1 } } }), "1"),
     ];
     for (filter, expected) in meant {
         for directive in ["", "@optional"] {

@@ -50,7 +50,7 @@ pub(super) struct Compiler<'a> {
     supplied: &'a [Vec<PathItem>],
     /// The input paths of `@optional` variables, with or without a value.
     optional: &'a [Vec<PathItem>],
-    /// The length of the path of the whole filter.
+    /// The length of the path of the innermost `where`.
     root_length: usize,
     /// Within an odd number of negations, where an empty match becomes a match of everything.
     negated: bool,
@@ -420,6 +420,13 @@ impl<'a> Owner<'a> {
             Owner::Embedded(embedded) => embedded.fields.iter().find(|field| field.name == name),
         }
     }
+}
+
+/// An object without one of its members.
+fn without(object: &Input, member: &str) -> Input {
+    let Input::Object(members) = object else { unreachable!("it has a member") };
+    meter::keep(object.bytes());
+    Input::Object(members.iter().filter(|(name, _)| name != member).cloned().collect())
 }
 
 /// The conjunction of the non-empty parts, if there are any.

@@ -1,6 +1,6 @@
 //! Compiles the operators on ids, scalars, lists and JSON, and coerces their operands.
 
-use super::{Compiled, Compiler, EmptyConditions, FilterOrigin, Part, all, kind};
+use super::{Compiled, Compiler, EmptyConditions, FilterOrigin, Part, all, kind, without};
 use crate::access::USER_ID;
 use crate::catalog::{Catalog, Field, FieldKind, Scalar};
 use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
@@ -93,9 +93,7 @@ impl Compiler<'_> {
             None => false,
             // An option is no condition, so it may be null.
             Some(Input::Null) if self.empty == EmptyConditions::Optional => {
-                let Input::Object(members) = input else { unreachable!("it has a field") };
-                let operators = members.iter().filter(|(name, _)| name != "ignoreCase").cloned().collect();
-                return self.test(operand, &Input::Object(operators));
+                return self.test(operand, &without(input, "ignoreCase"));
             }
             Some(Input::Bool(fold)) => *fold,
             Some(_) => {

@@ -2,7 +2,7 @@
 
 use super::having::Aggregated;
 use super::operators::Operand;
-use super::{Compiled, Compiler, Part, all};
+use super::{Compiled, Compiler, EmptyConditions, Part, all, without};
 use crate::Input;
 use crate::catalog::{Collection, Field, Scalar};
 use crate::filter::{
@@ -79,6 +79,10 @@ impl Compiler<'_> {
         (kind, target): (RelationKind, CollectionId),
         input: &Input,
     ) -> Part {
+        if self.empty == EmptyConditions::Optional && input.field("where") == Some(&Input::Null) {
+            return self.many_related((holder, field), (kind, target), &without(input, "where"));
+        }
+
         let target = self.target(target);
         let listed = Listed { holder, field, kind, target, narrowing: self.narrowing(target, input)? };
         let parts = self.each_field(input, |compiler, name, value| match name {
@@ -107,7 +111,10 @@ impl Compiler<'_> {
             }
             // Fewer records satisfy `none` and `every` more often.
             let negates = input.field("none").or(input.field("every")).is_some();
-            compiler.negating(negates, |compiler| compiler.filter(target, filter))
+            let outer_length = std::mem::replace(&mut compiler.root_length, compiler.path.len());
+            let narrowing = compiler.negating(negates, |compiler| compiler.filter(target, filter));
+            compiler.root_length = outer_length;
+            narrowing
         })
     }
 
