@@ -31,7 +31,12 @@ const SHAPES: [Shape; 14] = [
     shape("a reference of desks", "", "user: User", (MANY, 1)),
     shape("a list of users", "desk: [Desk!]!", "", (MANY, MANY)),
     shape("a list of desks", "", "user: [User!]!", (MANY, MANY)),
-    shape("one to one", "desk: Desk @relation(inverse: \"user\")", "user: User @relation(inverse: \"desk\")", (1, 1)),
+    shape(
+        "one to one",
+        "desk: Desk @relation(inverse: \"user\", holdsReference: true)",
+        "user: User @relation(inverse: \"desk\")",
+        (1, 1),
+    ),
     Shape {
         needs: (true, false),
         ..shape(
@@ -77,9 +82,9 @@ const SHAPES: [Shape; 14] = [
         "user: [User!]! @relation(inverse: \"desk\")",
         (MANY, MANY),
     ),
-    shape("two references", "desk: Desk", "user: User", (1, 1)),
-    shape("two lists", "desk: [Desk!]!", "user: [User!]!", (MANY, MANY)),
-    shape("a list and a reference", "desk: [Desk!]!", "user: User", (MANY, 1)),
+    shape("two references", "desk: Desk @relation(inverse: null)", "user: User", (1, 1)),
+    shape("two lists", "desk: [Desk!]! @relation(inverse: null)", "user: [User!]!", (MANY, MANY)),
+    shape("a list and a reference", "desk: [Desk!]! @relation(inverse: null)", "user: User", (MANY, 1)),
 ];
 
 impl Shape {
@@ -103,7 +108,7 @@ impl Shape {
 
     /// The same shape, without new fields that are not the inverse of an existing one: those start empty.
     fn after(&self, before: &Shape) -> Shape {
-        if self.user.contains("inverse") {
+        if self.user.contains("inverse: \"") {
             return *self;
         }
         let kept = |now: &'static str, then: &str| if then.is_empty() { "" } else { now };
@@ -281,7 +286,8 @@ fn a_sorted_file_changes_nothing() {
 fn both_sides_within_one_type_stay_where_they_are() {
     run(async {
         let page = |fields: &str| format!("type Page @collection {{ id: ID! name: String! @unique {fields} }}");
-        let (next, prev) = ("next: Page @relation(inverse: \"prev\")", "prev: Page @relation(inverse: \"next\")");
+        let next = "next: Page @relation(inverse: \"prev\", holdsReference: true)";
+        let prev = "prev: Page @relation(inverse: \"next\")";
         let (_node, database) = open().await;
         database.apply_schema(&page(&format!("{next} {prev}")), ApplyOptions::default()).await.unwrap();
         let create = "mutation { a: createPage(data: { name: \"a\" }) { page { id } } \
@@ -292,7 +298,7 @@ fn both_sides_within_one_type_stay_where_they_are() {
         assert_eq!(answer, json!({ "page": { "next": { "name": "b" }, "prev": null } }));
         let renamed = page(
             "before: Page @rename(from: \"prev\") @relation(inverse: \"after\") \
-             after: Page @rename(from: \"next\") @relation(inverse: \"before\")",
+             after: Page @rename(from: \"next\") @relation(inverse: \"before\", holdsReference: true)",
         );
         database.apply_schema(&renamed, force()).await.unwrap();
         let answer = ask(&database, "{ page(by: { name: \"b\" }) { after { name } before { name } } }").await;
