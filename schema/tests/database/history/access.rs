@@ -41,7 +41,8 @@ async fn old_rules_fields_and_credentials_open_nothing() {
         assert_error(&as_of(db, auditor, then, texts).await, "GRAPHQL_VALIDATION_FAILED", "text");
         assert_eq!(values(&as_of(db, root, then, texts).await), "secret");
     }
-    apply(db, &FILES.replace(r#"(login: "name")"#, r#"(login: "name") @access(to: [READ], role: "auditor")"#)).await;
+    let audited = FILES.replace(r#"(login: "name")"#, r#"(login: "name") @access(to: [READ], role: "auditor")"#);
+    apply(db, &audited.replacen("@unique", "@unique @access(to: [READ])", 1)).await;
     assert_error(&as_of(db, auditor, then, "users { totalCount }").await, "FORBIDDEN", "HISTORY of User");
     Keys::of(db).revoke(root, Scope::Database, "audit").await.unwrap();
     assert_error(&as_of(db, auditor, then, NAMES).await, "UNAUTHENTICATED", "");

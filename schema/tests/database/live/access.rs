@@ -247,7 +247,8 @@ async fn a_token_resumes_only_for_callers_who_see_the_same() {
     assert_eq!(stream.end().await, (EndReason::Failed, Code::InvalidCursor));
 
     let open = r#"@access(to: [READ, SUBSCRIBE], role: "user")"#;
-    apply(db, &schema.replace("@collection", &format!("@collection {open}"))).await;
+    let opened = schema.replace("@collection", &format!("@collection {open}"));
+    apply(db, &opened.replacen("@unique", "@unique @access(to: [READ])", 1)).await;
     let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
     let own =
         |after: &str| format!(r#"fileChanges(where: {{ owner: {{ id: {{ eq: "$user.id" }} }} }} {after}) {{ kind }}"#);
