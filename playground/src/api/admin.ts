@@ -48,7 +48,7 @@ export interface Outage {
 export const outage = async () =>
   (await admin<{ shards: Outage }>('{ shards { unavailable nodes { reachable } } }')).shards;
 
-export type Safety = 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING';
+export type Safety = 'SAFE' | 'NEEDS_BACKFILL' | 'ACCESS' | 'BREAKING';
 
 export interface Change {
   coordinate: string;
@@ -56,6 +56,9 @@ export interface Change {
   safety: Safety;
   /** Of something that goes: what came in its place, and may be the same under another name. */
   successor: string | null;
+  mayLoseData: boolean;
+  /** Whether `force` sets the values that do not fit to null. */
+  forceCanDiscard: boolean;
 }
 
 export interface SchemaFault {
@@ -81,6 +84,11 @@ export interface PastSchema extends DeclaredSchema {
 export const declaredSchema = async () =>
   (await admin<{ schema: DeclaredSchema }>('{ schema { sdl version } }')).schema;
 
+/** When the selected database was created; null for `main`. */
+export const databaseCreation = async () =>
+  (await admin<{ database: { createdMicros: string | null } }>('{ database { createdMicros } }')).database
+    .createdMicros;
+
 /** Schemas applied so far, newest first. */
 export const schemaHistory = async () =>
   (await admin<{ schemaHistory: PastSchema[] }>('{ schemaHistory(limit: 100) { version appliedMicros sdl } }'))
@@ -94,14 +102,20 @@ export const diffSchema = async (sdl: string) =>
   (
     await admin<{ diffSchema: Difference }>(
       `query ($sdl: String!) { diffSchema(sdl: $sdl) { __typename
-        ... on SchemaDiff { changes { coordinate description safety successor } }
+        ... on SchemaDiff { changes { coordinate description safety successor mayLoseData forceCanDiscard } }
         ... on InvalidSchema { errors { message line column rule } } } }`,
       { sdl },
     )
   ).diffSchema;
 
+/** The admin key that a server without keys creates with its first access rule. */
+export interface FirstKey {
+  token: string;
+  file: string | null;
+}
+
 export type Applied =
-  | { __typename: 'AppliedSchema'; version: number; backfilled: string; changes: Change[] }
+  | { __typename: 'AppliedSchema'; version: number; backfilled: string; lostValues: string; firstKey: FirstKey | null }
   | { __typename: 'InvalidSchema'; errors: SchemaFault[] }
   | { __typename: 'RefusedChange'; reason: string }
   | { __typename: 'VersionMismatch'; expected: number; found: number };
@@ -121,7 +135,7 @@ export const applySchema = async (sdl: string, options: ApplyOptions, database?:
     await admin<{ applySchema: Applied }>(
       `mutation ($sdl: String!, $dryRun: Boolean!, $force: Boolean!, $accept: [String!]!, $expectedVersion: Int) {
         applySchema(sdl: $sdl, dryRun: $dryRun, force: $force, accept: $accept, expectedVersion: $expectedVersion) { __typename
-          ... on AppliedSchema { version backfilled changes { coordinate description safety successor } }
+          ... on AppliedSchema { version backfilled lostValues firstKey { token file } }
           ... on InvalidSchema { errors { message line column rule } }
           ... on RefusedChange { reason }
           ... on VersionMismatch { expected found } } }`,

@@ -126,7 +126,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['type'],
     given: '(login: "email")',
     info: 'Makes its records the users that can sign in.',
-    args: ['login', 'role', 'subject', 'verified', 'pendingSignUps', 'mail', 'methods'],
+    args: ['login', 'role', 'subject', 'verified', 'mail', 'methods'],
   },
   {
     name: 'function',

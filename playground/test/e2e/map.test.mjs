@@ -128,7 +128,7 @@ for (const [scheme, width] of IS_LONG
       await inspect('rule form');
       await input('Where').fill('{ age: { gte: 1 } }');
       await writeDraft();
-      await card(/^Pet, history, 1 rule, new, change: safe, related to Person$/).waitFor();
+      await card(/^Pet, history, 1 rule, new, change: access, related to Person$/).waitFor();
       await button('Apply v3').click();
       await page.getByText('version 3 is live', { exact: true }).waitFor();
       const pet = `
@@ -168,7 +168,7 @@ type Pet @collection @history(retain: "P30D")
       await page.locator('h2:focus', { hasText: 'Person' }).waitFor();
 
       await field(/^calls/).press('Enter');
-      await input('Type').selectOption('Float');
+      await input('Required').uncheck();
       await writeDraft();
       await page.getByRole('list', { name: 'Changes' }).getByText('✗ breaking for clients').waitFor();
       await page.getByText('No data is lost').waitFor();

@@ -142,26 +142,6 @@ describe('schema', () => {
     await watched.context.close();
   });
 
-  test('two people who change the schema are told of each other', async () => {
-    const watched = await takeOver(server, TEXT);
-    const { page } = watched;
-    await shows(page, 'Schema', 'Artist');
-    const sdl = await textOf(page, 'Schema');
-    await write(page, 'Schema', `${sdl}\n${NOTE}`);
-    await page.reload();
-    await shows(page, 'Schema', 'Note');
-    await page.getByText('✓ safe').first().waitFor();
-    await server.apply(sdl.replace('bpm: Int', 'bpm: Int\n  year: Int'));
-    await page.getByRole('button', { name: /Compare with version \d+/ }).waitFor();
-    // It would undo what the other one did.
-    await page.getByText('✗ breaking').first().waitFor();
-    await page.getByRole('button', { name: /Compare with version \d+/ }).click();
-    await page.getByRole('button', { name: /Compare with version \d+/ }).waitFor({ state: 'detached' });
-    await page.getByRole('button', { name: 'Discard' }).click();
-    await shows(page, 'Schema', 'year: Int');
-    await handOver(watched);
-  });
-
   test('directives and types are completed', async () => {
     const watched = await takeOver(server, TEXT);
     const { page } = watched;

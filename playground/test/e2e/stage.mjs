@@ -32,6 +32,7 @@ export class Server {
     this.folder = mkdtempSync(join(tmpdir(), 'vivarium-e2e-'));
     /** Further options of the command. */
     this.options = [];
+    this.environment = {};
     if (schema) writeFileSync(join(this.folder, 'schema.graphql'), schema);
     this.schema = schema && join(this.folder, 'schema.graphql');
   }
@@ -39,7 +40,10 @@ export class Server {
   async start() {
     const args = [this.command, '--data', join(this.folder, 'data'), ...this.options];
     if (this.schema) args.push('--schema', this.schema);
-    this.#process = startServer(this.binary, args, { address: this.#address });
+    this.#process = startServer(this.binary, args, {
+      address: this.#address,
+      env: { ...process.env, ...this.environment },
+    });
     this.url = await this.#process.listens();
     this.#address = new URL(this.url).host;
     return this;
@@ -56,6 +60,12 @@ export class Server {
 
   admin(query, variables) {
     return this.#post('/admin/graphql', query, variables);
+  }
+
+  /** The key that a server without keys creates with its first access rule. */
+  get firstAdminKey() {
+    const file = join(this.folder, 'data', 'admin-key');
+    return existsSync(file) ? readFileSync(file, 'utf8').trim() : undefined;
   }
 
   /** Returns the token of a new key. Later calls use the first key, which closes the server. */
@@ -83,7 +93,7 @@ export class Server {
   }
 
   async #post(path, query, variables) {
-    const response = await this.send(path, { query, variables }, this.key);
+    const response = await this.send(path, { query, variables }, this.key ?? this.firstAdminKey);
     const answer = await response.json();
     assert.equal(answer.errors, undefined, JSON.stringify(answer.errors));
     return answer.data;
@@ -190,10 +200,12 @@ export class Watched {
 export async function open(
   chrome,
   server,
-  { prefix = '', hash = '', scheme = 'dark', width = 1440, height = 900, animates = IS_LONG, context } = {},
+  { prefix = '', hash = '', scheme = 'dark', width = 1440, height = 900, animates = IS_LONG, timezoneId, context } = {},
 ) {
   const reducedMotion = animates ? 'no-preference' : 'reduce';
-  const own = context ?? (await chrome.newContext({ colorScheme: scheme, reducedMotion, viewport: { width, height } }));
+  const own =
+    context ??
+    (await chrome.newContext({ colorScheme: scheme, reducedMotion, timezoneId, viewport: { width, height } }));
   await own.grantPermissions(['clipboard-read', 'clipboard-write'], { origin: server.url });
   const page = await own.newPage();
   page.setDefaultTimeout(15_000);
@@ -216,6 +228,14 @@ export async function open(
       window.violations.push(`policy: ${event.effectiveDirective} ${event.blockedURI} ${event.sourceFile}`);
     });
   });
+  // A test that creates keys signs in by itself.
+  if (!server.key && server.firstAdminKey)
+    await page.addInitScript(token => {
+      // Only at the first load, so that a test can sign out.
+      if (!location.protocol.startsWith('http') || sessionStorage.getItem('signed-in')) return;
+      sessionStorage.setItem('signed-in', 'true');
+      sessionStorage.setItem('credential.key', JSON.stringify({ kind: 'key', token }));
+    }, server.firstAdminKey);
   const watched = new Watched(own, page, server.url);
   await page.goto(`${server.url}${prefix}/${hash}`);
   return watched;
@@ -249,6 +269,32 @@ export const shows = (page, label, text) =>
     ([name, wanted]) => document.querySelector(`.cm-content[aria-label="${name}"]`)?.textContent.includes(wanted),
     [label, text],
   );
+
+/**
+ * Holds back the response to the next request whose body matches, after the server has handled it. `arrived` resolves
+ * then, and `release` lets the page have the response.
+ */
+export async function holdResponse(page, path, body) {
+  const arrived = Promise.withResolvers();
+  const released = Promise.withResolvers();
+  let isTaken = false;
+  const handle = async route => {
+    if (isTaken || !body.test(route.request().postData() ?? '')) return route.fallback();
+    isTaken = true;
+    const response = await route.fetch();
+    arrived.resolve();
+    await released.promise;
+    await route.fulfill({ response });
+  };
+  await page.route(`**${path}`, handle);
+  return { arrived: arrived.promise, release: released.resolve };
+}
+
+/** The text of the file that an action downloads. */
+export async function downloadOf(page, act) {
+  const [download] = await Promise.all([page.waitForEvent('download'), act()]);
+  return readFileSync(await download.path(), 'utf8');
+}
 
 /** How long a page may do nothing but work: the budget of the design. */
 export const TASK_MS_MAX = 1_000;

@@ -18,8 +18,16 @@ const PLACES: Record<string, string> = {
   Enum: 'enum',
   EnumValue: 'value',
 };
-/** The server refuses the first as not supported yet. Only DDL is meant to write the others. */
-const NOT_OFFERED = ['default.expr', 'table.foreignKeysDisabled', 'foreignKey.fields', 'foreignKey.parts'];
+const NOT_OFFERED = [
+  // The server rejects it as not supported yet.
+  'default.expr',
+  // It has no effect, and is accepted for the schemas that have it.
+  'account.pendingSignUps',
+  // Only DDL is meant to write these.
+  'table.foreignKeysDisabled',
+  'foreignKey.fields',
+  'foreignKey.parts',
+];
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(match => match[1] as string);
 

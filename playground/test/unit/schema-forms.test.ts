@@ -100,7 +100,11 @@ test('each change of each field of the examples is read back, and keeps every co
           { ...more, type: 'Int', inverse: '', inverseList: true, onDelete: '', preset: '1' },
         ]) {
           const next = withField(sdl, `${type.name}.${field.name}`, change);
-          expect(fieldValues(placeOf(next, `${type.name}.other`))).toEqual({ ...before, ...change });
+          expect(fieldValues(placeOf(next, `${type.name}.other`))).toEqual({
+            ...before,
+            ...change,
+            renamed: next.includes('@rename'),
+          });
           expect(comments(next)).toEqual(comments(sdl));
         }
       }
@@ -229,6 +233,7 @@ test('comments that name options of the command line become hints', () => {
 }`;
   expect(withoutHints(inferred)).toEqual({
     sdl: 'type A @collection {\n  born: String\n  size: String\n  # The files have no value for it.\n  note: JSON\n}',
+    remarks: [],
     hints: [
       { option: 'dateOrder', fields: ['born'], words: [] },
       { option: 'null', fields: ['size'], words: ['-'] },
@@ -283,4 +288,21 @@ test('the rule of a field offers LINK where another side can change it', () => {
   const user = outline.types.get('User') as DeclaredType;
   const linked = user.fields.filter(field => fieldOperations(outline, user, field).includes('LINK'));
   expect(linked.map(field => field.name)).toEqual(['following', 'followers']);
+});
+
+test('a relation says which side holds a one-to-one reference, and that it is apart from an opposite field', () => {
+  const sdl = 'type A @collection { id: ID! }\ntype B @collection { id: ID! a: A }';
+  const paired = withField(sdl, 'A.b', { name: 'b', type: 'B', inverse: 'owner', inverseList: false });
+  expect(paired).toContain('b: B @relation(inverse: "owner", holdsReference: true)');
+  expect(withField(sdl, 'A.b', { name: 'b', type: 'B' })).toContain('b: B @relation(inverse: null)');
+
+  const many = withField(paired, 'A.b', { inverseList: true });
+  expect(many).not.toContain('holdsReference');
+  expect(withField(many, 'B.owner', { list: false, required: false })).toBe(paired);
+});
+
+test('an applied rename can be removed', () => {
+  const sdl = 'type A @collection @rename(from: "Z") { id: ID! b: Int @rename(from: "c") }';
+  expect(withField(sdl, 'A.b', { renamed: false })).toContain('b: Int }');
+  expect(withCollection(sdl, 'A', { renamed: false })).toContain('@collection {');
 });

@@ -14,6 +14,8 @@ const change = (coordinate: string, safety: Safety, description = ''): Change =>
   safety,
   description,
   successor: null,
+  mayLoseData: false,
+  forceCanDiscard: false,
 });
 const told = (sdl: string) =>
   relationsOf(read(sdl)).map(({ from, to }) =>
@@ -96,13 +98,10 @@ test('no cards of 200 overlap, and arrow keys reach each', async () => {
   expect(reached.size).toBe(200);
 }, 60_000);
 
-test('a breaking change is said to keep the data only if the server says so', () => {
-  const keeps = (description: string) => affectsOnlyClients(change('A.b', 'BREAKING', description));
-  expect(
-    keeps('Changes the type from Int to Float. Converts the values of 3 records; refused if one does not fit.'),
-  ).toBe(true);
-  expect(keeps('Renames a to b. Its values stay; operations that name it have to change.')).toBe(true);
-  expect(keeps('Converts the values of 3 records; 1 does not fit and becomes null.')).toBe(false);
-  expect(keeps('Deletes b, set in 3 records.')).toBe(false);
-  expect(keeps('Something new.')).toBe(false);
+test('a breaking change is said to keep the data only if no change at its coordinate may lose any', () => {
+  const renamed = change('A.b', 'BREAKING');
+  const converted = { ...renamed, mayLoseData: true };
+  expect(affectsOnlyClients(renamed, [renamed, { ...converted, coordinate: 'A.c' }])).toBe(true);
+  expect(affectsOnlyClients(converted, [converted])).toBe(false);
+  expect(affectsOnlyClients(renamed, [renamed, converted])).toBe(false);
 });

@@ -3,33 +3,31 @@
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
 import { type Change, isOfModule } from '../../api/admin';
+import { messageOf } from '../../api/errors';
 import { tellProgress } from '../../progress';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { privileges } from '../../state/session';
 import { moduleHref } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
+import { counted } from '../../words';
+import { accept, apply, busy, consent, isAccepted, outcome, progress, setForce, unaccepted } from './apply';
 import { CostBadge } from './CostBadge';
 import { affectsOnlyClients } from './cost';
 import {
-  accept,
   applied,
-  apply,
   base,
-  busy,
   changes,
   discard,
   faults,
-  isAccepted,
+  isBehind,
   isChanged,
-  needsForce,
-  outcome,
-  progress,
-  propose,
-  rebase,
+  mergeApplied,
+  plan,
+  restore,
+  subject,
   text,
   trouble,
-  unaccepted,
 } from './declared';
 import { isReady, queueReady, staged } from './files';
 import { NextSteps } from './NextSteps';
@@ -41,11 +39,11 @@ import { withRename } from './rename';
 const isFirst = signal(false);
 
 /** Applies, and goes on to the import of the files that wait, or says what to do next. */
-async function applyAndTell(force: boolean): Promise<void> {
+async function applyAndTell(): Promise<void> {
   const first = applied.value?.version === 0;
-  if (!(await apply({ dryRun: false, force }))) return;
+  if (!(await apply({ dryRun: false }))) return;
   isFirst.value = first;
-  if (queueReady() || first) return;
+  if (queueReady() || first || isChanged()) return;
   toast(`Version ${applied.value?.version} is live.`, { name: 'Query it', act: () => go('query') });
 }
 
@@ -53,25 +51,27 @@ async function applyAndTell(force: boolean): Promise<void> {
 export function applyByKey(): void {
   if (isBlocked()) return;
   if (unaccepted().length > 0) toast('Some changes are breaking. Accept them on the right, then apply.');
-  else void applyAndTell(false);
+  else void applyAndTell();
 }
 
 const isBlocked = (): boolean =>
   text.value.trim() === '' ||
   !isChanged() ||
+  isBehind.value ||
   faults.value.length > 0 ||
   busy.value !== '' ||
   staged.value.some(one => one.isReading);
 
 function discardAndTell(): void {
-  const [before, files] = [text.value, staged.value];
+  const before = subject.value;
+  const files = staged.value;
   staged.value = [];
   void discard();
   toast('Discarded the changes to the schema.', {
     name: 'Undo',
     act: () => {
       staged.value = files.filter(one => !one.isReading);
-      void propose(before);
+      void restore(before);
     },
   });
 }
@@ -84,39 +84,33 @@ export interface ChangesProps {
 }
 
 export function Changes({ draft, onFault, onText }: ChangesProps) {
-  const [force, setForce] = useState(false);
   const [isRehearsing, setRehearsing] = useState(false);
   const breaking = changes.value.filter(change => change.safety === 'BREAKING');
   const isBlank = text.value.trim() === '';
-  const blocked = isBlocked() || (unaccepted().length > 0 && !force);
+  const blocked = isBlocked() || unaccepted().length > 0;
   const mayDiscard = isChanged() && busy.value === '';
   const imports = staged.value.some(one => isReady(one, draft));
   const first = isFirst.value && !isChanged() ? collectionsIn(draft)[0] : undefined;
-  const moved = applied.value !== undefined && base.value !== applied.value.version;
+  const { unfit, force } = consent.value;
   return (
     <>
       {first && <NextSteps collection={first.name} />}
       <div class="schema-changes" role="region" aria-label="Changes" tabIndex={0}>
         {trouble.value && <p class="note bad-note">{trouble.value}</p>}
         {isBlank && <p class="pad muted">The schema is empty.</p>}
+        {isBehind.value && busy.value === '' && <Behind />}
         {faults.value.length > 0 && <Faults onFault={onFault} />}
-        {!isBlank && !outcome.value?.good && changes.value.length + faults.value.length === 0 && (
-          <p class="pad muted">No changes.</p>
-        )}
+        {plan.value &&
+          !isBlank &&
+          !isBehind.value &&
+          !outcome.value?.good &&
+          changes.value.length + faults.value.length === 0 && <p class="pad muted">No changes.</p>}
         {changes.value.length > 0 && <ChangeList changes={changes.value} onText={onText} />}
       </div>
       {outcome.value && (
         <p class={outcome.value.good ? 'note' : 'note bad-note'} role="alert">
           <b class={outcome.value.good ? 'ok' : 'bad'}>{outcome.value.good ? '✓' : '✗'}</b>
           <span class="grow">{outcome.value.text}</span>
-        </p>
-      )}
-      {moved && (
-        <p class="note warn-note">
-          Version {applied.value?.version} was applied after you started editing.
-          <button type="button" class="plain" onClick={() => void rebase()}>
-            Compare with version {applied.value?.version}
-          </button>
         </p>
       )}
       <div class="bar wraps foot" role="group" aria-label="Apply">
@@ -126,16 +120,17 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
           <label class="check">
             <input
               type="checkbox"
+              disabled={!plan.value}
               checked={unaccepted().length === 0}
               onChange={event => accept(breaking, event.currentTarget.checked)}
             />{' '}
             Accept all
           </label>
         )}
-        {needsForce.value && (
+        {unfit !== undefined && (
           <label class="check">
-            <input type="checkbox" checked={force} onChange={event => setForce(event.currentTarget.checked)} /> Apply
-            breaking changes too; data may be lost
+            <input type="checkbox" checked={force} onChange={event => setForce(event.currentTarget.checked)} /> Set{' '}
+            {counted(unfit, 'unconvertible value')} to null
           </label>
         )}
         {/* A button that becomes `disabled` by its own click would lose the focus. */}
@@ -146,7 +141,7 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
           type="button"
           class="plain"
           aria-disabled={blocked}
-          onClick={() => blocked || void apply({ dryRun: true, force })}
+          onClick={() => blocked || void apply({ dryRun: true })}
         >
           Dry run
         </button>
@@ -160,14 +155,35 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
           class={breaking.length > 0 ? 'run writes' : 'run'}
           aria-disabled={blocked}
           title={breaking.length === 0 ? shown(SHORTCUTS.apply.key) : undefined}
-          onClick={() => blocked || void applyAndTell(force)}
+          onClick={() => blocked || void applyAndTell()}
         >
           Apply v{(applied.value?.version ?? 0) + 1}
           {imports && ' and import'}
         </button>
       </div>
-      {isRehearsing && <Rehearsal force={force} onClose={() => setRehearsing(false)} />}
+      {isRehearsing && <Rehearsal onClose={() => setRehearsing(false)} />}
     </>
+  );
+}
+
+/** In place of the changes, which would list the reverse of the newer version as if the user had written it. */
+function Behind() {
+  const version = applied.value?.version;
+  const merge = async () => {
+    const conflicts = await mergeApplied();
+    toast(
+      conflicts === 0
+        ? `Merged version ${version} into the draft. Review your changes, then apply.`
+        : `The merge has ${counted(conflicts, 'conflict')}. In the text, keep the right lines between <<<<<<< and >>>>>>>.`,
+    );
+  };
+  return (
+    <p class="note warn-note">
+      Version {version} was applied after you started editing.
+      <button type="button" class="plain" onClick={() => merge().catch(error => toast(messageOf(error)))}>
+        Merge version {version} into the draft
+      </button>
+    </p>
   );
 }
 
@@ -193,10 +209,10 @@ function ChangeList({ changes: list, onText }: { changes: readonly Change[]; onT
       {list.map((change, at) => (
         <li key={at} class="change">
           <code class="grow">{change.coordinate}</code>
-          <CostBadge change={change} />
+          <CostBadge change={change} plan={list} />
           <span class="whole">
             {change.description}
-            {affectsOnlyClients(change) && ' No data is lost: only clients may have to change.'}
+            {affectsOnlyClients(change, list) && ' No data is lost: only clients may have to change.'}
           </span>
           {change.safety === 'BREAKING' && <Decision change={change} onText={onText} />}
         </li>
@@ -214,6 +230,7 @@ function Decision({ change, onText }: { change: Change; onText: ChangesProps['on
       <label class="check">
         <input
           type="checkbox"
+          disabled={!plan.value}
           checked={isAccepted(change)}
           onChange={event => accept([change], event.currentTarget.checked)}
         />{' '}

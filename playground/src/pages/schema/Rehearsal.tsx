@@ -11,23 +11,23 @@ import { CopyProgress } from '../../ui/CopyProgress';
 import { Dialog } from '../../ui/Dialog';
 import { TextField } from '../../ui/FormDialog';
 import { counted, duration } from '../../words';
-import { base, changes, tell, text } from './declared';
+import { consent, type Outcome, tell, tellNulled } from './apply';
+import { base, changes, text } from './declared';
 
-interface Outcome {
-  good: boolean;
-  text: string;
-}
-
-async function applyTo(name: string, force: boolean): Promise<Outcome> {
+async function applyTo(name: string): Promise<Outcome> {
+  const { force } = consent.value;
   const accept = [...new Set(changes.value.filter(one => one.safety === 'BREAKING').map(one => one.coordinate))];
   const began = performance.now();
   const result = await applySchema(text.value, { dryRun: false, force, accept, expectedVersion: base.value }, name);
   if (result.__typename !== 'AppliedSchema') return tell(result, false);
   const [time, records] = [duration(performance.now() - began), counted(Number(result.backfilled), 'record')];
-  return { good: true, text: `In ${name}, the change took ${time}, and rewrote or indexed ${records}.` };
+  return {
+    good: true,
+    text: `In ${name}, the change took ${time}, and rewrote or indexed ${records}.${tellNulled(result, 'Set')}`,
+  };
 }
 
-export function Rehearsal({ force, onClose }: { force: boolean; onClose(): void }) {
+export function Rehearsal({ onClose }: { onClose(): void }) {
   const [work, setWork] = useState<Copy | string>();
   const [outcome, setOutcome] = useState<Outcome>();
   /** The name of the copy, once that is whole. */
@@ -45,7 +45,7 @@ export function Rehearsal({ force, onClose }: { force: boolean; onClose(): void 
     await followCopy(await copyDatabase(name, { database }), closed.signal, setWork);
     setMade(name);
     setWork('Applying the draft');
-    setOutcome(await applyTo(name, force));
+    setOutcome(await applyTo(name));
   };
   const remove = async (name: string) => {
     await changeDatabase('drop', name);

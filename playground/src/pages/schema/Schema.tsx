@@ -15,6 +15,7 @@ import { Split } from '../../ui/Split';
 import { Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
+import { busy } from './apply';
 import { applyByKey } from './Changes';
 import {
   applied,
@@ -25,7 +26,9 @@ import {
   isExample,
   loadSchema,
   propose,
+  restore,
   settled,
+  subject,
   text,
   textReplaced,
   trouble,
@@ -57,7 +60,7 @@ export default function Schema() {
   const [pane, setPane] = useState('Schema');
   const [place, setPlace] = useState<Place>();
   const [form, setForm] = useState<FormRequest>();
-  const isLoaded = useDraft();
+  const isLoaded = useDraft({ isHeld: form !== undefined || busy.value !== '' });
   const isOver = useFileDrop(offerFiles);
   const { draft, diagram } = useDiagram();
   const recordsOf = useRecords();
@@ -89,11 +92,11 @@ export default function Schema() {
   };
   const openPast = (past: PastSchema) => {
     show('compare', chosen);
-    const before = isChanged() ? text.value : undefined;
-    void propose(past.sdl);
+    const before = isChanged() ? subject.value : undefined;
+    void restore({ sdl: past.sdl, base: applied.value?.version ?? 0 });
     toast(
       `Version ${past.version} is the draft now. Apply it to restore it.`,
-      before === undefined ? undefined : { name: 'Undo', act: () => void propose(before) },
+      before === undefined ? undefined : { name: 'Undo', act: () => void restore(before) },
     );
   };
   const asked = parameters.get('new');
@@ -192,10 +195,10 @@ export default function Schema() {
           key={JSON.stringify(form)}
           request={form}
           onWrite={(sdl, name) => {
-            const before = text.value;
+            const before = subject.value;
             write(sdl);
             choose(name);
-            if (!name) toast('Removed it from the draft.', { name: 'Undo', act: () => write(before) });
+            if (!name) toast('Removed it from the draft.', { name: 'Undo', act: () => void restore(before) });
           }}
           onClose={() => setForm(undefined)}
         />
@@ -205,15 +208,21 @@ export default function Schema() {
   );
 }
 
-/** Loads the draft and keeps it compared with what is applied. Returns whether it was loaded since the page opened. */
-function useDraft(): boolean {
+/**
+ * Loads the draft and keeps it compared with what is applied. Returns whether it was loaded since the page opened. While
+ * a form or an application holds the draft, it follows no newer version: the values of the form are those of this one.
+ */
+function useDraft({ isHeld }: { isHeld: boolean }): boolean {
   const [wasAsked, setWasAsked] = useState(false);
   useEffect(() => void loadSchema().then(() => setWasAsked(true)), []);
-  useEffect(() => void askAgain(), [returned.value]);
+  useEffect(() => {
+    if (!isHeld) void askAgain();
+  }, [returned.value, isHeld]);
   const version = health.value?.schema.version;
   useEffect(() => {
-    if (version !== undefined) void followApplied(version);
-  }, [version]);
+    if (wasAsked && !isHeld && applied.value && version !== undefined && version !== applied.value.version)
+      void followApplied();
+  }, [version, isHeld, wasAsked]);
   return wasAsked && textReplaced.value > 0;
 }
 

@@ -1,7 +1,7 @@
 //! The files that wait for the draft to be applied, with what is open about each; and their import afterwards.
 
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ReadOptions } from '../../api/files';
+import { columnAskedBy, type Question, type ReadOptions } from '../../api/files';
 import { type Collection, sampleOf } from '../../collection';
 import { go } from '../../router';
 import { refreshCounts } from '../../state/counts';
@@ -11,7 +11,7 @@ import { toast } from '../../ui/Toast';
 import { counted, size } from '../../words';
 import { Import } from '../data/Import';
 import { Ask } from '../data/import/Ask';
-import { answerText, someOf } from '../data/question';
+import { answerText, columnName, plain, someOf } from '../data/question';
 import { queued, queueForNamesake, read, retarget, type Staged, staged, unstage } from './files';
 import type { Hint } from './hints';
 import { collectionsIn, type Outline } from './outline';
@@ -44,6 +44,11 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
   const takeBack = (option: keyof ReadOptions) => {
     const { [option]: _, ...options } = one.options;
     readAgain({ options });
+  };
+  const title = columnAskedBy(question ?? null);
+  const nameColumn = (column: string, name: string) => {
+    const others = one.options.columns?.filter(mapping => !mapping.startsWith(`${column}=`)) ?? [];
+    say({ columns: [...others, `${column}=${name}`] });
   };
   const isLost = collection && draft && !draft.types.get(collection)?.isCollection && !one.isReading;
   return (
@@ -102,8 +107,18 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
           </select>
         </label>
       )}
-      {question && <Ask key={question.message} question={question} say={say} />}
+      {question && title === undefined && <Ask key={question.message} question={question} say={say} />}
+      {question && title !== undefined && (
+        <AskColumn key={title} question={question} title={title} onName={name => nameColumn(title, name)} />
+      )}
       {!question && !one.isReading && one.hints?.map(hint => <HintView key={hint.option} hint={hint} say={say} />)}
+      {!question &&
+        !one.isReading &&
+        one.remarks?.map(({ field, text }) => (
+          <p key={field} class="note muted">
+            {field} stays text. {text}
+          </p>
+        ))}
       {(Object.keys(one.options) as (keyof ReadOptions)[]).map(option => (
         <p key={option} class="note">
           <span class="grow">{answerText(option, one.options)}</span>
@@ -118,6 +133,38 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
         </p>
       ))}
     </li>
+  );
+}
+
+interface AskColumnProps {
+  question: Question;
+  title: string;
+  /** An empty name skips the column. */
+  onName(name: string): void;
+}
+
+/** A column that has no name, or the name of another one. */
+function AskColumn({ question, title, onName }: AskColumnProps) {
+  return (
+    <form
+      class="note warn-note"
+      aria-label="Question"
+      onSubmit={event => {
+        event.preventDefault();
+        onName(String(new FormData(event.currentTarget).get('name')));
+      }}
+    >
+      <span class="whole" role="alert">
+        {plain(question.message)} Name {title ? `the column ${columnName(title)}` : 'it'}, or skip it.
+      </span>
+      <input name="name" aria-label="Name of the column" required pattern="[A-Za-z]\w*" title="Letters, digits and _" />
+      <button type="submit" class="plain">
+        Use this name
+      </button>
+      <button type="button" class="plain" onClick={() => onName('')}>
+        Skip the column
+      </button>
+    </form>
   );
 }
 

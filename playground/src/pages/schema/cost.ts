@@ -5,11 +5,12 @@ import type { Change, Safety } from '../../api/admin';
 export const COSTS: Record<Safety, { sign: string; name: string; tone: 'ok' | 'warn' | 'bad' }> = {
   SAFE: { sign: '✓', name: 'safe', tone: 'ok' },
   NEEDS_BACKFILL: { sign: '↻', name: 'in background', tone: 'warn' },
+  ACCESS: { sign: '⚠', name: 'access', tone: 'warn' },
   BREAKING: { sign: '✗', name: 'breaking', tone: 'bad' },
 };
 
 /** From the cheapest to the most costly. */
-export const SAFETIES: readonly Safety[] = ['SAFE', 'NEEDS_BACKFILL', 'BREAKING'];
+export const SAFETIES: readonly Safety[] = ['SAFE', 'NEEDS_BACKFILL', 'ACCESS', 'BREAKING'];
 
 export const worst = (costs: readonly (Safety | undefined)[]): Safety | undefined =>
   SAFETIES.findLast(one => costs.includes(one));
@@ -21,9 +22,6 @@ export function costsOf(changes: readonly Change[]): ReadonlyMap<string, Safety>
   return costs;
 }
 
-const KEEPS = /Converts (the|its) values|No record has a value yet|(values|records) stay|records are kept|root fields/i;
-const LOSES = /delete|replaces|disconnected|becomes? null|expire/i;
-
-/** Whether the server says of a breaking change that the data stays. If it does not say so, nothing is promised. */
-export const affectsOnlyClients = ({ safety, description }: Change): boolean =>
-  safety === 'BREAKING' && KEEPS.test(description) && !LOSES.test(description);
+/** Whether a change is breaking, and no change of its plan may lose data at the same coordinate. */
+export const affectsOnlyClients = ({ safety, coordinate }: Change, plan: readonly Change[]): boolean =>
+  safety === 'BREAKING' && !plan.some(one => one.coordinate === coordinate && one.mayLoseData);

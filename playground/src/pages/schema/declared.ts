@@ -1,32 +1,48 @@
-//! The schema that is being written, beside the one that is applied: what it would change, trying it, applying it.
+//! The draft of the schema beside the applied one, and the plan that leads from one to the other.
+//!
+//! Invariant: a plan names the subject that it was made for. Whatever depends on a plan ends when the subject changes.
 
-import { signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import {
-  type Applied,
-  applySchema,
   type Change,
   type DeclaredSchema,
+  databaseCreation,
   declaredSchema,
   diffSchema,
   type SchemaFault,
-  type SchemaProgress,
+  schemaHistory,
 } from '../../api/admin';
 import { messageOf } from '../../api/errors';
-import { followProgress } from '../../progress';
 import { Leavings, whenLeaving } from '../../state/leaving';
-import { look } from '../../state/server';
 import { all, put, remove, type Stored } from '../../state/store';
-import { counted } from '../../words';
+import { merge } from './merge';
 
-/** A text that is not applied yet: it outlives the window. */
-interface Draft extends Stored {
+/** A text that is not applied yet. */
+export interface Draft {
   sdl: string;
   /** The version that it was written against. */
   base: number;
 }
 
+interface StoredDraft extends Draft, Stored {
+  /** When its database was created. A later database may have the same name. Drafts of earlier releases have none. */
+  created?: string | null;
+}
+
+/** A draft and the applied version. Each change of either makes a new object, also a change back. */
+export interface Subject extends Draft {
+  version?: number;
+}
+
+export interface Plan {
+  subject: Subject;
+  changes: Change[];
+  faults: SchemaFault[];
+}
+
 const DRAFT = 'schema';
-const leavings = new Leavings<Draft>('localStorage', 'drafts');
+const leavings = new Leavings<StoredDraft>('localStorage', 'drafts');
+let created: string | null | undefined;
 
 export const applied = signal<DeclaredSchema | undefined>(undefined);
 /** The version that the text was written against. */
@@ -36,18 +52,20 @@ export const text = signal('');
 export const settled = signal('');
 /** Grows when the text was replaced from outside its editor. */
 export const textReplaced = signal(0);
-export const changes = signal<Change[]>([]);
-/** Breaking changes that somebody said yes to. A change that says something else is another one. */
-export const accepted = signal<ReadonlySet<string>>(new Set());
-/** The server refused what was accepted: it would lose more than the changes say. */
-export const needsForce = signal(false);
-export const faults = signal<SchemaFault[]>([]);
 export const trouble = signal('');
-export const busy = signal('');
-/** How far it is that is busy. */
-export const progress = signal<SchemaProgress | undefined>(undefined);
-/** What came of the last try or application. */
-export const outcome = signal<{ good: boolean; text: string } | undefined>(undefined);
+
+const appliedVersion = computed(() => applied.value?.version);
+export const subject = computed((): Subject => ({ sdl: text.value, base: base.value, version: appliedVersion.value }));
+
+/** Whether another version was applied after the draft was begun. Applying the draft as it is would revert that one. */
+export const isBehind = computed(() => applied.value !== undefined && base.value !== applied.value.version);
+
+/** It stays on the screen until the next one arrives. */
+const lastPlan = signal<Plan | undefined>(undefined);
+/** Undefined while the server has not compared the present draft. */
+export const plan = computed(() => (lastPlan.value?.subject === subject.value ? lastPlan.value : undefined));
+export const changes = computed(() => (isBehind.value ? [] : (lastPlan.value?.changes ?? [])));
+export const faults = computed(() => lastPlan.value?.faults ?? []);
 
 /** What somebody can start from: three collections with relations, as the README has them. */
 export const FIRST_SCHEMA = `# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
@@ -77,17 +95,6 @@ type Track @collection @history(retain: "P7D") {
 
 export const keyOf = ({ coordinate, description }: Change) => `${coordinate} ${description}`;
 
-export const isAccepted = (change: Change): boolean => accepted.value.has(keyOf(change));
-
-export function accept(which: readonly Change[], yes: boolean): void {
-  const keys = which.map(keyOf);
-  accepted.value = new Set([...accepted.value].filter(key => !keys.includes(key)).concat(yes ? keys : []));
-}
-
-/** Breaking changes that nobody said yes to. */
-export const unaccepted = (): Change[] =>
-  changes.value.filter(change => change.safety === 'BREAKING' && !isAccepted(change));
-
 /** Whether the text is the example that an empty database begins with. */
 export const isExample = (): boolean => applied.value?.version === 0 && text.value === FIRST_SCHEMA;
 
@@ -95,20 +102,32 @@ export const isChanged = () => text.value !== (applied.value?.sdl ?? '');
 
 /** The newest text that is not applied, if there is one. */
 export async function loadDraft(): Promise<Draft | undefined> {
+  if (unkept) await keep(storedDraft());
+  created = await databaseCreation();
   for (const draft of leavings.left()) await keep(draft);
-  if (unkept) await keep(draftOf(text.value));
-  return (await all<Draft>('drafts')).find(one => one.id === DRAFT);
+  const found = (await all<StoredDraft>('drafts')).find(one => one.id === DRAFT);
+  return found?.created === undefined || found.created === created ? found : undefined;
 }
 
-/** Reads what is applied, and the draft of earlier if there is one. */
+let reads = 0;
+
+/** A slow response does not replace that of a later request. */
+async function readApplied(): Promise<void> {
+  reads += 1;
+  const turn = reads;
+  const found = await declaredSchema();
+  if (turn === reads || !applied.value) applied.value = found;
+}
+
+/** Reads what is applied, and the stored draft if there is one. */
 export async function loadSchema(): Promise<void> {
   try {
-    const found = await declaredSchema();
-    applied.value = found;
-    trouble.value = '';
+    await readApplied();
     const draft = await loadDraft();
-    base.value = draft?.base ?? found.version;
-    replaceText(draft?.sdl ?? (found.version === 0 ? FIRST_SCHEMA : found.sdl));
+    trouble.value = '';
+    // On a second visit, the page takes keys while this loads.
+    if (unkept) return void compare();
+    show(draft && draft.sdl !== applied.value?.sdl ? draft : untouched());
   } catch (error) {
     trouble.value = messageOf(error);
   }
@@ -117,32 +136,56 @@ export async function loadSchema(): Promise<void> {
 /** What could not be asked while the server was away. */
 export async function askAgain(): Promise<void> {
   if (!trouble.value) return;
-  if (applied.value) await compare();
+  if (textReplaced.value > 0) await followApplied();
   else await loadSchema();
 }
 
-/** Notices that another one applied a schema: the text stays, and is compared with the new one. */
-export async function followApplied(version: number): Promise<void> {
-  if (!applied.value || applied.value.version === version || busy.value) return;
-  const untouched = !isChanged();
+/** Reads the applied schema again. A draft without changes follows it, and any other stays as it is. */
+export async function followApplied(): Promise<void> {
+  const before = applied.value;
   try {
-    applied.value = await declaredSchema();
-  } catch {
+    await readApplied();
+  } catch (error) {
+    trouble.value = messageOf(error);
     return;
   }
-  // The text may be what was applied, by the command line for instance: then nothing of it waits any more.
-  if (untouched || !isChanged()) await discard();
-  else void compare();
+
+  const wasUntouched = text.value === before?.sdl && base.value === before.version;
+  // The text may be what was applied, by the command line for instance.
+  if (isBehind.value && (wasUntouched || !isChanged())) await discard();
+  else await compare();
 }
 
-function replaceText(sdl: string): void {
+/** The server has applied this text. What was edited since it was sent stays, as a draft of the new version. */
+export async function takeApplied(schema: DeclaredSchema): Promise<void> {
+  reads += 1;
+  batch(() => {
+    applied.value = schema;
+    base.value = schema.version;
+    lastPlan.value = undefined;
+  });
+  await Promise.all([keep(storedDraft()), compare()]);
+}
+
+/** Merges the versions that were applied since the draft was begun into it. Returns the number of conflicts. */
+export async function mergeApplied(): Promise<number> {
+  const [history] = await Promise.all([schemaHistory(), readApplied()]);
+  const { sdl: theirs, version } = applied.value as DeclaredSchema;
+  const common = base.value === 0 ? '' : history.find(one => one.version === base.value)?.sdl;
+
+  const merged = merge({ common, mine: text.value, theirs }, `version ${version}`);
+  await restore({ sdl: merged.text, base: version });
+  return merged.conflicts;
+}
+
+function show(draft: Draft): void {
   clearTimeout(soon);
-  needsForce.value = false;
-  outcome.value = undefined;
-  needsForce.value = false;
   unkept = false;
-  text.value = sdl;
-  textReplaced.value += 1;
+  batch(() => {
+    text.value = draft.sdl;
+    base.value = draft.base;
+    textReplaced.value += 1;
+  });
   void compare();
 }
 
@@ -154,20 +197,18 @@ let unkept = false;
 /** Takes over what was typed; compares and keeps it soon. */
 export function type(sdl: string): void {
   text.value = sdl;
-  needsForce.value = false;
-  outcome.value = undefined;
   unkept = true;
   clearTimeout(soon);
   soon = setTimeout(() => {
-    void compare();
-    void keep(draftOf(sdl));
+    if (!plan.value) void compare();
+    void keep(storedDraft());
   }, COMPARE_AFTER_MS);
 }
 
-const draftOf = (sdl: string): Draft => ({ id: DRAFT, sdl, base: base.value });
+const storedDraft = (): StoredDraft => ({ id: DRAFT, sdl: text.value, base: base.value, created });
 
 /** Keeps a draft; one that says what is applied is none. */
-async function keep(draft: Draft): Promise<void> {
+async function keep(draft: StoredDraft): Promise<void> {
   if (draft.sdl === applied.value?.sdl) await remove('drafts', draft.id);
   else await put('drafts', draft);
   if (text.value === draft.sdl) unkept = false;
@@ -175,105 +216,56 @@ async function keep(draft: Draft): Promise<void> {
 }
 
 whenLeaving(() => {
-  if (unkept) leavings.leave(draftOf(text.value));
+  if (unkept) leavings.leave(storedDraft());
 });
 
-let asked = 0;
+/** Asks the server for the plan of a subject. */
+export async function planOf(of: Subject): Promise<Plan> {
+  const found = of.sdl.trim() ? await diffSchema(of.sdl) : undefined;
+  return {
+    subject: of,
+    changes: found?.__typename === 'SchemaDiff' ? found.changes : [],
+    faults: found?.__typename === 'InvalidSchema' ? found.errors : [],
+  };
+}
+
+/** Shows a plan, unless its subject has changed since. */
+export function showPlan(found: Plan): void {
+  if (found.subject !== subject.value) return;
+  trouble.value = '';
+  lastPlan.value = found;
+}
 
 async function compare(): Promise<void> {
-  settled.value = text.value;
-  asked += 1;
-  const turn = asked;
+  const of = subject.value;
+  settled.value = of.sdl;
   try {
-    const found = text.value.trim() ? await diffSchema(text.value) : { __typename: 'SchemaDiff' as const, changes: [] };
-    if (turn !== asked) return;
-    trouble.value = '';
-    faults.value = found.__typename === 'InvalidSchema' ? found.errors : [];
-    changes.value = found.__typename === 'SchemaDiff' ? found.changes : [];
+    showPlan(await planOf(of));
   } catch (error) {
-    if (turn === asked) trouble.value = messageOf(error);
+    if (of === subject.value) trouble.value = messageOf(error);
   }
+}
+
+/** The applied schema, or the example in an empty database. */
+function untouched(): Draft {
+  const { sdl = '', version = 0 } = applied.value ?? {};
+  return { sdl: version === 0 ? FIRST_SCHEMA : sdl, base: version };
 }
 
 /** Back to what is applied. */
 export async function discard(): Promise<void> {
+  show(untouched());
+  leavings.settle(DRAFT);
   await remove('drafts', DRAFT);
-  base.value = applied.value?.version ?? 0;
-  replaceText(applied.value?.sdl || (base.value === 0 ? FIRST_SCHEMA : ''));
 }
 
-/** Puts a text in the editor, for instance one of the history. */
-export async function propose(sdl: string): Promise<void> {
-  replaceText(sdl);
-  await keep(draftOf(sdl));
+/** Replaces the draft. An earlier one comes back with its own base, so it reverts nothing that was applied since. */
+export async function restore({ sdl, base }: Draft): Promise<void> {
+  show({ sdl, base });
+  // Until it is stored, leaving the page must not lose it.
+  unkept = true;
+  await keep(storedDraft());
 }
 
-/** Applies the text with the breaking changes that are accepted, or tries how that would go. */
-export async function apply(options: { dryRun: boolean; force: boolean }): Promise<boolean> {
-  busy.value = options.dryRun ? 'Trying' : 'Applying';
-  const stop = followProgress(found => {
-    progress.value = found;
-  });
-  outcome.value = undefined;
-  try {
-    const accept = [...new Set(changes.value.filter(isAccepted).map(change => change.coordinate))];
-    const result = await applySchema(text.value, { ...options, accept, expectedVersion: base.value });
-    needsForce.value = result.__typename === 'RefusedChange';
-    outcome.value = tell(result, options.dryRun);
-    if (result.__typename === 'InvalidSchema') faults.value = result.errors;
-    if (result.__typename !== 'AppliedSchema' || options.dryRun) return false;
-    await remove('drafts', DRAFT);
-    applied.value = { sdl: text.value, version: result.version };
-    base.value = result.version;
-    // An answer about the text before it was applied is no longer true.
-    asked += 1;
-    settled.value = text.value;
-    changes.value = [];
-    accepted.value = new Set();
-    await look();
-    return true;
-  } catch (error) {
-    outcome.value = { good: false, text: messageOf(error) };
-    return false;
-  } finally {
-    stop();
-    busy.value = '';
-  }
-}
-
-export function tell(result: Applied, dryRun: boolean): { good: boolean; text: string } {
-  switch (result.__typename) {
-    case 'AppliedSchema': {
-      const written =
-        result.backfilled === '0'
-          ? ''
-          : ` ${dryRun ? 'It indexes' : 'Indexed'} ${counted(Number(result.backfilled), 'record')}.`;
-      return {
-        good: true,
-        text: dryRun ? `This can be applied.${written}` : `Version ${result.version} is live.${written}`,
-      };
-    }
-    case 'InvalidSchema':
-      return { good: false, text: 'Fix the underlined errors first.' };
-    case 'RefusedChange':
-      return { good: false, text: result.reason };
-    case 'VersionMismatch':
-      return {
-        good: false,
-        text: `Version ${result.found} was applied in the meantime; you started from version ${result.expected}. Review the changes, then apply again.`,
-      };
-  }
-}
-
-/** After a mismatch: from now on the text is meant against what is applied. */
-export async function rebase(): Promise<void> {
-  try {
-    applied.value = await declaredSchema();
-    base.value = applied.value.version;
-    await keep(draftOf(text.value));
-    outcome.value = undefined;
-    await compare();
-  } catch (error) {
-    trouble.value = messageOf(error);
-  }
-}
+/** Replaces the text by one that was made from it. */
+export const propose = (sdl: string): Promise<void> => restore({ sdl, base: base.value });

@@ -14,7 +14,7 @@ import {
 } from '../../api/files';
 import { applied, isExample, propose, text } from './declared';
 import { appendDefinition, removeDefinition, spliced } from './forms/splice';
-import { type Hint, withoutHints } from './hints';
+import { type Hint, type Remark, withoutHints } from './hints';
 import { namesIn, type Outline, outlineOf } from './outline';
 
 export interface Staged {
@@ -26,6 +26,7 @@ export interface Staged {
   collection?: string;
   rows?: { count: number; complete: boolean };
   hints?: Hint[];
+  remarks?: Remark[];
   renamed?: Renamed;
   isReading?: boolean;
   question?: Question;
@@ -111,10 +112,10 @@ async function infer(id: number): Promise<void> {
   }
   if (!find()) return;
   if (!found.sdl || !found.collection) return change(id, { question: found.question ?? undefined });
-  const { sdl, hints } = withoutHints(found.sdl);
+  const { sdl, hints, remarks } = withoutHints(found.sdl);
   const draft = draftWithout(one).sdl;
   const rows = { count: found.rows, complete: found.complete };
-  change(id, { collection: found.collection, types: typesOf(found), rows, hints, renamed: undefined });
+  change(id, { collection: found.collection, types: typesOf(found), rows, hints, remarks, renamed: undefined });
   await propose(spliced(draft, appendDefinition(draft, sdl)));
 }
 
@@ -157,7 +158,7 @@ export function queueForNamesake(one: Staged): void {
 
 /** After the draft was applied: starts the import of the files that are ready, and returns whether there are any. */
 export function queueReady(): boolean {
-  const ready = staged.value.filter(one => isReady(one, outlineOf(text.value)));
+  const ready = staged.value.filter(one => isReady(one, outlineOf(applied.value?.sdl ?? '')));
   staged.value = staged.value.filter(one => !ready.includes(one));
   queued.value = ready.map(({ file, options, renamed, collection = '' }) => ({
     file,

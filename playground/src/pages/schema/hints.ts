@@ -18,7 +18,13 @@ const FLAGS: Record<string, Hint['option'] & keyof ReadOptions> = {
   '--null': 'null',
 };
 
-export function withoutHints(inferred: string): { sdl: string; hints: Hint[] } {
+/** What the server says about a field that stays text, where no option would change that. */
+export interface Remark {
+  field: string;
+  text: string;
+}
+
+export function withoutHints(inferred: string): { sdl: string; hints: Hint[]; remarks: Remark[] } {
   const hints = new Map<Hint['option'], Hint>();
   const sdl = inferred.replace(/^[ \t]*#.* --[a-z].*\n(?=(?:[ \t]+(\w+):)?)/gm, (comment, field?: string) => {
     for (const [flag, option] of Object.entries(FLAGS)) {
@@ -29,5 +35,9 @@ export function withoutHints(inferred: string): { sdl: string; hints: Hint[] } {
     }
     return '';
   });
-  return { sdl, hints: [...hints.values()] };
+  const remarks = [...sdl.matchAll(/^[ \t]+# (.*)\n[ \t]+(\w+): String\b/gm)].map(([, text = '', field = '']) => ({
+    field,
+    text,
+  }));
+  return { sdl, hints: [...hints.values()], remarks };
 }

@@ -3,7 +3,7 @@
 import { SCALARS } from '../../../editor/sdl';
 import { applied } from '../declared';
 import { followRename } from '../files';
-import { type DeclaredType, directiveOf, outlineOf } from '../outline';
+import { type DeclaredType, directiveOf, outlineOf, wordOf } from '../outline';
 import {
   addCollection,
   BLANK_FIELD,
@@ -33,6 +33,7 @@ export function CollectionForm({ outline, type, onWrite, onClose }: FormProps & 
   const { values, bind } = form;
   const named = { ...values, name: values.name || '…' };
   const retentions = [...new Set([...Object.keys(RETENTIONS), collectionValues(type).history])];
+  const oldName = type && wordOf(type, 'rename', 'from');
   const logins = (type?.fields ?? []).filter(
     one => directiveOf(one, 'unique') && ['Email', 'String'].includes(one.type),
   );
@@ -63,6 +64,7 @@ export function CollectionForm({ outline, type, onWrite, onClose }: FormProps & 
         {type?.isCollection !== false && <TextInput label="Plural" hint="Empty: from the name" {...bind('plural')} />}
       </div>
       <TextInput label="Description" prose lines={values.description.includes('\n') ? 2 : 0} {...bind('description')} />
+      {oldName && values.name === type?.name && <Check label={`Renamed from ${oldName}`} {...bind('renamed')} />}
       {!type && <FirstFields form={form} />}
       {type?.isCollection !== false && (
         <Select label="History, for time travel and undo" {...bind('history')}>

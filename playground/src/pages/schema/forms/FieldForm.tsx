@@ -3,7 +3,15 @@
 import { SCALARS } from '../../../editor/sdl';
 import { applied } from '../declared';
 import { followField } from '../files';
-import { collectionsIn, type DeclaredField, type DeclaredType, directiveOf, inverseOf, outlineOf } from '../outline';
+import {
+  collectionsIn,
+  type DeclaredField,
+  type DeclaredType,
+  directiveOf,
+  inverseOf,
+  outlineOf,
+  wordOf,
+} from '../outline';
 import {
   addField,
   changeField,
@@ -37,6 +45,9 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
   const hasWords = type.isCollection && values.type === 'String';
   const inverse = field && inverseOf(outline, type.name, field);
   const computed = field && directiveOf(field, 'computed');
+  const oldName = field && wordOf(field, 'rename', 'from');
+  // A unique key is an index too.
+  const setUnique = (unique: boolean) => form.set({ unique, index: !unique && fieldValues(place).index });
   // What an input that is not shown holds is not written.
   const setType = (name: string) =>
     form.set(
@@ -77,11 +88,16 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
       <div class="sdl-checks">
         <Check label={relates ? 'To many' : 'List'} {...bind('list')} />
         {!(relates && values.list) && <Check label="Required" {...bind('required')} />}
-        {type.isCollection && (!values.list || values.unique) && <Check label="Unique" {...bind('unique')} />}
-        {type.isCollection && !relates && <Check label="Index" {...bind('index')} />}
+        {type.isCollection && (!values.list || values.unique) && (
+          <Check label="Unique" value={values.unique} onValue={setUnique} />
+        )}
+        {type.isCollection && !relates && (!values.unique || values.index) && (
+          <Check label="Index" {...bind('index')} />
+        )}
         {(hasWords || values.search) && <Check label="Search by words" {...bind('search')} />}
         {((hasWords && !values.list) || values.trigram) && <Check label="Trigrams" {...bind('trigram')} />}
         {!relates && <Check label="Encrypted" {...bind('encrypted')} />}
+        {oldName && values.name === field?.name && <Check label={`Renamed from ${oldName}`} {...bind('renamed')} />}
       </div>
       {values.encrypted && (
         <p class="warn" role="note">

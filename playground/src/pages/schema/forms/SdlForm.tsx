@@ -175,7 +175,7 @@ function Consequences({ verdict }: { verdict: Verdict }) {
       ))}
       {verdict.changes.map((change, at) => (
         <li key={at}>
-          <CostBadge change={change} /> <code>{change.coordinate}</code> {change.description}
+          <CostBadge change={change} plan={verdict.changes} /> <code>{change.coordinate}</code> {change.description}
         </li>
       ))}
     </ul>

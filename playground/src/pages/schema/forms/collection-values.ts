@@ -2,7 +2,7 @@
 
 import { Kind } from 'graphql';
 import { type DeclaredType, directiveOf, namesIn, type Outline, wordOf } from '../outline';
-import { appliedName, nameProblem, type Problems, renameType } from './names';
+import { appliedName, dropRename, nameProblem, type Problems, renameType } from './names';
 import {
   appendDefinition,
   directiveText,
@@ -29,6 +29,8 @@ export interface CollectionValues {
   history: string;
   /** The field that users sign in with; empty if the records are no users. */
   login: string;
+  /** Whether it keeps the `@rename` that it has. */
+  renamed: boolean;
   /** Only of a new collection. Those without a name are skipped. */
   fields: FirstField[];
   timestamps: boolean;
@@ -40,7 +42,7 @@ const RETAIN = 'P30D';
 export const BLANK_FIELD: FirstField = { name: '', type: 'String', required: false };
 
 export function collectionValues(type?: DeclaredType): CollectionValues {
-  const blank = { name: '', description: '', plural: '', login: '', timestamps: false };
+  const blank = { name: '', description: '', plural: '', login: '', renamed: false, timestamps: false };
   if (!type) return { ...blank, history: RETAIN, fields: [{ name: 'name', type: 'String', required: true }] };
   return {
     ...blank,
@@ -49,6 +51,7 @@ export function collectionValues(type?: DeclaredType): CollectionValues {
     plural: wordOf(type, 'collection', 'plural') ?? '',
     history: directiveOf(type, 'history') ? (wordOf(type, 'history', 'retain') ?? RETAIN) : '',
     login: wordOf(type, 'account', 'login') ?? '',
+    renamed: directiveOf(type, 'rename') !== undefined,
     fields: [],
   };
 }
@@ -96,7 +99,7 @@ export function changeCollection(
 ): Splice[] {
   const before = collectionValues(type);
   const { name, plural, history, login } = values;
-  const splices = setDescription(type.node, values.description);
+  const splices = [...setDescription(type.node, values.description), ...dropRename(type, values)];
   if (plural !== before.plural)
     splices.push(...setDirective(type, 'collection', { plural: plural ? quoted(plural) : undefined }));
   if (history !== before.history)

@@ -13,7 +13,7 @@ import {
   type Outline,
   wordOf,
 } from '../outline';
-import { appliedName, nameProblem, type Problems, renameField } from './names';
+import { appliedName, dropRename, nameProblem, type Problems, renameField } from './names';
 import {
   type Arguments,
   appendDefinition,
@@ -42,6 +42,8 @@ export interface FieldValues {
   trigram: boolean;
   search: boolean;
   encrypted: boolean;
+  /** Whether it keeps the `@rename` that it has. */
+  renamed: boolean;
   /**
    * As it is typed: a text without quotes, `now` for the time of the write. Any other default is its
    * argument, such as `uuid: true`. Empty for none.
@@ -105,6 +107,7 @@ export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
     trigram: has('trigram'),
     search: has('search'),
     encrypted: has('encrypted'),
+    renamed: has('rename'),
     preset: field ? presetOf(field) : '',
     inverse: inverse?.name ?? '',
     inverseList: inverse?.list ?? true,
@@ -202,16 +205,34 @@ function addInverse({ outline, type }: FieldPlace, values: FieldValues): Splice[
   return appendField(target, [`${values.inverse}: ${inverseType(type, values)} ${relation}`]);
 }
 
+/** Whether the target has a field that leads back and has no other side. The schema must then say that they are apart. */
+function hasCounterpart({ outline, type, field }: FieldPlace, values: FieldValues): boolean {
+  const isUndecided = (other: DeclaredField) =>
+    !directiveOf(other, 'computed') &&
+    !argumentOf(directiveOf(other, 'relation'), 'inverse') &&
+    !inverseOf(outline, values.type, other);
+  const others = outline.types.get(values.type)?.fields.filter(other => other !== field && other.type === type.name);
+  return (
+    others?.some(other => isUndecided(other) && (values.type !== type.name || other.list !== values.list)) ?? false
+  );
+}
+
 /** The arguments of `@relation` on a field that had none; undefined if it needs none. */
-function relationOf(outline: Outline, values: FieldValues): Arguments | undefined {
-  const { inverse, onDelete } = values;
-  if (!isRelation(outline, values) || !(inverse || onDelete)) return undefined;
-  return { inverse: inverse ? quoted(inverse) : undefined, onDelete: onDelete || undefined };
+function relationOf(place: FieldPlace, values: FieldValues): Arguments | undefined {
+  if (!isRelation(place.outline, values)) return undefined;
+  const { inverse, inverseList, list, required, onDelete } = values;
+  const given = {
+    inverse: inverse ? quoted(inverse) : hasCounterpart(place, values) ? 'null' : undefined,
+    onDelete: onDelete || undefined,
+    // The form says what becomes of this field's record when the target is deleted.
+    holdsReference: inverse && !inverseList && !list && !required ? 'true' : undefined,
+  };
+  return Object.values(given).some(Boolean) ? given : undefined;
 }
 
 export function addField(place: FieldPlace, values: FieldValues): Splice[] {
   const { outline, type } = place;
-  const [relation, preset] = [relationOf(outline, values), defaultOf(values)];
+  const [relation, preset] = [relationOf(place, values), defaultOf(values)];
   const declaration = [
     `${values.name}: ${typeText(outline, values)}`,
     ...(relation ? [directiveText('relation', relation)] : []),
@@ -237,9 +258,10 @@ export function changeField(place: FieldPlace, field: DeclaredField, values: Fie
   const inverse = inverseOf(outline, type.name, field);
   const keepsInverse = inverse !== undefined && values.type === before.type && values.inverse !== '';
   const splices = [...setDescription(field.node, values.description), ...changeType(outline, field, values)];
+  splices.push(...dropRename(field, values));
   if (keepsInverse) splices.push(...changeRelation(place, { field, inverse }, values));
   else if (values.type !== before.type || values.inverse !== before.inverse || values.onDelete !== before.onDelete) {
-    const relation = relationOf(outline, values);
+    const relation = relationOf(place, values);
     splices.push(...setDirective(field, 'relation', relation && { ...relation, field: undefined }));
     if (inverse) splices.push(...remove(inverse.node));
   }
@@ -266,6 +288,22 @@ function changeType(outline: Outline, field: DeclaredField, values: FieldValues)
   return replace(field.node.type, allowsNull && !isRelation(outline, values) ? text.replace('!]', ']') : text);
 }
 
+/** A one-to-one relation with two optional sides says which holds the reference: the one that did so far. No other does. */
+function holderArguments(
+  { field, inverse }: { field: DeclaredField; inverse: DeclaredField },
+  values: FieldValues,
+): Map<DeclaredField, Arguments> {
+  const saying = [field, inverse].filter(one => argumentOf(directiveOf(one, 'relation'), 'holdsReference'));
+  if (values.list || values.inverseList) return new Map(saying.map(one => [one, { holdsReference: undefined }]));
+
+  const isInverseRequired = !inverse.list && inverse.required;
+  if (saying.length > 0 || values.required || isInverseRequired) return new Map();
+  const [holder, other] =
+    field.list && !inverse.list ? ([inverse, values.name] as const) : ([field, values.inverse] as const);
+  const named = directiveOf(holder, 'relation') ? {} : { inverse: quoted(other) };
+  return new Map([[holder, { ...named, holdsReference: 'true' }]]);
+}
+
 /** A relation that keeps both of its sides. */
 function changeRelation(
   place: FieldPlace,
@@ -276,12 +314,14 @@ function changeRelation(
   const before = fieldValues(place);
   const target = outline.types.get(field.type) as DeclaredType;
   const splices = values.inverseList === inverse.list ? [] : replace(inverse.node.type, inverseType(type, values));
+  const changed = holderArguments({ field, inverse }, values);
   if (values.onDelete !== before.onDelete) {
     const holder =
       [field, inverse].find(one => wordOf(one, 'relation', 'onDelete')) ??
       (directiveOf(field, 'relation') ? field : inverse);
-    splices.push(...setDirective(holder, 'relation', { onDelete: values.onDelete || undefined }));
+    changed.set(holder, { ...changed.get(holder), onDelete: values.onDelete || undefined });
   }
+  for (const [side, given] of changed) splices.push(...setDirective(side, 'relation', given));
   const applied = appliedFieldName(place, target, inverse);
   return [...splices, ...renameField(outline, { type: target, field: inverse }, values.inverse, applied)];
 }

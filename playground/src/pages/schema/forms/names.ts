@@ -32,6 +32,10 @@ function keepData(of: DeclaredType | DeclaredField, name: string, applied: strin
   return setDirective(of, 'rename', applied === name ? undefined : { from: quoted(applied) });
 }
 
+/** Removes the `@rename` of a name that stays. With a new name, `keepData` decides. */
+export const dropRename = (of: DeclaredType | DeclaredField, values: { name: string; renamed: boolean }): Splice[] =>
+  values.renamed || values.name !== of.name ? [] : setDirective(of, 'rename', undefined);
+
 export function renameType(outline: Outline, type: DeclaredType, name: string, applied: string | undefined): Splice[] {
   if (name === type.name) return [];
   const splices = keepData(type, name, applied);
