@@ -57,6 +57,9 @@ export function parseMoment(input: string, near?: string): string | undefined {
   const date = new Date(`${day}T${time}${zone}`);
   // `Date` turns 30 February into a day in March.
   if (!day || Number.isNaN(date.getTime()) || !new Date(day).toISOString().startsWith(day)) return undefined;
+  // It also moves a local time that the clocks skip in spring by an hour. A day without a time begins whenever it does.
+  const isSkipped = !zone && text !== day && timeText(date.getTime()).slice(11, 16) !== time.slice(0, 5);
+  if (isSkipped) return undefined;
   // The time of a commit has microseconds, which `Date` would round to before that commit.
   return date.toISOString().replace('Z', `${/\.\d{3}(\d{1,3})/.exec(time)?.[1] ?? ''}Z`);
 }

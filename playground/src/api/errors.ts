@@ -17,6 +17,8 @@ export interface GraphQLFault {
     inputPath?: (string | number)[];
     /** The fields of the record that it is about. */
     fields?: string[];
+    /** Of `INVALID_CURSOR`: the collection whose history is too short. */
+    collection?: string;
     /** Of `REJECTED`: the first argument of `tx.fail`. */
     reason?: string;
     /** Of `FUNCTION_FAILED`, for admins and under --dev. */

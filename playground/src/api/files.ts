@@ -64,6 +64,13 @@ export interface Reject {
 /** What becomes of a record that is there with other values. */
 export type OnConflict = 'REFUSE' | 'IGNORE' | 'UPDATE';
 
+/** What the user allows the import of one file to do. */
+export interface Consents {
+  onConflict: OnConflict;
+  /** An import fires no triggers, so the server asks first if there are some. */
+  withoutTriggers: boolean;
+}
+
 export interface Imported {
   created: number;
   there: number;
@@ -73,7 +80,7 @@ export interface Imported {
   rejected: number;
   /** The first of them. */
   rejects: Reject[];
-  question: Question | null;
+  question: Question | { option: 'withoutTriggers'; message: string } | null;
 }
 
 /** Fields that were proposed for columns, with the names that they have now. One that was removed has the name `''`. */
@@ -131,8 +138,12 @@ export async function inferSchema(file: File, options: ReadOptions, collection?:
 /** Titles of columns that are no field, as the server's messages name them. */
 const TITLE = /--columns "((?:[^"=]|=(?!"))*)="/;
 
+/** The title of the column that a question asks about. It is empty for a column without a name. */
+export const columnAskedBy = (question: Question | null): string | undefined =>
+  question?.option === 'columns' ? (question.column ?? TITLE.exec(question.message)?.[1]) : undefined;
+
 const unknownIn = ({ question, rows }: Preview): string[] => {
-  const asked = question?.option === 'columns' ? (question.column ?? TITLE.exec(question.message)?.[1]) : undefined;
+  const asked = columnAskedBy(question);
   const named = rows.map(row => TITLE.exec(row.reason ?? '')?.[1]);
   return [...new Set([asked, ...named].filter(title => title !== undefined))];
 };
@@ -175,8 +186,12 @@ export async function previewFile(
 }
 
 /** Writes the records of a file, each once, however often the file is sent. */
-export const importFile = (upload: Upload, onConflict: OnConflict, signal: AbortSignal): Promise<Imported> =>
-  send('/admin/import/file', upload, { onConflict }, signal);
+export const importFile = (
+  upload: Upload,
+  { onConflict, withoutTriggers }: Consents,
+  signal: AbortSignal,
+): Promise<Imported> =>
+  send('/admin/import/file', upload, { onConflict, withoutTriggers: String(withoutTriggers) }, signal);
 
 /** Where a browser gets all records of a collection as lines of JSON: hidden fields and links too. */
 export const exportPath = (collection: string, withIds: boolean): string =>

@@ -1,11 +1,25 @@
 //! Writing to the clipboard.
 
-/** Returns whether the text was copied: a page that is served over plain HTTP has no clipboard. */
-export async function copyText(text: string): Promise<boolean> {
+/** A page that is served over plain HTTP has no `navigator.clipboard`. This works for some seconds after a click or a key. */
+function copyByCommand(text: string): boolean {
+  const fill = (event: ClipboardEvent) => {
+    event.preventDefault();
+    event.stopPropagation();
+    event.clipboardData?.setData('text/plain', text);
+  };
+  addEventListener('copy', fill, { capture: true });
+  const isCopied = document.execCommand('copy');
+  removeEventListener('copy', fill, { capture: true });
+  return isCopied;
+}
+
+/** Returns whether the text was copied. Safari takes a text that is still being read only as a promise. */
+export async function copyText(text: string | Promise<string>): Promise<boolean> {
   try {
-    await navigator.clipboard.writeText(text);
+    if (typeof text === 'string') await navigator.clipboard.writeText(text);
+    else await navigator.clipboard.write([new ClipboardItem({ 'text/plain': text })]);
     return true;
   } catch {
-    return false;
+    return copyByCommand(await text);
   }
 }

@@ -142,8 +142,8 @@ describe('data', () => {
     await note.waitFor({ state: 'detached' });
     await watched.clean();
 
+    await page.evaluate(() => sessionStorage.removeItem('credential.key'));
     await page.goto('about:blank');
-    await clinic.createKey('owner', 'admin');
     await draft('Ward', 'name');
     await forgets('a caller who cannot tell which fields are encrypted');
   });

@@ -141,6 +141,7 @@ describe('files', () => {
       await page.getByText(`${records} records`, { exact: true }).waitFor();
       await page.getByRole('button', { name: 'Export', exact: true }).click();
       await page.getByLabel('Format').selectOption(format);
+      await page.getByLabel('With ids').uncheck();
       const [download] = await Promise.all([
         page.waitForEvent('download'),
         page.getByRole('dialog').getByRole('button', { name: 'Export', exact: true }).click(),
@@ -171,6 +172,8 @@ describe('files', () => {
       const save = async () => {
         await page.getByRole('button', { name: 'Export', exact: true }).click();
         await page.getByLabel('Format').selectOption(format);
+        await page.getByLabel('With ids').uncheck();
+        await page.getByLabel('All fields').check();
         const [download] = await Promise.all([
           page.waitForEvent('download'),
           page.getByRole('dialog').getByRole('button', { name: 'Export', exact: true }).click(),
@@ -209,6 +212,7 @@ describe('files', () => {
     const watched = await takeOver(server, '#/data/Formula');
     const { page } = watched;
     await page.getByRole('button', { name: 'Export', exact: true }).click();
+    await page.getByLabel('With ids').uncheck();
     const save = async () => {
       const [download] = await Promise.all([
         page.waitForEvent('download'),
@@ -219,7 +223,7 @@ describe('files', () => {
       return [head, ...rows.sort()];
     };
     const head = 'slug,text,amount,count,data';
-    const rowsOf = cells => ['', ...cells.map((text, at) => `é${at},${text},-1.5,-2,\\N`)];
+    const rowsOf = cells => ['', ...cells.map((text, at) => `é${at},${text},-1.5,-2,`)];
     const safe = ["'=1+1", "'@SUM(A1:A2)", "'-5", "'''+a", `"'\tb"`, "'plain", 'a=b'];
     assert.deepEqual(await save(), [`\ufeff${head}`, ...rowsOf(safe)]);
     await shot(page, 'data-export');

@@ -67,7 +67,10 @@ describe('functions', () => {
   let chrome;
   let server;
   before(async () => {
-    server = await new Server().start();
+    server = new Server();
+    // The page is open while another client applies the first function, which would close the server.
+    server.options = ['--dev-access'];
+    await server.start();
     chrome = await browser();
   });
   after(async () => {
@@ -164,6 +167,8 @@ describe('functions', () => {
     const press = (within, name) => within.getByRole('button', { name, exact: true }).click();
     await failed.getByText('The customer is gone.').waitFor();
     await failed.getByText(MARKUP).waitFor();
+    const { functionLog } = await server.admin('{ functionLog { function text } }');
+    assert.ok(functionLog.some(line => line.function === 'remind' && line.text.includes('The customer is gone.')));
     await press(waiting, 'Pause');
     await page.getByText('An admin paused them.').waitFor();
     await watched.accessible('paused');
@@ -182,6 +187,28 @@ describe('functions', () => {
     await waiting.getByText('remind', { exact: true }).waitFor({ state: 'detached' });
     const status = await server.admin('{ jobStatus { paused failed } jobs { name } }');
     assert.deepEqual(status, { jobStatus: { paused: null, failed: 0 }, jobs: [{ name: 'nightly' }] });
+    await watched.clean();
+    await watched.context.close();
+  });
+
+  test('an import that would fire a trigger waits for a consent, which ends with its file', async () => {
+    await applyModule();
+    const watched = await open(chrome, server, { hash: '#/data/Order' });
+    const { page } = watched;
+    const dialog = page.getByRole('dialog');
+    const imported = async () => (await server.data('{ orders(where: { total: { gt: 900 } }) { totalCount } }')).orders;
+    await page.getByRole('button', { name: 'Import', exact: true }).click();
+    for (const count of [1, 2]) {
+      const file = { name: `orders${count}.csv`, mimeType: 'text/csv', buffer: Buffer.from(`total\n90${count}\n`) };
+      await dialog.locator('input[type=file]').setInputFiles(file);
+      await dialog.getByRole('cell', { name: `90${count}` }).waitFor();
+      await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+      await dialog.getByText('An import fires no triggers').waitFor();
+      await shot(page, 'import-triggers');
+      assert.deepEqual(await imported(), { totalCount: count - 1 });
+      await dialog.getByRole('button', { name: 'Import without triggers' }).click();
+      await dialog.getByText('1 new record').waitFor();
+    }
     await watched.clean();
     await watched.context.close();
   });

@@ -57,7 +57,9 @@ describe('live data and the past', () => {
   });
 
   async function post(path, query, variables) {
-    const { data, errors } = await (await server.send(path, { query, variables }, server.key)).json();
+    const { data, errors } = await (
+      await server.send(path, { query, variables }, server.key ?? server.firstAdminKey)
+    ).json();
     assert.equal(errors, undefined);
     return data;
   }

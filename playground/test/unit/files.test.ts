@@ -76,7 +76,7 @@ test('records are written as CSV with all digits, and JSON so that a text in it 
     'Person',
   );
   expect(toCsv(lines, columns, 'csv')).toBe(
-    'n,team.slug,json,t,place,on,tags\r\n9007199254740993,a,"{""x"":1.10}","","{""city"":null}",true,\r\n,,"""5""","x ""y""\n",,\\N,"[""a"",""b""]"\r\n',
+    'n,team.slug,json,t,place,on,tags\r\n9007199254740993,a,"{""x"":1.10}","","{""city"":null}",true,\r\n,,"""5""","x ""y""\n",,,"[""a"",""b""]"\r\n',
   );
 });
 
@@ -90,7 +90,7 @@ test('a table has its columns of keys also where they are empty, and a key that 
   const table = (...lines: string[]) => toCsv(lines, columns, 'spreadsheet');
   expect(table()).toBe(head);
   expect(table('{"room":null,"team":{"slug":"JSON"},"json":null}'), 'like a title').toBe(`${head},"JSON",\r\n`);
-  expect(table('{"room":null,"team":null,"json":null}')).toBe(`${head},,\r\n`);
+  expect(table('{"room":null,"team":null,"json":null}')).toBe(`${head}\\N,,\r\n`);
   expect(table('{"room":{"floor":-1},"team":{"slug":"-1"},"json":"=1"}')).toBe(`${head}-1,'-1,"""=1"""\r\n`);
 });
 

@@ -118,6 +118,7 @@ const rows = ['a', 'b'].map(id => ({
 const paste = (names: string[], table: Table, height = 1) =>
   pasted(
     {
+      refresh: async some => some,
       collection: product,
       rows,
       fields: names.flatMap(name => product.fields.find(one => one.name === name) ?? []),

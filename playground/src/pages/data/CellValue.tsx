@@ -47,6 +47,7 @@ export function cellValue({ collection, field, row }: Props) {
     if (edit.kind === 'create') return null;
   }
   const value = row[name];
+  if (value === undefined && found.value.unretained?.includes(name)) return <span class="muted">not kept</span>;
   if (found.value.moment && value === undefined && kind !== 'many')
     return <span class="muted">not in the schema then</span>;
   const masked = value === null && hidden.value.nulls.get(`${collection.name}.${name}`);

@@ -16,6 +16,7 @@ import type { Row } from '../../ui/Grid';
 import { SkipLink } from '../../ui/SkipLink';
 import { Split } from '../../ui/Split';
 import { toast } from '../../ui/Toast';
+import { useStateOf } from '../../ui/useStateOf';
 import { FirstSteps } from '../FirstSteps';
 import { NothingReadable } from '../Hidden';
 import { TimeTravelBar } from '../past/TimeTravel';
@@ -57,7 +58,7 @@ export default function Data() {
 function Browser({ collection }: { collection: Collection }) {
   const { parameters } = route.value;
   const { query, view, indexes } = useView(collection, parameters);
-  const [dialog, setDialog] = useState<Dialog>();
+  const [dialog, setDialog] = useStateOf<Dialog>(collection.name);
   const [pane, setPane] = useState('Records');
   const { chosen, choose, closeRecord } = useChosen(collection, setPane);
 

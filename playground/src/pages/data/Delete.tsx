@@ -10,10 +10,11 @@ import { isUnrestricted } from '../../state/session';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { useLoaded } from '../../ui/useLoaded';
-import { countedRecords } from '../../words';
+import { countedRecords, recordsOf } from '../../words';
 import { usePreview } from '../preview/usePreview';
 import { Writes } from '../preview/Writes';
 import { type Edit, edits, putAll, transactionsOf, trialOf } from './edits';
+import { someOf } from './question';
 import { filterBack } from './read';
 import { inversesOf, ruleOf } from './rules';
 
@@ -52,6 +53,9 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
   const obstacles = explained.value ?? [];
   const isChecking = isLoading || (error !== undefined && !explained.value && !explained.error);
   const isAlone = preview?.changes.every(change => ids.has(change.id)) && preview.omitted.length === 0;
+  const deleted = [...(preview?.changes ?? []), ...(preview?.omitted ?? [])].filter(one => one.kind === 'DELETED');
+  const names = new Set([collection.name, ...deleted.map(one => one.collection)]);
+  const final = collections.value.filter(one => names.has(one.name) && !one.writes.restore);
   const confirm = () => {
     const why = putAll(deletes);
     if (why) setFault(why);
@@ -70,6 +74,12 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
           isAlone && <p>No other records change with {single ? 'it' : 'them'}.</p>
         ) : (
           <p>The schema may delete related records too, including records that the rules hide.</p>
+        )}
+        {final.length > 0 && !isChecking && obstacles.length === 0 && (
+          <p class="warn">
+            This cannot be undone: deleted {someOf(final.map(recordsOf))} cannot be restored
+            {isUnrestricted.value && ' without @history'}.
+          </p>
         )}
         {error && !isChecking && obstacles.length === 0 && <p class="bad">{explained.error ?? error}</p>}
         {obstacles.length > 0 && (
@@ -126,7 +136,7 @@ async function obstaclesOf(collection: Collection, rows: readonly Row[]): Promis
   const counts = restricting.map(field => `${field.name}(first: 1) { totalCount }`).join(' ');
   const list = `${collection.plural}(first: ${rows.length}, where: { id: { in: $ids } })`;
   const ids: string[] = rows.map(row => row.id);
-  const data = await ask(`query ($ids: [ID!]) { records: ${list} { nodes { ${counts} } } }`, { ids });
+  const data = await ask(`query ($ids: [ID!]!) { records: ${list} { nodes { ${counts} } } }`, { ids });
   const records: Row[] = data.records.nodes;
   if (records.length === 0) throw new Error('Already deleted.');
   const inverses = inversesOf(sdl);

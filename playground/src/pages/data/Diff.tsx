@@ -6,8 +6,9 @@ import { summary } from '../../ui/Grid';
 import { Stack } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
 import { type Conflict, keepMine, keepTheirs } from './conflicts';
-import type { Edit, Refusal } from './edits';
+import { type Edit, put, type Refusal, strandedOf } from './edits';
 import { type Linked, linksOf, nameOfKey } from './linking';
+import { without } from './typing';
 
 /** The record's form shows the rest. */
 const SHOWN_CHARS_MAX = 300;
@@ -81,6 +82,31 @@ export function Diff({ edit }: { edit: Edit }) {
       {before && ` ${summary(before)}`}: {(before ? collection.update : collection.create).map(diffOf)}
     </>
   );
+}
+
+/** The values for fields that the schema no longer takes. Each can be read, and discarded on its own. */
+export function Stranded({ edit }: { edit: Edit }) {
+  if (edit.kind === 'delete') return null;
+  const discard = (name: string) => {
+    const rest = {
+      data: without(edit.data, name),
+      faults: without(edit.faults, name),
+      typed: without(edit.typed, name),
+    };
+    const why = put({ ...edit, ...rest, ...(edit.kind === 'update' && { merge: without(edit.merge, name) }) });
+    if (why) toast(why);
+  };
+  return strandedOf(edit).map(name => (
+    <p key={name} class="conflict" role="status">
+      <span>
+        <b class="warn">⚠ The schema has changed, and {name} cannot be written any more.</b> Your value:{' '}
+        <code dir="auto">{edit.typed?.[name]?.text ?? labelOfValue(edit.data[name], undefined)}</code>
+      </span>
+      <button type="button" class="plain" onClick={() => discard(name)}>
+        Discard {name}
+      </button>
+    </p>
+  ));
 }
 
 /** The two ways out of conflicts. */

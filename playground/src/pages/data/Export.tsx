@@ -1,17 +1,20 @@
-//! A collection, or what a filter leaves of it, into a file that an import reads back: the server writes the records, with
-//! all their fields and links.
+//! The rows of the grid, in its order, as a file that an import or a paste reads back. The server writes the values.
 
 import { useRef, useState } from 'preact/hooks';
 import { declaredSchema } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { exportLines, exportPath } from '../../api/files';
-import { ask } from '../../api/http';
+import { dataOf } from '../../api/http';
 import type { Collection } from '../../collection';
+import { membersOf } from '../../json';
 import { Dialog } from '../../ui/Dialog';
 import { saveFile, saveRoute } from '../../ui/download';
 import { toast } from '../../ui/Toast';
 import { counted, recordsOf } from '../../words';
+import { executeAsOf } from '../past/as-of';
 import type { View } from './browse';
+import { edits } from './edits';
+import { layoutOf, shownFields } from './layout';
 import { type Table, toCsv } from './lines';
 import { isNarrowed, pageQuery } from './read';
 import { columnsOf } from './rules';
@@ -36,26 +39,31 @@ const FORMATS: Record<Format, { name: string; hint: string }> = {
 
 export function Export({ view, collection, onClose }: { view: View; collection: Collection; onClose(): void }) {
   const [format, setFormat] = useState<Format>('spreadsheet');
-  const [withIds, setWithIds] = useState(false);
+  const [withIds, setWithIds] = useState(true);
+  const [isWhole, setWhole] = useState(false);
   const [written, setWritten] = useState<number>();
   const [fault, setFault] = useState('');
   const [busy, setBusy] = useState(false);
   const stopped = useRef(false);
   const name = `${collection.name}.${format === 'jsonl' ? 'jsonl' : 'csv'}`;
   const conditions = [view.search && `the search “${view.search}”`, view.filter].filter(Boolean);
+  const pending = edits.value.filter(edit => edit.collection.name === collection.name).length;
   const run = async () => {
     setFault('');
     stopped.current = false;
     setBusy(true);
     try {
       // Nothing to choose or to turn: the browser writes what the server sends.
-      if (format === 'jsonl' && !isNarrowed(view)) return await saveRoute(exportPath(collection.name, withIds), name);
+      if (format === 'jsonl' && isWhole && !isOrdered(view))
+        return await saveRoute(exportPath(collection.name, withIds), name);
       setWritten(0);
-      const lines = await chosen(view, collection, withIds, setWritten, () => stopped.current);
+      const found = await chosen(view, collection, withIds, setWritten, () => stopped.current);
       if (stopped.current) return;
+      const shown = isWhole ? undefined : shownFields(collection, layoutOf(collection)).map(field => field.name);
+      const lines = shown ? found.map(line => withMembers(line, shown)) : found;
       const parts =
         format !== 'jsonl'
-          ? [toCsv(lines, columnsOf((await declaredSchema()).sdl, collection.name), format)]
+          ? [toCsv(lines, columnsOf((await declaredSchema()).sdl, collection.name), format, shown)]
           : lines.map(line => `${line}\n`);
       saveFile(name, parts);
     } catch (error) {
@@ -75,6 +83,12 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
       <div class="body">
         <h2>Export {recordsOf(collection)}</h2>
         <p>{isNarrowed(view) ? `Records that match ${conditions.join(' and ')}` : 'All records'}</p>
+        {pending > 0 && (
+          <p class="warn">
+            The file has the stored values, without your {counted(pending, 'pending change')}. Commit first to include{' '}
+            {pending === 1 ? 'it' : 'them'}.
+          </p>
+        )}
         <p>
           <label>
             Format{' '}
@@ -93,7 +107,15 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
             ids
           </label>
         </p>
-        <p class="muted">{FORMATS[format].hint} Hidden fields are included.</p>
+        <p>
+          <label class="check">
+            <input type="checkbox" checked={isWhole} onChange={event => setWhole(event.currentTarget.checked)} /> All
+            fields, also those that the grid does not show
+          </label>
+        </p>
+        <p class="muted">
+          {FORMATS[format].hint} Counts of related records and fields that are computed from them are left out.
+        </p>
         <p role="status">{written === undefined ? busy && 'Exporting' : counted(written, 'record')}</p>
         {fault && (
           <p class="bad" role="alert">
@@ -113,20 +135,28 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
   );
 }
 
-/** The ids of the records that a filter leaves. */
-async function idsOf(view: View, collection: Collection): Promise<Set<string>> {
-  // Not by score: a write would move records from one page to another.
-  const sort = view.search ? { field: 'id', descending: false } : undefined;
-  const query = pageQuery(collection, 'id', { ...view, sort }, PAGE);
-  const ids = new Set<string>();
-  for (let after: string | null = null; ;) {
-    const data: Record<string, { nodes: { id: string }[]; pageInfo: { hasNextPage: boolean; endCursor: string } }> =
-      await ask(query, { after });
-    const page = data[collection.plural];
-    for (const { id } of page?.nodes ?? []) ids.add(id);
-    if (!page?.pageInfo.hasNextPage) return ids;
-    after = page.pageInfo.endCursor;
+/** Whether the grid has other rows, or another order, than an export of the whole collection. */
+const isOrdered = (view: View): boolean => isNarrowed(view) || view.sort !== undefined;
+
+/** The place of each record of the view, by its id. All pages are of one version, because a write moves records. */
+async function idsOf(view: View, collection: Collection): Promise<Map<string, number>> {
+  const query = pageQuery(collection, 'id', view, PAGE);
+  const places = new Map<string, number>();
+  let version: string | undefined;
+  for (let after: string | undefined; ;) {
+    const reply = await executeAsOf({ query, variables: JSON.stringify({ after }) }, version);
+    const { nodes, pageInfo } = dataOf(reply)[collection.plural];
+    for (const { id } of nodes) places.set(id, places.size);
+    if (!pageInfo.hasNextPage) return places;
+    version ??= reply.version;
+    after = pageInfo.endCursor;
   }
+}
+
+/** A line with only these members, in this order. */
+function withMembers(line: string, names: readonly string[]): string {
+  const members = new Map(membersOf(line));
+  return `{${names.flatMap(name => (members.has(name) ? `"${name}":${members.get(name)}` : []))}}`;
 }
 
 /** A line with an id begins with it. */
@@ -145,19 +175,20 @@ async function chosen(
   report: (count: number) => void,
   stopped: () => boolean,
 ): Promise<string[]> {
-  const ids = isNarrowed(view) ? await idsOf(view, collection) : undefined;
-  // A filter leaves records by their ids, which are taken out of the file again where it can do without.
+  const ids = isOrdered(view) ? await idsOf(view, collection) : undefined;
+  // Records are found by their ids, which are taken out of the file again where it can do without.
   const isWithoutIds = ids !== undefined && !withIds && !(await needsIds(collection));
-  const lines: string[] = [];
+  const lines: { place: number; line: string }[] = [];
   let chars = 0;
   for await (const line of exportLines(collection.name, withIds || ids !== undefined, toast)) {
     if (stopped()) break;
-    if (ids && !ids.has(ID.exec(line)?.[1] ?? '')) continue;
-    lines.push(isWithoutIds ? line.replace(ID, '{') : line);
+    const place = ids ? ids.get(ID.exec(line)?.[1] ?? '') : lines.length;
+    if (place === undefined) continue;
+    lines.push({ place, line: isWithoutIds ? line.replace(ID, '{') : line });
     chars += line.length;
     if (chars > CHARS_MAX) throw new Error('This is more than 100 MB. Use `vivarium export` for exports of any size.');
     if (lines.length % PAGE === 0) report(lines.length);
   }
   report(lines.length);
-  return lines;
+  return lines.sort((one, other) => one.place - other.place).map(({ line }) => line);
 }

@@ -5,6 +5,7 @@ import { isInputObjectType } from 'graphql';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isCancelled, messageOf } from '../../api/errors';
 import {
+  type Consents,
   FILE_BYTES_MAX,
   type Imported,
   importFile,
@@ -20,15 +21,18 @@ import type { Collection } from '../../collection';
 import { schema } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { FILE_ENDINGS, useFileDrop } from '../../ui/file-drop';
+import { useStateOf } from '../../ui/useStateOf';
 import { counted, recordsOf, size } from '../../words';
 import { Ask } from './import/Ask';
 import { Columns } from './import/Columns';
 import { Outcome, saveRejected } from './import/Outcome';
 import { Rows } from './import/Rows';
-import { someOf } from './question';
+import { columnName, plain, someOf } from './question';
 import './import/import.css';
 
 const ROWS_SHOWN = 8;
+
+const NO_CONSENTS: Consents = { onConflict: 'REFUSE', withoutTriggers: false };
 
 const LISTS: Question = { option: 'listSeparator', message: 'Some cells may be lists. Split them:', line: null };
 
@@ -46,7 +50,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
   const [preview, setPreview] = useState<Preview>();
   /** Columns that are no field, and nobody has said yet what becomes of them. */
   const [unknown, setUnknown] = useState<readonly string[]>([]);
-  const [onConflict, setOnConflict] = useState<OnConflict>('REFUSE');
+  const [consents = NO_CONSENTS, setConsents] = useStateOf<Consents>(file);
   /** Under a label rows are new, whatever was imported from a file of this name. */
   const [label, setLabel] = useState('');
   const [done, setDone] = useState<Imported>();
@@ -68,10 +72,10 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     }
     if (controller.current === mine) setBusy('');
   };
-  const start = (chosen: File, read: ReadOptions) =>
+  const start = (chosen: File, read: ReadOptions, agreed = consents) =>
     work('Importing', async signal => {
       const upload = { collection: collection.name, file: chosen, options: read, label };
-      const imported = await importFile(upload, onConflict, signal);
+      const imported = await importFile(upload, agreed, signal);
       setDone(imported);
       onDone(imported);
     });
@@ -113,7 +117,13 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     return () => controller.current?.abort();
   }, []);
 
-  const question = done?.question ?? preview?.question;
+  const asked = done?.question ?? preview?.question;
+  const question = asked?.option === 'withoutTriggers' ? undefined : asked;
+  const skipTriggers = () => {
+    const agreed = { ...consents, withoutTriggers: true };
+    setConsents(agreed);
+    if (file) void start(file, options, agreed);
+  };
   const isOver = done !== undefined && !done.question;
   const names = (flag: string) => (done?.rejects ?? preview?.rows)?.some(row => row.reason?.includes(flag));
   return (
@@ -146,11 +156,21 @@ export function Import({ collection, given, onClose, onDone }: Props) {
           </p>
         )}
         {question && <Ask key={question.message} question={question} say={say} />}
+        {asked?.option === 'withoutTriggers' && (
+          <p class="note warn-note">
+            <span class="grow" role="alert">
+              {plain(asked.message)}
+            </span>
+            <button type="button" class="plain" disabled={busy !== ''} onClick={skipTriggers}>
+              Import without triggers
+            </button>
+          </p>
+        )}
         {!question && names('--list-separator') && <Ask question={LISTS} say={say} />}
         {preview && !isOver && unknown.length > 0 && (
           <p class="note warn-note" role="alert">
             <span class="grow">
-              Choose a field of {collection.name} for <b>{someOf(unknown)}</b>, or skip{' '}
+              Choose a field of {collection.name} for <b>{someOf(unknown.map(columnName))}</b>, or skip{' '}
               {unknown.length === 1 ? 'it' : 'them'}.
             </span>
             <button type="button" class="plain" onClick={() => setUnknown([])}>
@@ -173,16 +193,18 @@ export function Import({ collection, given, onClose, onDone }: Props) {
             <Rows preview={preview} />
           </div>
         )}
-        {done && file && preview && <Outcome done={done} save={() => saveRejected(file, preview, done, options)} />}
+        {done && asked?.option !== 'withoutTriggers' && file && preview && (
+          <Outcome done={done} save={() => saveRejected(file, preview, done, options)} />
+        )}
       </div>
       {preview && (!isOver || names('--on-conflict')) && (
         <div class="import-options">
           <label>
             If a record exists with other values
             <select
-              value={onConflict}
+              value={consents.onConflict}
               onChange={event => {
-                setOnConflict(event.currentTarget.value as OnConflict);
+                setConsents({ ...consents, onConflict: event.currentTarget.value as OnConflict });
                 setDone(undefined);
               }}
               disabled={busy !== ''}
@@ -192,22 +214,6 @@ export function Import({ collection, given, onClose, onDone }: Props) {
               <option value="UPDATE">Update the record</option>
             </select>
           </label>
-          {!isOver && preview.columns.length > 0 && (
-            <label>
-              Empty cells
-              <select
-                value={options.null?.includes('') ? 'null' : ''}
-                onChange={event => {
-                  const others = options.null?.filter(word => word !== '') ?? [];
-                  say({ null: event.currentTarget.value ? [...others, ''] : others });
-                }}
-                disabled={busy !== ''}
-              >
-                <option value="">Use the default of the field</option>
-                <option value="null">Set to null</option>
-              </select>
-            </label>
-          )}
           {!isOver && file && !hasKey(collection.name) && (
             <label>
               Rows that were imported from {file.name} before
@@ -236,7 +242,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
           <button
             type="button"
             class="run"
-            disabled={!preview || Boolean(question) || unknown.length > 0 || busy !== ''}
+            disabled={!preview || Boolean(asked) || unknown.length > 0 || busy !== ''}
             onClick={() => file && void start(file, options)}
           >
             Import

@@ -22,6 +22,7 @@ interface Props {
 
 export function Notes({ collection, query, view, indexes }: Props) {
   const { warning } = served.value;
+  const { unretained = [] } = found.value;
   const sorted = view.sort && !serves(indexes, view.collection, view.sort.field) ? view.sort.field : undefined;
   const first = sorted ?? firstFieldOf(query.where);
   const field = first && !['and', 'or', 'not'].includes(first) ? first : undefined;
@@ -76,6 +77,12 @@ export function Notes({ collection, query, view, indexes }: Props) {
               Add trigram index
             </button>
           )}
+        </p>
+      )}
+      {unretained.length > 0 && (
+        <p class="note muted">
+          {someOf(unretained)} cannot be shown at this moment: the related records are not kept that long. Add @history
+          to their collections to keep them from now on.
         </p>
       )}
       {query.search.trim() !== '' && !trouble.value && <SearchNote collection={collection} />}

@@ -8,7 +8,7 @@ import { toast } from '../../ui/Toast';
 import { count, counted } from '../../words';
 import { commitAndTell, focusRecords, isAllTaken } from './commit';
 import { type Conflict, conflicts, forgetReread } from './conflicts';
-import { Choice, Conflicting, Diff, Refused } from './Diff';
+import { Choice, Conflicting, Diff, Refused, Stranded } from './Diff';
 import { close } from './draft';
 import {
   drop,
@@ -20,6 +20,7 @@ import {
   type Refusal,
   refused,
   returner,
+  strandedOf,
   textOf,
   transactionsOf,
 } from './edits';
@@ -49,7 +50,7 @@ async function showMutation(): Promise<void> {
   go('query');
 }
 
-const faultsOf = (edit: Edit): number => Object.keys(edit.faults ?? {}).length;
+const faultsOf = (edit: Edit): number => new Set([...Object.keys(edit.faults ?? {}), ...strandedOf(edit)]).size;
 
 export function Pending({ open }: { open(edit: Edit): void }) {
   const list = edits.value;
@@ -134,6 +135,7 @@ function Entry({ edit, conflict, refusals, isBusy, open }: EntryProps) {
         <button type="button" class="link change-link" disabled={edit.kind === 'delete'} onClick={() => open(edit)}>
           {diff}
         </button>
+        <Stranded edit={edit} />
         {conflict ? (
           <Conflicting conflict={conflict} />
         ) : (

@@ -8,7 +8,7 @@ import { counted } from '../../words';
 import { loadPreview, PreviewRefused, wasSeen } from '../preview/shown';
 import { usePreview } from '../preview/usePreview';
 import { Writes } from '../preview/Writes';
-import { type Edit, transactionsOf, trialOf } from './edits';
+import { type Edit, strandedOf, transactionsOf, trialOf } from './edits';
 
 /** A pause in typing. */
 const DELAY_MS = 400;
@@ -40,7 +40,7 @@ export async function approve(list: readonly Edit[]): Promise<string | null> {
 /** Of the first transaction of the edits. */
 export function PendingPreview({ edits }: { edits: readonly Edit[] }) {
   const [list = [], ...others] = transactionsOf(edits);
-  const isValid = list.every(edit => Object.keys(edit.faults ?? {}).length === 0);
+  const isValid = list.every(edit => Object.keys(edit.faults ?? {}).length + strandedOf(edit).length === 0);
   const trial = useMemo(() => (isValid ? trialOf(list) : undefined), [list]);
   const round = stops.value;
   const { preview, error } = usePreview(trial, { delayMs: DELAY_MS, round });

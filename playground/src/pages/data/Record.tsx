@@ -11,6 +11,7 @@ import { labelOfValue } from '../../ui/FieldDiff';
 import { countOf, type Row, summary } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
+import { useStateOf } from '../../ui/useStateOf';
 import { askAsOf } from '../past/as-of';
 import { found, inverses } from './browse';
 import { EraseDialog } from './Erase';
@@ -132,8 +133,8 @@ const titleOf = (collection: Collection, row: Row): string =>
 const SHOWN = 20;
 
 function Relations({ collection, row }: { collection: Collection; row: Row }) {
-  const [data, setData] = useState<Row>();
-  const [fault, setFault] = useState('');
+  const [data, setData] = useStateOf<Row>(asOf.value);
+  const [fault, setFault] = useStateOf<string>(asOf.value);
   const relations = allFieldsOf(collection).filter(field => field.kind === 'many' || field.kind === 'reference');
   useEffect(() => {
     if (!collection.single || relations.length === 0) return;
@@ -143,7 +144,9 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
         ? `${field.name}(first: ${SHOWN}) { totalCount nodes ${naming(field.type)} }`
         : `${field.name} ${naming(field.type)}`,
     );
-    askAsOf(`query ($id: ID!) { ${collection.single}(by: { id: $id }) { ${fields.join(' ')} } }`, { id: row.id }).then(
+    askAsOf(`query ($id: ID!) { ${collection.single}(by: { id: $id }) { id ${fields.join(' ')} } }`, {
+      id: row.id,
+    }).then(
       answer => setData(answer[collection.single as string]),
       error => setFault(messageOf(error)),
     );
@@ -191,7 +194,9 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
                 </li>
               ))}
             </ul>
-            {data && records.length === 0 && <p class="muted">None</p>}
+            {data && records.length === 0 && (
+              <p class="muted">{value === undefined ? 'Not known at this moment' : 'None'}</p>
+            )}
           </section>
         );
       })}

@@ -7,7 +7,7 @@ import { asOf } from '../../state/past';
 import { type Column, Grid, type Row } from '../../ui/Grid';
 import { type Anchor, Menu, type MenuGroups } from '../../ui/Popover';
 import { hiddenColumns } from '../Hidden';
-import { cellsText, clear, edit, paste, recordsText, type Sheet, setFile } from './actions';
+import { cellsOf, clear, copyByKey, edit, paste, recordsIn, type Sheet, setFile } from './actions';
 import { declared, found, more, sight, type View } from './browse';
 import { CellEditor } from './Cell';
 import { cellMark, cellValue, fittingWidth, pendingOf, rowMark } from './CellValue';
@@ -164,9 +164,10 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
     clear: area => clear(sheet, area),
     copy(area) {
       const isOneCell = area.bottom - area.top === 1 && area.right - area.left === 1;
-      return isOneCell && selection.selected.length > 0
-        ? recordsText({ ...sheet, rows: selection.selected })
-        : cellsText(sheet, area);
+      const { selected } = selection;
+      return copyByKey(
+        isOneCell && selected.length > 0 ? recordsIn({ ...sheet, rows: selected }) : cellsOf(sheet, area),
+      );
     },
     paste: (area, text) => void paste(sheet, area, text),
   };

@@ -12,7 +12,7 @@ import { FormDialog } from '../../ui/FormDialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
-import { countedRecords } from '../../words';
+import { countedRecords, recordsOf } from '../../words';
 import { type Previewed, usePreview } from '../preview/usePreview';
 import { Writes } from '../preview/Writes';
 import { again, declared } from './browse';
@@ -175,7 +175,7 @@ interface TakenAlongProps {
 function TakenAlong({ dependents, isChosen, onChange }: TakenAlongProps) {
   if (!dependents)
     return <p class="warn">Records that were deleted with it stay deleted, and cleared references to it stay null.</p>;
-  const { deleted, unlinked, gaps } = dependents;
+  const { deleted, unlinked, lost, gaps } = dependents;
   const restorable = restorableOf(dependents);
   const left = deleted.filter(one => !(isChosen && restorable.includes(one)));
   return (
@@ -190,6 +190,11 @@ function TakenAlong({ dependents, isChosen, onChange }: TakenAlongProps) {
         <p key={one.collection.name} class="warn">
           {listed([one])} {one.ids.length === 1 ? 'stays' : 'stay'} deleted
           {!one.collection.writes.restore && `: ${one.collection.name} has no @history`}.
+        </p>
+      ))}
+      {lost.map(one => (
+        <p key={one.name} class="warn">
+          Any {recordsOf(one)} that were deleted with it stay lost: {one.name} keeps no history of that time.
         </p>
       ))}
       {unlinked.map((one, at) => (

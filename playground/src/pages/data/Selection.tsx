@@ -1,15 +1,17 @@
 //! The bar of the selected records, and the dialog that gives all of them one value.
 
 import { useSignal } from '@preact/signals';
-import { useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { messageOf } from '../../api/errors';
 import { fieldNamed, type Input } from '../../collection';
 import { parseJson } from '../../json';
 import { asOf } from '../../state/past';
 import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { count, countedRecords } from '../../words';
-import { copy, recordsText, type Sheet } from './actions';
+import { copy, recordsIn, type Sheet } from './actions';
 import { found } from './browse';
+import { currentRows } from './current';
 import { editOf } from './draft';
 import { type Cell, EDITS_MAX, isNothing, putAll } from './edits';
 import { areLinked } from './Finder';
@@ -51,11 +53,7 @@ export function SelectionBar({ sheet, field, selectAll, remove, onClear }: Props
           Set a field…
         </button>
       )}
-      <button
-        type="button"
-        class="plain"
-        onClick={() => void copy(recordsText(sheet), countedRecords(rows.length, collection))}
-      >
+      <button type="button" class="plain" onClick={() => void copy(recordsIn(sheet))}>
         Copy
       </button>
       {collection.writes.delete && !asOf.value && (
@@ -96,11 +94,16 @@ function SetDialog({
     cell.value = next;
     setFault('');
   };
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
+  // Cancel ends a submit that is still reading.
+  const closed = useMemo(() => new AbortController(), []);
+  useEffect(() => () => closed.abort(), []);
+  const submit = async () => {
     if (!(await areLinked(FINDER))) return;
     if (input.kind === 'relation' && cell.value.empty) return setFault('Choose a record.');
-    const list = rows.flatMap(row => editOf(collection, row) ?? []).map(edit => withCell(edit, input, cell.value));
+    const value = cell.value;
+    const current = await currentRows(collection, rows);
+    if (closed.signal.aborted) return;
+    const list = current.flatMap(row => editOf(collection, row) ?? []).map(edit => withCell(edit, input, value));
     const why =
       list.find(edit => edit.faults?.[input.name])?.faults?.[input.name] ??
       (list.every(isNothing) ? 'All of them have this value already.' : putAll(list));
@@ -109,7 +112,13 @@ function SetDialog({
   };
   return (
     <Dialog label="Set a field" onClose={onClose}>
-      <form class="set-field" onSubmit={event => void submit(event)}>
+      <form
+        class="set-field"
+        onSubmit={event => {
+          event.preventDefault();
+          submit().catch(error => setFault(messageOf(error)));
+        }}
+      >
         <div class="body form">
           <h2>Change {countedRecords(rows.length, collection)}</h2>
           <select

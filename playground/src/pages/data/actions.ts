@@ -8,13 +8,15 @@ import { atOnce } from '../../ui/atOnce';
 import { copyText } from '../../ui/copy';
 import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
+import { countedRecords } from '../../words';
 import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
+import { areInSight, currentRows } from './current';
 import { close, editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
 import { EDITS_MAX, put, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
-import { pasted, tellPasted } from './paste';
+import { isCsv, pasted, tellPasted } from './paste';
 import { cellOf, EMPTY, isNullable, type Typed, withCell } from './typing';
 import type { Area } from './useCells';
 
@@ -63,24 +65,49 @@ function textAt(field: Field, row: Row): string | null {
 
 const tableOf = ({ rows, fields }: Sheet): Table => rows.map(row => fields.map(field => textAt(field, row)));
 
-export const cellsText = (sheet: Sheet, area: Area): string => writeTable(tableOf(partOf(sheet, area)));
+/** Rows of the grid, and how they become a text for the clipboard. */
+export interface Clipping {
+  sheet: Sheet;
+  textOf(sheet: Sheet): string;
+  /** What they are called in a message. */
+  name: string;
+}
+
+export const cellsOf = (sheet: Sheet, area: Area): Clipping => ({
+  sheet: partOf(sheet, area),
+  textOf: part => writeTable(tableOf(part)),
+  name: 'the cells',
+});
 
 /** With a header, by which a paste finds the records and fields again. */
-export const recordsText = (sheet: Sheet): string =>
-  writeTable([sheet.fields.map(field => field.name), ...tableOf(sheet)]);
+export const recordsIn = (sheet: Sheet): Clipping => ({
+  sheet,
+  textOf: part => writeTable([part.fields.map(field => field.name), ...tableOf(part)]),
+  name: countedRecords(sheet.rows.length, sheet.collection),
+});
 
-export async function copy(text: string, what: string): Promise<void> {
-  const isCopied = await copyText(text);
-  toast(
-    isCopied ? `Copied ${what}.` : 'The browser does not allow copying from a button here. Press Ctrl-C in the grid.',
-  );
+export async function copy({ sheet, textOf, name }: Clipping): Promise<void> {
+  try {
+    const text = currentRows(sheet.collection, sheet.rows).then(rows => textOf({ ...sheet, rows }));
+    const [isCopied] = await Promise.all([copyText(text), text]);
+    toast(isCopied ? `Copied ${name}.` : 'Nothing was copied: the browser does not allow it here.');
+  } catch (error) {
+    toast(`Nothing was copied. ${messageOf(error)}`);
+  }
+}
+
+/** The text for the browser's own copy command. Rows that must be read first are copied afterwards. */
+export function copyByKey(clipping: Clipping): string | undefined {
+  if (areInSight(clipping.sheet.rows)) return clipping.textOf(clipping.sheet);
+  void copy(clipping);
+  return undefined;
 }
 
 export async function paste(sheet: Sheet, area: Area, text: string): Promise<void> {
   if (asOf.value) return toast(READ_ONLY);
   if (text === '') return toast('The clipboard holds no text.');
   const { collection, fields } = sheet;
-  const table = readTable(text);
+  const table = readTable(text, isCsv(collection, text) ? ',' : '\t');
   try {
     const top = Math.max(0, area.top);
     // Lines may reach beyond the rows that were scrolled to.
@@ -92,8 +119,9 @@ export async function paste(sheet: Sheet, area: Area, text: string): Promise<voi
       rows = [...rows, ...found.value.rows.filter(row => !seen.has(row.id))];
     }
     const size = { height: area.bottom - area.top, width: area.right - area.left };
+    const refresh = (some: readonly Row[]) => currentRows(collection, some);
     const result = await pasted(
-      { collection, rows, fields: fields.slice(area.left), ...size, more: found.value.more },
+      { collection, rows, fields: fields.slice(area.left), ...size, more: found.value.more, refresh },
       table,
     );
     const why = putAll(result.edits);
@@ -106,7 +134,15 @@ export async function paste(sheet: Sheet, area: Area, text: string): Promise<voi
 
 /** Sets cells to null, all of them or none. */
 export function clear(sheet: Sheet, area: Area): void {
-  const { collection, rows, fields } = partOf(sheet, area);
+  const part = partOf(sheet, area);
+  if (areInSight(part.rows)) return setNull(part);
+  currentRows(part.collection, part.rows).then(
+    rows => setNull({ ...part, rows }),
+    error => toast(messageOf(error)),
+  );
+}
+
+function setNull({ collection, rows, fields }: Sheet): void {
   const list: Typed[] = [];
   for (const row of rows) {
     const begun = editOf(collection, row);

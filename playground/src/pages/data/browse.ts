@@ -44,6 +44,8 @@ export interface Found {
   version?: string;
   /** Set if the rows are from the past. */
   moment?: string;
+  /** The fields that could not be read then, because they read a collection with a shorter history. */
+  unretained?: readonly string[];
   /** How many records match, if they were counted with these rows. */
   total?: number;
 }
@@ -210,6 +212,7 @@ async function read(source: Source, range: Range, signal: AbortSignal): Promise<
       ...withPage(range, page),
       total: page.totalCount,
       version: reply.version,
+      unretained: reply.unretained,
       moment,
     };
     reading.value = false;
@@ -262,6 +265,6 @@ export async function readByIds(collection: Collection, ids: readonly string[]):
   if (!schema.value || ids.length === 0) return new Map();
   const selection = selectionOf(schema.value, collection, collections.value);
   const list = `${collection.plural}(first: ${ids.length}, where: { id: { in: $ids } })`;
-  const { records } = await ask(`query ($ids: [ID!]) { records: ${list} { nodes { ${selection} } } }`, { ids });
+  const { records } = await ask(`query ($ids: [ID!]!) { records: ${list} { nodes { ${selection} } } }`, { ids });
   return new Map(records.nodes.map((row: Row) => [row.id, row]));
 }

@@ -33,28 +33,28 @@ export function writeTable(table: Table): string {
   return /(^|\n)$/.test(text) ? `${text}\n` : text;
 }
 
-const SEPARATOR = /\t|\r?\n|$/g;
-
-/** Spreadsheets quote only what needs it, so the quotes of `"123"` are part of the text. */
-export function readTable(text: string): Table {
+/** On the clipboard, spreadsheets quote only what needs it, so the quotes of `"123"` are part of the text. In CSV they are not. */
+export function readTable(text: string, delimiter: '\t' | ',' = '\t'): Table {
+  const separators = new RegExp(`${delimiter}|\\r?\\n|$`, 'g');
   const table: Table = [[]];
   for (let at = 0; ;) {
-    const end = text[at] === '"' ? closingQuote(text, at) : undefined;
+    const end = text[at] === '"' ? closingQuote(text, at, delimiter) : undefined;
     const inner = end === undefined ? undefined : text.slice(at + 1, end);
-    const isQuoted = inner !== undefined && /^$|["\t\r\n]/.test(inner);
-    SEPARATOR.lastIndex = isQuoted ? (end as number) : at;
-    const separator = SEPARATOR.exec(text) as RegExpExecArray;
+    const isQuoted = inner !== undefined && (delimiter === ',' || /^$|["\t\r\n]/.test(inner));
+    separators.lastIndex = isQuoted ? (end as number) : at;
+    const separator = separators.exec(text) as RegExpExecArray;
     const cell = isQuoted ? inner.replaceAll('""', '"') : text.slice(at, separator.index) || null;
     table.at(-1)?.push(cell?.startsWith("'") && FORMULA.test(cell) ? cell.slice(1) : cell);
     at = separator.index + separator[0].length;
-    if (separator[0] !== '\t' && at >= text.length) return table;
-    if (separator[0] !== '\t') table.push([]);
+    if (separator[0] !== delimiter && at >= text.length) return table;
+    if (separator[0] !== delimiter) table.push([]);
   }
 }
 
 /** Where the cell that begins with a quote ends with one. */
-function closingQuote(text: string, from: number): number | undefined {
+function closingQuote(text: string, from: number, delimiter: string): number | undefined {
   for (let at = text.indexOf('"', from + 1); at >= 0; at = text.indexOf('"', at + 2))
-    if (text[at + 1] !== '"') return /^(\t|\r?\n|$)/.test(text.slice(at + 1, at + 3)) ? at : undefined;
+    if (text[at + 1] !== '"')
+      return text[at + 1] === delimiter || /^(\r?\n|$)/.test(text.slice(at + 1, at + 3)) ? at : undefined;
   return undefined;
 }

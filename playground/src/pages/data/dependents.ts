@@ -2,10 +2,11 @@
 //! the restored version, directly or through others.
 
 import { messageOf } from '../../api/errors';
-import { ask, dataOf } from '../../api/http';
+import { dataOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { collections } from '../../state/server';
 import { executeAsOf } from '../past/as-of';
+import { unretainedBy } from '../past/unretained';
 import type { RestoreTarget } from './history';
 import { referrersOf } from './rules';
 
@@ -26,14 +27,20 @@ export interface Dependents {
   deleted: Records[];
   /** Still there, with null in place of a reference. */
   unlinked: (Records & { field: string })[];
+  /** Collections that may have lost records under `CASCADE`, and whose history does not reach back that far. */
+  lost: Collection[];
   /** Why there may be more. */
   gaps: string[];
 }
 
+class Unretained extends Error {}
+
 async function idsWhere({ plural }: Collection, where: string, version?: string) {
   const list = `${plural}(first: ${DEPENDENTS_MAX}, where: ${where})`;
   const query = `{ found: ${list} { nodes { id } pageInfo { hasNextPage } } }`;
-  const { found } = version ? dataOf(await executeAsOf({ query }, version)) : await ask(query);
+  const reply = await executeAsOf({ query }, version);
+  if (unretainedBy(reply.body.errors)) throw new Unretained(reply.body.errors?.[0]?.message);
+  const { found } = dataOf(reply);
   return { ids: found.nodes.map(({ id }: { id: string }) => id) as string[], hasMore: found.pageInfo.hasNextPage };
 }
 
@@ -41,7 +48,7 @@ const among = (ids: readonly string[]) => `id: { in: ${JSON.stringify(ids)} }`;
 
 export async function loadDependents(sdl: string, root: Collection, target: RestoreTarget): Promise<Dependents> {
   const referrers = referrersOf(sdl);
-  const found: Dependents = { deleted: [], unlinked: [], gaps: [] };
+  const found: Dependents = { deleted: [], unlinked: [], lost: [], gaps: [] };
   const seen = new Set([`${root.name} ${target.row.id}`]);
   const queue: Records[] = [{ collection: root, ids: [target.row.id] }];
   let reads = 0;
@@ -69,8 +76,9 @@ export async function loadDependents(sdl: string, root: Collection, target: Rest
         if (known) known.ids.push(...ids);
         else found.deleted.push({ collection, ids: [...ids] });
       } catch (error) {
-        // The history of that collection may be shorter, or the field newer than the version.
-        found.gaps.push(`${type}: ${messageOf(error)}`);
+        // The field may also be newer than the version.
+        if (!(error instanceof Unretained && rule === 'CASCADE')) found.gaps.push(`${type}: ${messageOf(error)}`);
+        else if (!found.lost.includes(collection)) found.lost.push(collection);
       }
     }
   }

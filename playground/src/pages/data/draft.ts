@@ -33,7 +33,9 @@ export const TO_BE_DELETED = 'This record is to be deleted. Discard that change 
 export function editOf(collection: Collection, row: Row): Typed | undefined {
   const pending = editsById.value.get(row.id);
   if (pending?.kind === 'delete') return undefined;
-  return pending ? followed(pending, row) : untouched(collection, row);
+  // The schema may have changed since the change was begun.
+  const own = pending && pending.collection !== collection ? { ...pending, collection } : pending;
+  return own ? followed(own, row) : untouched(collection, row);
 }
 
 /** What a cell of this change is written by, or why it cannot be written, as a sentence. */

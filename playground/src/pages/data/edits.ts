@@ -8,6 +8,7 @@ import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import { chosenOf } from '../../api/uploads';
 import type { Collection } from '../../collection';
 import { parseJson } from '../../json';
+import { collections } from '../../state/server';
 import { isUnrestricted } from '../../state/session';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
@@ -88,9 +89,16 @@ export function obstacleTo(id: string): string | undefined {
   return edits.value.length >= EDITS_MAX && !editsById.value.has(id) ? FULL : undefined;
 }
 
+/** The fields of an edit that a later schema has renamed, removed or made read-only. */
+export function strandedOf(edit: Edit): string[] {
+  const now = collections.value.find(one => one.name === edit.collection.name);
+  if (!now || edit.kind === 'delete' || isUnknown.value) return [];
+  return Object.keys({ ...edit.data, ...edit.faults }).filter(name => !now[edit.kind].some(one => one.name === name));
+}
+
 /** Whether all edits can be sent. If not, `refused` says so. */
 export function checkEdits(): boolean {
-  const names = [...new Set(edits.value.flatMap(edit => Object.keys(edit.faults ?? {})))];
+  const names = [...new Set(edits.value.flatMap(edit => [...Object.keys(edit.faults ?? {}), ...strandedOf(edit)]))];
   if (names.length > 0) refused.value = [{ message: `Nothing was saved. Correct ${names.join(', ')} first.` }];
   return names.length === 0;
 }

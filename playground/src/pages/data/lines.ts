@@ -8,8 +8,8 @@ export interface Holds {
   key?: string;
   /** JSON of any form. */
   isJson?: boolean;
-  /** An empty cell would take the field's default. */
-  hasDefault?: boolean;
+  /** An empty cell is not null there. */
+  isRequired?: boolean;
   isNumber?: boolean;
   /** A file without records has this column too. */
   isStored?: boolean;
@@ -42,18 +42,24 @@ interface Sheet {
 }
 
 /** A value of JSON in a cell: nothing is null as a rule, `""` an empty text. Where any JSON can stand, a text has quotes of its own. */
-function cell(json: string | undefined, { key, isJson, hasDefault, isNumber }: Holds, sheet: Sheet): string {
+function cell(json: string | undefined, { key, isJson, isRequired, isNumber }: Holds, sheet: Sheet): string {
   const value = key && json?.startsWith('{') ? membersOf(json)[0]?.[1] : json;
-  if (value === undefined || value === 'null') return hasDefault ? NULL : '';
+  if (value === undefined || value === 'null') return value && isJson && isRequired ? NULL : '';
   const text = value.startsWith('"') && !isJson ? JSON.parse(value) : value;
   return quoted(sheet.table === 'spreadsheet' && !isNumber ? marked(text) : text, sheet);
 }
 
-/** Lines of JSON as CSV (RFC 4180), as the command line writes it: an import reads it back. */
-export function toCsv(lines: readonly string[], columns: ReadonlyMap<string, Holds>, table: Table): string {
+/** Lines of JSON as CSV (RFC 4180), as the command line writes it: an import reads it back. `order` selects the columns. */
+export function toCsv(
+  lines: readonly string[],
+  columns: ReadonlyMap<string, Holds>,
+  table: Table,
+  order?: readonly string[],
+): string {
   const rows = lines.map(line => new Map(membersOf(line)));
   const stored = [...columns].filter(([, holds]) => holds.isStored).map(([name]) => name);
-  const names = rows.length > 0 ? [...new Set(rows.flatMap(row => [...row.keys()]))] : stored;
+  const present = rows.length > 0 ? [...new Set(rows.flatMap(row => [...row.keys()]))] : stored;
+  const names = order?.filter(name => present.includes(name) || stored.includes(name)) ?? present;
   // A column of keys is called as `team.slug`. No title begins like a formula: all are made of GraphQL names.
   const titles = names.map(name => {
     const declared = columns.get(name)?.key;
@@ -63,6 +69,9 @@ export function toCsv(lines: readonly string[], columns: ReadonlyMap<string, Hol
     return key ? `${name}.${key}` : name;
   });
   const sheet = { table, titles: new Set(titles.map(title => title.toLowerCase())) };
-  const cells = rows.map(row => names.map(name => cell(row.get(name), columns.get(name) ?? {}, sheet)));
+  const cells = rows
+    .map(row => names.map(name => cell(row.get(name), columns.get(name) ?? {}, sheet)))
+    // An import skips a line of empty cells.
+    .map(row => (row.length > 0 && row.join('') === '' ? row.with(0, NULL) : row));
   return (table === 'spreadsheet' ? BYTE_ORDER_MARK : '') + [titles, ...cells].map(row => `${row}\r\n`).join('');
 }

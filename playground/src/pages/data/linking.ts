@@ -1,8 +1,9 @@
 //! Related records as a form links them: found by their names, and written as the API takes a relation.
 
 import { ask, execute } from '../../api/http';
+import { inputsOf } from '../../catalog';
 import { type Collection, fieldNamed, type Input, isNumeric } from '../../collection';
-import { collections } from '../../state/server';
+import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { recordsOf } from '../../words';
 import { nameFieldOf } from './read';
@@ -229,4 +230,27 @@ async function byKey(target: Collection, input: Input, text: string): Promise<Li
     // A text that can be no such key matches no record.
     return undefined;
   }
+}
+
+/** The ids of the records of a type that have these texts in a unique field. A text that is no such value has none. */
+export async function idsByKey(type: string, key: string, texts: readonly string[]): Promise<Map<string, string>> {
+  const target = collections.value.find(one => one.name === type);
+  const keys = schema.value ? inputsOf(schema.value, `${type}Key`) : [];
+  const input = keys.find(one => one.name === key && one.kind !== 'value');
+  if (!target || !input) throw new Error(`${key} is not a unique field of ${type}.`);
+
+  const values = [...new Set(texts)].flatMap(text => {
+    try {
+      return [read(input, text)];
+    } catch {
+      return [];
+    }
+  });
+  if (values.length === 0) return new Map();
+
+  const field = nameFieldOf(target) ?? 'id';
+  const list = `${target.plural}(first: ${values.length}, where: { ${key}: { in: $values } })`;
+  const query = `query ($values: [${input.type}!]!) { found: ${list} { nodes { id ${key} ${field} } } }`;
+  const rows: Key[] = (await ask(query, { values })).found.nodes;
+  return new Map(take(rows, field).map(({ id }, at) => [String(rows[at]?.[key]), id]));
 }

@@ -8,7 +8,7 @@ import { labelOfValue } from '../../ui/FieldDiff';
 import { type Place, type Row, summary } from '../../ui/Grid';
 import type { MenuGroups, MenuItem } from '../../ui/Popover';
 import { toast } from '../../ui/Toast';
-import { cellsText, clear, copy, edit, type Sheet } from './actions';
+import { cellsOf, clear, copy, edit, type Sheet } from './actions';
 import { pendingOf } from './CellValue';
 import { filterOf, operandOf, subjectsOf } from './conditions';
 import { moveColumn, resizeColumn, setHidden } from './layout';
@@ -115,7 +115,7 @@ export function cellMenu(sheet: Sheet, place: Place, area: Area, { open, remove 
       isWritable && { name: 'Edit', detail: 'F2', act: () => edit(collection, field.name, row) },
       isWritable &&
         isNullable(collection, field.name) && { name: 'Set to null', detail: 'Delete', act: () => clear(sheet, area) },
-      { name: 'Copy', detail: shown(SHORTCUTS.copy.key), act: () => void copy(cellsText(sheet, area), 'the cells') },
+      { name: 'Copy', detail: shown(SHORTCUTS.copy.key), act: () => void copy(cellsOf(sheet, area)) },
     ],
     [
       { name: 'Open the record', act: () => open(row) },

@@ -3,6 +3,7 @@
 
 import { messageOf } from '../../api/errors';
 import { type Collection, type Field, fieldNamed, type Input } from '../../collection';
+import { parseJson } from '../../json';
 import { collections } from '../../state/server';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
@@ -11,7 +12,7 @@ import { readByIds } from './browse';
 import { type Table, textOfCell } from './clipboard';
 import { editOf, inputOf, TO_BE_DELETED } from './draft';
 import { type Cell, EDITS_MAX, isNothing } from './edits';
-import { resolve } from './linking';
+import { idsByKey, resolve } from './linking';
 import { cellIn, cellOf, EMPTY, isNullable, type Typed, withCell, without } from './typing';
 
 /** Where the cursor is. */
@@ -25,6 +26,8 @@ export interface Target {
   width: number;
   /** Whether records follow that are not listed. */
   more: boolean;
+  /** Gives some of the rows their present values. */
+  refresh(rows: readonly Row[]): Promise<readonly Row[]>;
 }
 
 export interface Pasted {
@@ -45,16 +48,30 @@ interface Line {
 interface Lines {
   fields: readonly Field[];
   lines: Line[];
+  /** By column: the ids of the records that its cells name, if its title says by which key. */
+  ids?: (ReadonlyMap<string, string> | undefined)[];
+}
+
+/** An export names a related record by a key, under a title such as `customer.customerNo`. */
+function columnOf(collection: Collection, title: string | null): { field: Field; key?: string } | undefined {
+  const [name = '', key, ...rest] = (title ?? '').trim().split('.');
+  const field =
+    fieldNamed(collection, name) ?? collection.fields.find(one => one.name.toLowerCase() === name.toLowerCase());
+  return field && rest.length === 0 && (key === undefined || field.kind === 'reference') ? { field, key } : undefined;
+}
+
+/** Whether a text is the content of an exported file: its first line has only titles, with commas between them. */
+export function isCsv(collection: Collection, text: string): boolean {
+  const titles = /^([^\t\r\n]+)\r?\n./s.exec(text)?.[1]?.split(',') ?? [];
+  return titles.length > 1 && titles.every(title => columnOf(collection, title));
 }
 
 /** A first line that names fields says where the cells go, and `id` which records they change. */
 async function byHeader(collection: Collection, [header = [], ...rest]: Table): Promise<Lines | undefined> {
-  const named = (text: string | null) =>
-    fieldNamed(collection, text ?? '') ??
-    collection.fields.find(one => one.name.toLowerCase() === text?.trim().toLowerCase());
-  const fields = header.flatMap(text => named(text) ?? []);
+  const columns = header.flatMap(text => columnOf(collection, text) ?? []);
+  const fields = columns.map(column => column.field);
   if (rest.length === 0 || fields.length < 2 || 2 * fields.length <= header.length) return undefined;
-  const unknown = header.find(text => !named(text));
+  const unknown = header.find(text => !columnOf(collection, text));
   if (unknown !== undefined) throw new Error(`${collection.name} has no field ${JSON.stringify(unknown ?? '')}.`);
   if (new Set(fields).size < fields.length) throw new Error('The header names a field twice.');
   if (rest.some(cells => cells.length > fields.length)) throw new Error('A line has more cells than the header.');
@@ -64,17 +81,28 @@ async function byHeader(collection: Collection, [header = [], ...rest]: Table): 
   const rows = await readByIds(collection, ids);
   const gone = ids.find(id => !rows.has(id));
   if (gone) throw new Error(`No ${collection.name} has the id ${gone}. Leave the id empty for a new record.`);
-  return { fields, lines: rest.map(cells => ({ cells, row: rows.get(cells[at] ?? '') })) };
+  const related = columns.map(({ field, key }, place) =>
+    key
+      ? idsByKey(
+          field.type,
+          key,
+          rest.flatMap(cells => cells[place] || []),
+        )
+      : undefined,
+  );
+  const lines = rest.map(cells => ({ cells, row: rows.get(cells[at] ?? '') }));
+  return { fields, lines, ids: await Promise.all(related) };
 }
 
-function byPosition({ rows, fields, height, width, more }: Target, table: Table): Lines {
+async function byPosition({ rows, fields, height, width, more, refresh }: Target, table: Table): Promise<Lines> {
   const single = table.length === 1 && table[0]?.length === 1 ? table[0][0] : undefined;
   const cells = single === undefined ? table : Array.from({ length: height }, () => Array(width).fill(single));
   const widest = Math.max(...cells.map(line => line.length));
   if (widest > fields.length)
     throw new Error(`The clipboard has ${widest} columns, and the grid has ${fields.length} from here on.`);
   if (more && cells.length > rows.length) throw new Error('The clipboard has more lines than are listed from here on.');
-  return { fields, lines: cells.map((line, at) => ({ cells: line, row: rows[at] })) };
+  const current = await refresh(rows.slice(0, cells.length));
+  return { fields, lines: cells.map((line, at) => ({ cells: line, row: current[at] })) };
 }
 
 /** Fails with a sentence if the cells do not fit the grid. */
@@ -82,7 +110,7 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
   const { collection } = target;
   const tooMany = new Error(`A paste holds at most ${count(EDITS_MAX)} records. Use Import for more.`);
   if (table.length > EDITS_MAX + 1) throw tooMany;
-  const { fields, lines } = (await byHeader(collection, table)) ?? byPosition(target, table);
+  const { fields, lines, ids } = (await byHeader(collection, table)) ?? (await byPosition(target, table));
   if (lines.length > EDITS_MAX) throw tooMany;
   const link = linker(collection);
   const skipped = new Set<string>();
@@ -99,11 +127,16 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
       const field = fields[at] as Field;
       const input = inputOf(begun, field.name);
       // A spreadsheet does not tell null from an empty string, so an empty cell leaves either as it is.
-      const isSame = begun.kind === 'update' && (textOfCell(field, begun.before[field.name]) ?? '') === (text ?? '');
+      const keyed = text ? ids?.[at] : undefined;
+      const isSame =
+        begun.kind === 'update' &&
+        (keyed
+          ? keyed.has(text ?? '') && keyed.get(text ?? '') === begun.before[field.name]?.id
+          : isCopyOf(textOfCell(field, begun.before[field.name]) ?? '', text ?? ''));
       if (typeof input === 'string' || input.many) {
         if (!isSame && text !== null) skipped.add(field.name);
       } else if (isSame && text !== '') edit = withCell(edit, input, storedCell(begun, input));
-      else if (input.kind === 'relation') edit = await link(edit, input, text);
+      else if (input.kind === 'relation') edit = await link(edit, input, text, keyed);
       else edit = withText(edit, input, text);
     }
     if (edit.kind === 'create')
@@ -114,6 +147,9 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
   return { edits, skipped: [...skipped] };
 }
 
+/** LibreOffice puts a space on the clipboard where a cell has a line break. */
+const isCopyOf = (stored: string, text: string): boolean => text === stored || text === stored.replace(/\r?\n/g, ' ');
+
 const storedCell = (edit: Typed, input: Input): Cell => cellIn({ ...edit, typed: {}, data: {} }, input);
 
 /** Another spelling of the stored value, such as a spreadsheet's `TRUE`, changes nothing. */
@@ -121,27 +157,46 @@ function withText(edit: Typed, input: Input, text: string | null): Typed {
   const next = withCell(edit, input, { text: text ?? '', empty: text === null && !staysText(edit, input) });
   const stored = storedCell(edit, input);
   const value = next.data[input.name] ?? undefined;
-  const isSame = value !== undefined && !stored.empty && cellOf(input, value).text === stored.text;
+  const isSame = value !== undefined && !stored.empty && isSameValue(input, cellOf(input, value).text, stored.text);
   return isSame ? withCell(edit, input, stored) : next;
+}
+
+/** A decimal without its sign of plus, and without the zeros that do not change its value. */
+const bareDecimal = (text: string): string => text.replace(/^\+?0*(?=\d)|(?<=\.\d*)0+$/g, '').replace(/\.$/, '');
+
+/** A spreadsheet drops the last zeros of a decimal, and an export leaves out the members that are null. */
+function isSameValue({ type, kind, list }: Input, one: string, other: string): boolean {
+  if (type === 'Decimal' && !list) return bareDecimal(one) === bareDecimal(other);
+  const withoutNulls = (text: string) => JSON.stringify(parseJson(text), (_, member) => member ?? undefined);
+  return kind === 'value' ? withoutNulls(one) === withoutNulls(other) : one === other;
 }
 
 /** A string that cannot be null is emptied by an empty cell. */
 const staysText = ({ kind, collection }: Typed, { name, type, list }: Input): boolean =>
   kind === 'update' && type === 'String' && !list && !isNullable(collection, name);
 
-/** Links the one record that has a text as its name or key. */
+/** Links the one record that has a text as its name or key. With `keyed`, only a key in there counts. */
 function linker(collection: Collection) {
   const known = new Map<string, Promise<unknown>>();
-  return async (edit: Typed, input: Input, text: string | null): Promise<Typed> => {
+  return async (
+    edit: Typed,
+    input: Input,
+    text: string | null,
+    keyed?: ReadonlyMap<string, string>,
+  ): Promise<Typed> => {
     const target = collections.value.find(one => one.name === fieldNamed(collection, input.name)?.type) as Collection;
     const key = `${input.name} ${text}`;
-    if (text && !known.has(key)) {
+    if (text && !keyed && !known.has(key)) {
       if (known.size >= NAMES_MAX)
         throw new Error(`A paste links at most ${NAMES_MAX} different records. Use Import for more.`);
       known.set(key, resolve(target, input, text.trim()));
     }
     try {
-      if (text) return withCell(edit, input, cellOf(input, { connect: await known.get(key) }));
+      if (text && keyed && !keyed.has(text)) throw new Error(`No ${target.name} has this key.`);
+      if (text) {
+        const connect = keyed ? { id: keyed.get(text) } : await known.get(key);
+        return withCell(edit, input, cellOf(input, { connect }));
+      }
       if (edit.kind === 'create') return withCell(edit, input, EMPTY);
       if (!isNullable(collection, input.name)) throw new Error('It is required.');
       return withCell(edit, input, cellOf(input, { disconnect: true }));

@@ -67,8 +67,17 @@ export const NAMES: Partial<Record<keyof ReadOptions, string>> = {
   skip: 'Number of lines to skip',
 };
 
+/** A column's title for people. Several columns without a name are `#1` and `#2`. */
+export const columnName = (title: string): string => (/^(#\d+)?$/.test(title) ? `(no name) ${title}`.trim() : title);
+
+function columnText(mapping: string): string {
+  const at = mapping.lastIndexOf('=');
+  return `Column ${columnName(mapping.slice(0, at))}: ${mapping.slice(at + 1) || 'skipped'}`;
+}
+
 /** An answer that was given, in words. */
 export function answerText(option: keyof ReadOptions, options: ReadOptions): string {
+  if (option === 'columns') return options.columns?.map(columnText).join('; ') ?? '';
   const choice = CHOICES[option]?.find(one => one.options[option] === options[option]);
   return choice?.name ?? `${NAMES[option] ?? option}: ${options[option]}`;
 }

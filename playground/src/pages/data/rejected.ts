@@ -12,10 +12,10 @@ export async function textOf(file: File, encoding?: string): Promise<string> {
   return new TextDecoder(encoding ?? encodingOf(new Uint8Array(bytes, 0, Math.min(2, bytes.byteLength)))).decode(bytes);
 }
 
-/** Every second byte of a plain letter is 0 in UTF-16, which may begin with a mark. */
+/** By the byte order mark. For UTF-16 without one, the server asks. */
 function encodingOf([first, second]: Uint8Array): string {
-  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le';
-  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8';
+  if (first === 0xff && second === 0xfe) return 'utf-16le';
+  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 }
 
 interface Row {

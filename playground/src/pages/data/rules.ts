@@ -169,7 +169,7 @@ export function columnsOf(sdl: string, type: string): ReadonlyMap<string, Holds>
     return {
       key: isRelation && !list ? (key?.name.value ?? 'id') : undefined,
       isJson: !list && nameOf(field.type) === 'JSON',
-      hasDefault: has(field, 'default'),
+      isRequired: field.type.kind === Kind.NON_NULL_TYPE,
       isNumber: isNumeric({ type: nameOf((key ?? field).type), list }),
       isStored: field.name.value !== 'id' && !(isRelation && list) && !has(field, 'computed'),
     };

@@ -9,27 +9,18 @@ import { mayHaveChosen } from '../../api/uploads';
 import { Leavings, whenLeaving } from '../../state/leaving';
 import { collections, health } from '../../state/server';
 import type { Stored } from '../../state/store';
-import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { declared, loadDeclared } from './browse';
-import { close, draft, editOf } from './draft';
-import { type Cell, edits, filesOf, pack, put, unpack } from './edits';
+import { close, draft } from './draft';
+import { type Cell, edits, filesOf, pack, unpack } from './edits';
 import { names } from './linking';
 import { touchesEncrypted } from './rules';
-import { isNullable, withCell } from './typing';
 
 /** Changes made as one user or in one view are never offered to another. */
 function ofCaller(kind: string): string {
   const caller = viewAs ?? credential()?.login;
   return caller ? `${kind}:${JSON.stringify(caller)}` : kind;
-}
-
-interface Unsaved extends Stored {
-  collection: string;
-  field: string;
-  row: Row;
-  text: string;
 }
 
 /** What was typed for new records and not added, by collection: it is there when the form is opened again. */
@@ -47,9 +38,6 @@ interface Packed extends Stored {
 }
 const PENDING = 'pending';
 const pending = new Leavings<Packed>('sessionStorage', ofCaller('edits'));
-
-/** Earlier releases kept the text of an open cell apart from the pending changes. */
-const leavings = new Leavings<Unsaved>('sessionStorage', ofCaller('cells'));
 
 /** Only admins can read the declared schema. Without it, any field may be encrypted. */
 const isSecret = (collection: string): boolean => declared.value === '' || touchesEncrypted(declared.value, collection);
@@ -81,7 +69,6 @@ export function takeUp(): void {
     const gone = unpack(packed.text, collections.value);
     if (gone > 0) toast(`${counted(gone, 'pending change')} discarded: the collection does not exist any more.`);
   }
-  for (const unsaved of leavings.left()) takeUpCell(unsaved);
   effect(() => {
     if (edits.value.length === 0) pending.settle(PENDING);
   });
@@ -111,13 +98,4 @@ function leaveAll(): boolean {
   const text = pack();
   if (!text) return isKept;
   return pending.leave({ id: PENDING, text, names: [...names].filter(([id]) => text.includes(id)) }) && isKept;
-}
-
-function takeUpCell({ id, collection: name, field, row, text }: Unsaved): void {
-  leavings.settle(id);
-  const collection = collections.value.find(one => one.name === name);
-  const input = collection?.update.find(one => one.name === field);
-  const edit = collection && editOf(collection, row);
-  if (edit && input) put(withCell(edit, input, { text, empty: text === '' && isNullable(collection, field) }));
-  else toast(`${field} of ${name} cannot be changed any more. Your unsaved text: ${text}`);
 }

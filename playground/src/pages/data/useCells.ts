@@ -23,7 +23,8 @@ export interface Actions {
   select(area: Area): void;
   selectAll(): void;
   clear(area: Area): void;
-  copy(area: Area): string;
+  /** Undefined if the text is not known yet, and is copied later. */
+  copy(area: Area): string | undefined;
   paste(area: Area, text: string): void;
 }
 
@@ -259,7 +260,10 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
 }
 
 /** The browser sends these events to the document, for a cell has no selected text. */
-function useClipboard(table: { current: HTMLElement | null }, handlers: { copy(): string; paste(text: string): void }) {
+function useClipboard(
+  table: { current: HTMLElement | null },
+  handlers: { copy(): string | undefined; paste(text: string): void },
+) {
   const latest = useRef(handlers);
   latest.current = handlers;
   useLayoutEffect(() => {
@@ -267,8 +271,9 @@ function useClipboard(table: { current: HTMLElement | null }, handlers: { copy()
       const { activeElement } = document;
       if (!table.current?.contains(activeElement) || !cellAround(activeElement) || !event.clipboardData) return;
       event.preventDefault();
-      if (event.type === 'copy') event.clipboardData.setData('text/plain', latest.current.copy());
-      else latest.current.paste(event.clipboardData.getData('text/plain'));
+      if (event.type === 'paste') return latest.current.paste(event.clipboardData.getData('text/plain'));
+      const text = latest.current.copy();
+      if (text !== undefined) event.clipboardData.setData('text/plain', text);
     };
     for (const type of ['copy', 'paste'] as const) document.addEventListener(type, listener);
     return () => {

@@ -153,6 +153,8 @@ function readScalar({ name, type, kind, values }: Input, text: string): unknown 
   if (kind === 'enum') return among(values) ?? refuse(`one of ${values.join(', ')}`);
   if (type === 'DateTime') {
     const moment = isVersion(trimmed) ? undefined : parseMoment(trimmed);
+    if (!moment && parseMoment(`${trimmed}Z`))
+      refuse('a time that exists: in your time zone, the clocks skip this one');
     if (!moment) refuse('a time, like 2026-01-31 09:00');
     return /T\d\d:\d\d:.*(Z|[+-]\d\d:\d\d)$/.test(trimmed) ? trimmed : moment;
   }

@@ -3,13 +3,15 @@
 import { type DocumentNode, getLocation, getOperationAST, parse, print, Source, visit } from 'graphql';
 import type { GraphQLFault, Place } from '../../api/errors';
 import { dataOf, execute, type Operation, type Reply } from '../../api/http';
-import { isVersion, millisOf } from '../../moment';
+import { isVersion, millisOf, timeText } from '../../moment';
 import { asOf } from '../../state/past';
+import { collections, schema } from '../../state/server';
+import { withoutUnretained } from './unretained';
 
 type Options = Parameters<typeof execute>[1];
 
-/** The server reports a limited number of validation errors at a time. */
-const ATTEMPTS_MAX = 4;
+/** The server reports a limited number of validation errors at a time, and one collection without history. */
+const ATTEMPTS_MAX = 12;
 
 /** The version of the newest commit, and the server's clock. */
 export async function serverState(): Promise<{ version: string; date?: string }> {
@@ -46,10 +48,15 @@ export function withAsOf({ query, operationName }: Operation, moment?: string): 
   };
 }
 
-/** Like `execute`. The locations of errors refer to the text without the directive. */
+/** The server writes a moment as its version, and its time in UTC in parentheses. */
+const inLocalTime = (message: string): string =>
+  message.replace(/(\d{16}) \(\d{4}-[\d:.T-]+Z\)/g, (_, version) => timeText(version));
+
+/** Like `execute`. Errors have local times, and their locations refer to the text without the directive. */
 export async function executeAsOf(operation: Operation, moment: string | undefined, options?: Options): Promise<Reply> {
   const { query, place } = withAsOf(operation, moment);
   const reply = await execute({ ...operation, query }, options);
+  for (const fault of (place && reply.body.errors) || []) fault.message = inLocalTime(fault.message);
   for (const location of reply.body.errors?.flatMap(fault => fault.locations ?? []) ?? []) {
     if (location.line === place?.line && location.column > place.column)
       location.column = Math.max(place.column, location.column - (query.length - operation.query.length));
@@ -57,13 +64,26 @@ export async function executeAsOf(operation: Operation, moment: string | undefin
   return reply;
 }
 
-/** For queries that a page generates from today's schema: leaves out the fields that the schema of that time lacks. */
-export async function readAsOf(operation: Operation, moment: string | undefined, options?: Options): Promise<Reply> {
+export interface PastReply extends Reply {
+  /** The fields that were left out because they read a collection whose history does not reach back that far. */
+  unretained: string[];
+}
+
+/** For queries that a page generates from today's schema: leaves out the fields that cannot be read at that time. */
+export async function readAsOf(
+  operation: Operation,
+  moment: string | undefined,
+  options?: Options,
+): Promise<PastReply> {
   let { query } = operation;
+  const unretained: string[] = [];
   for (let attempt = 1; ; attempt += 1) {
     const reply = await executeAsOf({ ...operation, query }, moment, options);
-    const reduced = moment && reply.body.errors && withoutInvalidFields(query, reply.body.errors);
-    if (!reduced || attempt === ATTEMPTS_MAX) return reply;
+    const faults = moment && attempt < ATTEMPTS_MAX ? (reply.body.errors ?? []) : [];
+    const retained = schema.value && withoutUnretained(query, faults, { schema: schema.value, all: collections.value });
+    const reduced = withoutInvalidFields(query, faults) ?? retained?.query;
+    if (!reduced) return { ...reply, unretained };
+    unretained.push(...(retained?.dropped ?? []));
     query = reduced;
   }
 }

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { declaredSchema } from '../../../api/admin';
 import type { Preview, ReadOptions } from '../../../api/files';
 import { collections } from '../../../state/server';
+import { columnName } from '../question';
 import { fieldsToFill } from '../rules';
 
 interface ColumnsProps {
@@ -65,11 +66,11 @@ export function Columns({ preview, options, unknown, collection, onField }: Colu
           {columns.map(({ title, field }) => (
             <tr key={title}>
               <td class="mono" title={title}>
-                {title}
+                {columnName(title)}
               </td>
               <td>
                 <select
-                  aria-label={`Field for ${title}`}
+                  aria-label={`Field for ${columnName(title)}`}
                   value={unknown.includes(title) ? UNKNOWN : (field ?? '')}
                   onChange={event =>
                     onField(title, [
