@@ -1,12 +1,14 @@
 //! All keys, from the one table of them, and what the page is made of.
 
 import { MAIN, pathOf } from './api/connection';
+import { messageOf } from './api/errors';
 import { href } from './router';
 import { SHORTCUTS, type Shortcut, shown } from './shortcuts';
 import { health, sdl } from './state/server';
-import { session } from './state/session';
+import { isMonitor } from './state/session';
 import { Dialog } from './ui/Dialog';
-import { saveFile } from './ui/download';
+import { saveFile, saveRoute } from './ui/download';
+import { toast } from './ui/Toast';
 
 /** Beside the folder of the scripts, under any path prefix. */
 const LICENCES = new URL(/* @vite-ignore */ '../LICENSES.md', import.meta.url).href;
@@ -58,10 +60,17 @@ export function Help({ onClose }: { onClose(): void }) {
           >
             schema.graphql
           </button>
-          {session.value?.open && (
+          {isMonitor.value && (
             <>
               {' '}
-              · <a href={pathOf('/metrics', MAIN)}>metrics</a>
+              ·{' '}
+              <button
+                type="button"
+                class="link"
+                onClick={() => saveRoute('/metrics', 'metrics.txt', MAIN).catch(error => toast(messageOf(error)))}
+              >
+                metrics
+              </button>
             </>
           )}
         </p>
