@@ -35,7 +35,7 @@ export const READS = [
     `{ products(where: { not: { title: { contains: "_'%\\\\" } }, tags: { has: "green", hasAny: ["large", "pet-safe"], length: { gte: 2 } } }) { ${TITLES} } }`,
   ],
   [
-    'query ($from: DateTime = "2000-01-01T00:00:00Z", $unset: BigInt, $no: Boolean = false) { orders(where: { status: { ne: NEW }, placedAt: { gt: $from }, number: { eq: $unset } }) { nodes { ...F total @include(if: $no) } } } fragment F on Order { number }',
+    'query ($from: DateTime = "2000-01-01T00:00:00Z", $unset: BigInt @optional, $no: Boolean = false) { orders(where: { status: { ne: NEW }, placedAt: { gt: $from }, number: { eq: $unset } }) { nodes { ...F total @include(if: $no) } } } fragment F on Order { number }',
   ],
   ['{ product(by: { sku: "ZZ-14" }) { title stock } }'],
   ['{ order(by: { number: 20002 }) { lines { nodes { quantity product { title } } } } }', { SQL: /flat rows/ }],

@@ -54,3 +54,12 @@ test('numbers keep their digits', () => {
   expect(curl(found).code).toContain('{"n":"9223372036854775807","d":"1.50","j":[9223372036854775807,"1 2"]}');
   expect(typescript(found).notes.join()).toContain('more digits');
 });
+
+test('a condition without a value is translated only if its variable is optional', () => {
+  const translate = (head: string, where: string) =>
+    rest(request({ query: `query ${head} { customers(first: 2, where: ${where}) { nodes { id } } }` }), api).code;
+  expect(() => translate('($n: String)', '{ name: { eq: $n } }')).toThrow('@optional');
+  expect(() => translate('', '{ name: {} }')).toThrow('null or empty');
+  expect(translate('($all: CustomerWhere)', '$all')).toContain('first=2');
+  expect(translate('', '{ orders: { some: {} } }')).toContain('some');
+});

@@ -9,7 +9,9 @@ import {
   isObjectType,
   Kind,
   type SelectionSetNode,
+  type VariableNode,
   validate,
+  visit,
 } from 'graphql';
 import { fieldOf } from '../../catalog';
 import type { Collection, Field } from '../../collection';
@@ -71,6 +73,19 @@ function verbsOf({ plural, single, writes }: Collection): [Verb, string | undefi
   ];
 }
 
+const GUARDS = ['ifVersion', 'ifUnchangedSince', 'maxAffected'];
+/** Their value may be `{}`: it is JSON to compare with, or stands for any related record. */
+const TAKES_EMPTY = ['eq', 'ne', 'in', 'notIn', 'contains', 'some', 'none'];
+
+function hasEmptyCondition(filter: Value | undefined): boolean {
+  if (Array.isArray(filter)) return filter.some(hasEmptyCondition);
+  return Object.entries(isMembers(filter) ? filter : {}).some(([name, value]) => {
+    if (value === null) return name !== 'ignoreCase';
+    if (isMembers(value) && Object.keys(value).length === 0) return !TAKES_EMPTY.includes(name);
+    return hasEmptyCondition(value);
+  });
+}
+
 class Resolver {
   readonly #variables: Members;
 
@@ -91,6 +106,25 @@ class Resolver {
     return membersOf(given.map(one => [one.name.value, valueOfNode(one.value, this.#variables) ?? undefined]));
   }
 
+  /** The server rejects a condition or a guard without a value, so a snippet must not run without it. */
+  checkConditions(field: FieldNode): void {
+    const optional = (this.request.operation.variableDefinitions ?? [])
+      .filter(one => one.directives?.some(({ name }) => name.value === 'optional'))
+      .map(one => one.variable.name.value);
+    const needsValue = ({ name: { value: name } }: VariableNode) => {
+      if ((this.#variables[name] ?? null) === null && !optional.includes(name))
+        throw new NoSnippet(`Give the variable $${name} a value first, or declare it with @optional.`);
+    };
+
+    for (const { name, value } of field.arguments ?? []) {
+      const isFilter = name.value === 'where';
+      if (GUARDS.includes(name.value) || (isFilter && value.kind !== Kind.VARIABLE))
+        visit(value, { Variable: needsValue });
+      if (isFilter && optional.length === 0 && hasEmptyCondition(valueOfNode(value, this.#variables)))
+        throw new NoSnippet('A condition of where is null or empty. Give it a value, or remove it.');
+    }
+  }
+
   /** Fields with one name in the response are merged. */
   select(type: GraphQLObjectType, sets: readonly SelectionSetNode[]): Selected[] {
     const groups = new Map<string, FieldNode[]>();
@@ -105,6 +139,7 @@ class Resolver {
       const inner = getNamedType(field.type);
       const below = nodes.flatMap(one => one.selectionSet ?? []);
       if (below.length > 0 && !isObjectType(inner)) throw new NoSnippet('Only GraphQL has interfaces and unions.');
+      this.checkConditions(node);
       const given = Object.entries(this.argumentsOf(node));
       return {
         ...fieldOf(field),

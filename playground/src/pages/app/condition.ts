@@ -15,7 +15,7 @@ const PATTERNS: Record<string, [boolean, boolean]> = {
   eq: [false, false],
 };
 
-/** The conditions that must all hold. Empty conditions are ignored, as in a query. */
+/** The conditions that must all hold. Those that an `@optional` variable leaves empty are ignored, as in a query. */
 export function conditionsOf(source: Source, where: Value | undefined, outer: string[] = []): string[] {
   return entriesOf(where).flatMap(([name, filter]): string[] => {
     const each = () => (filter as Value[]).map(one => required(conditionsOf(source, one, outer), name));
@@ -33,10 +33,7 @@ export function conditionsOf(source: Source, where: Value | undefined, outer: st
 }
 
 const entriesOf = (filter: Value | undefined): [string, Value][] =>
-  Object.entries(isMembers(filter) ? filter : {}).filter(([name, value]) => {
-    if (value === null && ['eq', 'ne', 'has'].includes(name)) throw new NoSnippet(`${name}: null is not valid.`);
-    return value !== null;
-  });
+  Object.entries(isMembers(filter) ? filter : {}).filter(([, value]) => value !== null);
 
 function required(conditions: string[], within: string, joint = ' AND '): string {
   if (conditions.length === 0) throw new NoSnippet(`An empty condition in ${within} is not translated.`);

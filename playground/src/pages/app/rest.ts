@@ -1,6 +1,7 @@
 //! An operation as the REST request that reads or writes the same, or the reason why there is none.
 
 import { type Collection, fieldNamed, type Input } from '../../collection';
+import { PAGE_MAX } from '../data/read';
 import { type Api, type Call, callOf, onlyArguments, onlyMember, type Selected, sortKeysOf } from './call';
 import { curlCommand, jsonBody, shellWord } from './curl';
 import { type AppRequest, NoSnippet, type Snippet } from './request';
@@ -112,6 +113,9 @@ function list({ root, collection }: Call): Rest {
   const parameters = filtersOf(collection, root.args.where);
   if (order.length > 0) parameters.push(['orderBy', order.join(',')]);
   parameters.push(...given(root, PAGING));
+  // In GraphQL such a list is whole, and REST would return its first page.
+  const isUnsized = !['first', 'last', 'search'].some(name => name in root.args) && !named(root, 'pageInfo');
+  if (isUnsized && named(root, 'nodes')) parameters.push(['first', String(PAGE_MAX)]);
   if (named(root, 'totalCount')) parameters.push(['totalCount', 'true']);
   parameters.push(fieldsOf(named(root, 'nodes')));
   return { method: 'GET', parameters, notes: ['REST adds the id to every record, and pageInfo to every list.'] };

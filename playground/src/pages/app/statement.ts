@@ -9,7 +9,7 @@ import { type AppRequest, NoSnippet, type Snippet, unsentHeaders } from './reque
 import { Scope, type Source, type SqlApi, sqlLiteral } from './tables';
 import { isMembers, type Members, type Value } from './value';
 
-/** The server's default. */
+/** The server's default for a list with `pageInfo`. Without that, a list without a size is whole. */
 const PAGE_DEFAULT = 20;
 const LINE_CHARS_MAX = 80;
 
@@ -31,8 +31,11 @@ function writersOf({ verb, root, collection }: Call, notes: string[]): ((table: 
   switch (verb) {
     case 'list': {
       only('where', 'orderBy', 'first', 'offset');
+      const args = root.below.some(part => part.name === 'pageInfo')
+        ? { first: PAGE_DEFAULT, ...root.args }
+        : root.args;
       return root.below.flatMap(part => {
-        if (part.name === 'nodes') return [(table: Table) => table.page(part, root.args)];
+        if (part.name === 'nodes') return [(table: Table) => table.page(part, args)];
         if (part.name === 'totalCount') return [(table: Table) => table.count(where)];
         if (part.name !== 'pageInfo' || root.below.length === 1)
           throw new NoSnippet(`Only nodes and totalCount are translated, not ${part.name}.`);
@@ -82,11 +85,17 @@ class Table {
     readonly notes: string[],
   ) {}
 
-  page(nodes: Selected, { where, orderBy, first = PAGE_DEFAULT, offset }: Members): string[] {
+  page(nodes: Selected, { where, orderBy, first, offset }: Members): string[] {
     const columns = this.#columns(this.source, nodes.below, [], []);
     const order = this.#order(sortKeysOf(orderBy));
-    const limit = `LIMIT ${first}${offset ? ` OFFSET ${offset}` : ''}`;
-    return [clause('SELECT', columns), ...this.#from(), ...this.where(where), clause('ORDER BY', order), limit];
+    const limit = [first !== undefined && `LIMIT ${first}`, offset && `OFFSET ${offset}`].filter(Boolean).join(' ');
+    return [
+      clause('SELECT', columns),
+      ...this.#from(),
+      ...this.where(where),
+      clause('ORDER BY', order),
+      ...(limit ? [limit] : []),
+    ];
   }
 
   count(where: Value | undefined): string[] {
