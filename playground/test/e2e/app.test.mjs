@@ -245,11 +245,12 @@ for (const { scheme, width } of LOOKS) {
       await page.getByText('"theirs"').waitFor({ state: 'attached' });
       await button('Save').click();
       await page.getByText('It was changed in the meantime').waitFor();
+      await page.getByText('It no longer expires. Overwriting keeps that.').waitFor();
       await inspect('buckets', { always: true });
       await button('Overwrite it').click();
       await cell('"mine"').waitFor();
-      const expiry = response => Date.parse(response.headers.get('vivarium-expires'));
-      assert.ok(Math.abs(expiry(await fetch(url)) - expiry(first)) < 60_000, 'the expiry is kept');
+      assert.ok(first.headers.has('vivarium-expires'));
+      assert.equal((await fetch(url)).headers.get('vivarium-expires'), null, 'the other client removed the expiry');
 
       await button('ann').click();
       await button('Delete').click();
@@ -275,6 +276,10 @@ for (const { scheme, width } of LOOKS) {
       await shows(page, 'Result', 'Water the fern');
       assert.doesNotMatch(await textOf(page, 'Result'), /tulip/);
       await inspect('tour-view');
+      await button('8 Two users').click();
+      await page.getByRole('button', { name: /^Stop viewing as ada/ }).waitFor();
+      assert.equal(await button('Add Ada and Bob').count(), 0);
+      await button('Next →').click();
       await button('Finish →').click();
       await page.getByText('"View as" does not apply').waitFor();
       await watched.clean();

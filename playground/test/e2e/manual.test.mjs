@@ -54,6 +54,25 @@ describe('manual', () => {
     });
   }
 
+  test('a phone lists the pages, fits the tables, and shows excerpts of tables without their bars', async () => {
+    const watched = await open(await browser(), server, { prefix: PREFIX, hash: '#/manual', width: 390 });
+    const { page } = watched;
+    await page.getByRole('button', { name: 'Contents' }).click();
+    await shot(page, 'manual-pages-390');
+    await page.locator('nav a[href="#/manual/guide/playground"]').click();
+    await isInSight(page, 'guide/playground');
+    const table = page.locator('.manual-table').first();
+    await table.scrollIntoViewIfNeeded();
+    await shot(page, 'manual-table-390');
+    assert.ok(await table.evaluate(box => box.scrollWidth <= box.clientWidth));
+
+    await page.getByRole('searchbox', { name: 'Search the manual' }).fill('undrop databases cluster admins');
+    await page.locator('.manual-hits').waitFor();
+    assert.doesNotMatch(await page.locator('.manual-hits').innerText(), / \| /);
+    await watched.clean();
+    await watched.context.close();
+  });
+
   test('a visitor whom the server refuses reads pages, whose headings are those of the command line', async () => {
     await server.createKey('owner', 'admin', PREFIX);
     const { pages } = await (await fetch(`${server.url}${PREFIX}/playground/manual.json`)).json();

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { millis, nameOf, summary, wanted } from '../../src/pages/indexes/costly';
+import { slowest } from '../../src/pages/indexes/slow';
 import { folded } from '../../src/ui/Sparkline';
 
 const cost = (document: string, operationName: string | null = null) => ({
@@ -59,4 +60,9 @@ test('an hour is shown in a few bars, and none of it is lost', () => {
   expect([bars[0], bars[19]]).toEqual([3, 6]);
   expect(folded([])).toEqual([]);
   expect(folded([1, 2, 3], 2)).toEqual([3, 3]);
+});
+
+test('runs of SQL are not among the slowest operations', () => {
+  const run = { id: 'a', at: 0, name: '', query: '{ a }', variables: '', millis: 1, ok: true };
+  expect(slowest([run, { ...run, query: 'SELECT 1', language: 'sql' }])).toEqual([{ run, calls: 1 }]);
 });

@@ -29,7 +29,7 @@ export default function Buckets() {
   const bucket = wanted || first;
   const [pane, setPane] = useState('Entries');
   const [isAsking, setAsking] = useState(false);
-  const [open, setOpen] = useState<{ bucket: string; entry?: Entry }>();
+  const [open, setOpen] = useState<{ bucket: string; entry?: Entry; isGone?: boolean }>();
 
   if (!schema.value) return <p class="pad muted">{schemaTrouble.value || 'Loading'}</p>;
   if (!offers('kvs')) {
@@ -101,6 +101,13 @@ export default function Buckets() {
           bucket={bucket}
           chosen={shown?.entry?.key}
           onOpen={show}
+          onRead={(key, entry) =>
+            setOpen(old =>
+              old?.bucket === bucket && old.entry?.key === key
+                ? { ...old, entry: entry ?? old.entry, isGone: !entry }
+                : old,
+            )
+          }
           hasDraft={!shown && drafted.includes(bucket)}
           onNew={writes ? () => show() : undefined}
         />

@@ -6,7 +6,7 @@ import { type Column, Grid, type Row, Value } from '../../ui/Grid';
 import { Time } from '../../ui/Time';
 import { count } from '../../words';
 import { UseInApp } from '../app/UseInAppButton';
-import { type Entry, pageOperation, rememberBucket } from './kv';
+import { type Entry, loadEntry, pageOperation, rememberBucket } from './kv';
 import { usePage } from './usePage';
 
 interface Props {
@@ -16,12 +16,14 @@ interface Props {
   /** A new entry was begun, and its form is closed. */
   hasDraft: boolean;
   onOpen(entry: Entry): void;
+  /** Gets the open entry whenever it may have changed; null if it is gone. */
+  onRead(key: string, entry: Entry | null): void;
   onNew?(): void;
 }
 
 const NO_ENTRIES: Entry[] = [];
 
-export function Entries({ bucket, chosen, hasDraft, onOpen, onNew }: Props) {
+export function Entries({ bucket, chosen, hasDraft, onOpen, onRead, onNew }: Props) {
   const [prefix, setPrefix] = useState('');
   /** The last key of each page before this one. */
   const [ends, setEnds] = useState<string[]>([]);
@@ -32,6 +34,21 @@ export function Entries({ bucket, chosen, hasDraft, onOpen, onNew }: Props) {
   useEffect(() => {
     if (page) rememberBucket(bucket);
   }, [page !== undefined]);
+  useEffect(() => {
+    if (chosen === undefined || !page) return;
+    const listed = entries.find(one => one.key === chosen);
+    if (listed) return onRead(chosen, listed);
+
+    let isCurrent = true;
+    // If this fails, a save still meets the newer version.
+    loadEntry(bucket, chosen).then(
+      entry => isCurrent && onRead(chosen, entry),
+      () => undefined,
+    );
+    return () => {
+      isCurrent = false;
+    };
+  }, [page, chosen]);
   // A value may have a megabyte, so it is not written anew for each frame.
   const texts = useMemo(() => new Map<Row, string>(entries.map(one => [one, JSON.stringify(one.value)])), [entries]);
   const columns: Column[] = [

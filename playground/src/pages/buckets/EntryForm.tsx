@@ -1,8 +1,9 @@
-//! One entry of a bucket, to read, change or delete. It is written only over the version at which editing began, and
-//! what was typed stays until it is saved or discarded.
+//! One entry of a bucket, to read, change or delete. It follows the writes of others until something is typed. It is
+//! written only over the version at which editing began, and what was typed stays until it is saved or discarded.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
+import { replaceDocument } from '../../editor/create';
 import { resultLanguage } from '../../editor/result';
 import { indent } from '../../json';
 import { millisOf, timeText } from '../../moment';
@@ -18,6 +19,8 @@ interface Props {
   bucket: string;
   /** Absent for a new one. */
   entry?: Entry;
+  /** Another client has deleted it, or it has expired. */
+  isGone?: boolean;
   mayPut: boolean;
   mayDelete: boolean;
   onDone(isWritten: boolean): void;
@@ -48,6 +51,15 @@ const draftOf = (entry?: Entry): Draft => ({
   expiresAt: entry?.expiresAt,
 });
 
+const hasChosenExpiry = ({ expiry, expiresAt }: Draft): boolean => expiry !== (expiresAt ? 'keep' : 'never');
+
+/** The draft as a change of another client's entry. It takes their expiry, unless the user has chosen one. */
+function rebased(draft: Draft, theirs: Entry | null): Draft {
+  if (!theirs) return { ...draft, version: undefined };
+  const { expiry, expiresAt, version } = draftOf(theirs);
+  return { ...draft, expiry: hasChosenExpiry(draft) ? draft.expiry : expiry, expiresAt, version };
+}
+
 function faultsOf({ key, text, expiry, amount }: Draft): Partial<Record<'key' | 'text' | 'amount', string>> {
   const faults: ReturnType<typeof faultsOf> = {};
   if (key === '' || new Blob([key]).size > KEY_BYTES_MAX) faults.key = 'A key has 1 to 1,024 bytes.';
@@ -69,15 +81,18 @@ async function ttlOf({ expiry, amount, expiresAt }: Draft): Promise<string | und
   return `PT${seconds}S`;
 }
 
-export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
+export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: Props) {
   const slot = draftSlot(bucket, entry?.key);
   const [isResumed] = useState(() => sessionStorage.getItem(slot) !== null);
-  const [draft, setDraft] = useState<Draft>(() => JSON.parse(sessionStorage.getItem(slot) ?? 'null') ?? draftOf(entry));
+  const [typed, setTyped] = useState<Draft | null>(() => JSON.parse(sessionStorage.getItem(slot) ?? 'null'));
+  const stored = useMemo(() => draftOf(entry), [entry?.version]);
+  const draft = typed ?? stored;
   const [isChecked, setChecked] = useState(false);
   const [error, setError] = useState('');
   /** What another client has stored in the meantime; null if it deleted the entry. */
   const [theirs, setTheirs] = useState<Entry | null>();
-  const [isDeleting, setDeleting] = useState(false);
+  /** The entry as it was when the user asked to delete it. */
+  const [deleting, setDeleting] = useState<Entry>();
   const isSaving = useRef(false);
   const editor = useEditor();
   const keyInput = useRef<HTMLInputElement>(null);
@@ -87,14 +102,17 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
     keyInput.current?.select();
     return () => opener instanceof HTMLElement && opener.focus();
   }, []);
+  useEffect(() => {
+    if (editor.current) replaceDocument(editor.current, draft.text);
+  }, [stored]);
 
   const faults = isChecked ? faultsOf(draft) : {};
-  const differs = (one: Draft) => JSON.stringify(one) !== JSON.stringify(draftOf(entry));
+  const differs = (one: Draft) => JSON.stringify(one) !== JSON.stringify(stored);
   const isChanged = differs(draft);
   const maySave = mayPut && (!entry || isChanged);
   const change = (part: Partial<Draft>) => {
     const next = { ...draft, ...part };
-    setDraft(next);
+    setTyped(differs(next) ? next : null);
     setTheirs(undefined);
     try {
       if (differs(next)) sessionStorage.setItem(slot, JSON.stringify(next));
@@ -108,13 +126,13 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
     if (message) toast(message);
     onDone(message !== undefined);
   };
-  const save = async (version: string | undefined) => {
+  const save = async (over: Draft) => {
     setChecked(true);
     if (isSaving.current || Object.keys(faultsOf(draft)).length > 0) return;
     isSaving.current = true;
     setError('');
     try {
-      await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(draft), version });
+      await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(over), version: over.version });
       finish(`Saved ${draft.key}.`);
     } catch (failure) {
       if (failure instanceof Conflict)
@@ -128,7 +146,7 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
     if (!isKey(event, SHORTCUTS.run.key)) return;
     event.preventDefault();
     event.stopPropagation();
-    if (maySave) void save(draft.version);
+    if (maySave) void save(draft);
   };
   const remove = async (old: Entry) => {
     await deleteEntry(bucket, old).catch(failure => {
@@ -152,6 +170,13 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
           ×
         </button>
       </div>
+      {entry && (isGone || draft.version !== entry.version) && theirs === undefined && (
+        <p class="note warn-note" role="status">
+          {isGone
+            ? 'This entry was deleted, or has expired.'
+            : 'Someone else has changed this entry since you began to edit it.'}
+        </p>
+      )}
       {isResumed && isChanged && (
         <p class="note warn-note" role="status">
           This is what you typed earlier. It is not saved.
@@ -200,15 +225,21 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
                   : 'This key exists, with:'}
             </p>
             {theirs && <pre>{indent(JSON.stringify(theirs.value), [], { charsMax: 600, stringCharsMax: 200 })}</pre>}
-            <button type="button" class="plain" onClick={() => void save(theirs?.version)}>
+            {theirs && (theirs.expiresAt || draft.expiresAt) && (
+              <p>
+                {theirs.expiresAt ? `It expires at ${timeText(theirs.expiresAt)}.` : 'It no longer expires.'}{' '}
+                {hasChosenExpiry(draft) ? 'Overwriting replaces that with your choice.' : 'Overwriting keeps that.'}
+              </p>
+            )}
+            <button type="button" class="plain" onClick={() => void save(rebased(draft, theirs))}>
               {theirs ? 'Overwrite it' : 'Create it again'}
             </button>
           </div>
         )}
       </div>
       <div class="bar foot">
-        {entry && mayDelete && (
-          <button type="button" class="ghost" onClick={() => setDeleting(true)}>
+        {entry && !isGone && mayDelete && (
+          <button type="button" class="ghost" onClick={() => setDeleting(entry)}>
             Delete
           </button>
         )}
@@ -224,23 +255,23 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
             class="run"
             title={shown(SHORTCUTS.run.key)}
             disabled={!maySave}
-            onClick={() => void save(draft.version)}
+            onClick={() => void save(draft)}
           >
             Save
           </button>
         )}
       </div>
-      {isDeleting && entry && (
+      {deleting && (
         <FormDialog
           title="Delete the entry"
           action="Delete"
           destructive
-          onSubmit={() => remove(entry)}
-          onClose={() => setDeleting(false)}
+          onSubmit={() => remove(deleting)}
+          onClose={() => setDeleting(undefined)}
         >
           <p>
-            <code>{entry.key}</code> is deleted from <code>{bucket}</code>. Buckets keep no history, so this cannot be
-            undone.
+            <code>{deleting.key}</code> is deleted from <code>{bucket}</code>. Buckets keep no history, so this cannot
+            be undone.
           </p>
         </FormDialog>
       )}

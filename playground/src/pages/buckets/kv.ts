@@ -55,13 +55,13 @@ export const pageOperation = (
   prefix: string,
   after?: string,
 ): Operation => ({
-  query: `${kind} Entries($bucket: String!, $prefix: String, $after: String) {
+  query: `${kind} Entries($bucket: String!, $prefix: String!, $after: String) {
   kvs(bucket: $bucket, prefix: $prefix, after: $after, first: ${PAGE_SIZE}) {
     entries ${FIELDS}
     hasMore
   }
 }`,
-  variables: JSON.stringify({ bucket, prefix: prefix || undefined, after }),
+  variables: JSON.stringify({ bucket, prefix, after }),
 });
 
 /** The entry was written, created or deleted since it was read. */

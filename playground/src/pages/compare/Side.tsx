@@ -1,6 +1,6 @@
 //! One pane of the Compare page: the rows that a view reads, each with the rules that admit it.
 
-import type { Admission, Admissions, Grant, Rule } from '../../api/access';
+import { type Admission, type Admissions, type Grant, loadUser, type Rule } from '../../api/access';
 import { loadSession } from '../../api/auth';
 import type { ViewAs } from '../../api/connection';
 import { type Collection, fieldNamed, isNumeric } from '../../collection';
@@ -10,6 +10,7 @@ import { ShortId } from '../../ui/ShortId';
 import { useLoaded } from '../../ui/useLoaded';
 import { count, counted } from '../../words';
 import { viewData } from '../access/view-data';
+import { usePolled } from '../functions/usePolled';
 import { type Api, loadApi } from './api';
 import { useAdmissions, useLive } from './useSide';
 
@@ -33,6 +34,14 @@ export function Side({ view, other, whole, collection, grants }: Props) {
   }, [whole]);
   const { status, result, trouble } = useLive(view, seen?.api, collection.name);
   const admitted = useAdmissions(view, other, collection.name, result?.rows);
+  const { value: user } = usePolled(async () => (view.kind === 'user' ? loadUser(view.name) : undefined));
+  if (user?.blocked)
+    return (
+      <p class="note warn-note" role="status">
+        {view.name} is blocked, and can neither read nor write. Unblock the user on the Access page to see what the
+        rules allow.
+      </p>
+    );
   if (!seen)
     return (
       <p class={error ? 'note bad-note' : 'empty'} role={error ? 'alert' : undefined}>

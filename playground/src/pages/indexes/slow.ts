@@ -1,6 +1,6 @@
 //! The slowest operations of a history, each once.
 
-import type { Run } from '../../state/history';
+import { languageOf, type Run } from '../../state/history';
 
 const SHOWN_MAX = 30;
 
@@ -10,11 +10,11 @@ export interface SlowRun {
   calls: number;
 }
 
-/** Operations that succeeded, slowest first; the same text counts as one. */
+/** GraphQL operations that succeeded, slowest first; the same text counts as one. */
 export function slowest(runs: readonly Run[]): SlowRun[] {
   const found = new Map<string, SlowRun>();
   for (const run of runs) {
-    if (!run.ok) continue;
+    if (!run.ok || languageOf(run) !== 'graphql') continue;
     const before = found.get(run.query);
     const slower = before && before.run.millis >= run.millis ? before.run : run;
     found.set(run.query, { run: slower, calls: (before?.calls ?? 0) + 1 });

@@ -6,6 +6,7 @@ import { Fragment } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { manualHref, replace, route } from '../../router';
 import { useLoaded } from '../../ui/useLoaded';
+import { useStateOf } from '../../ui/useStateOf';
 import { type Contents, loadContents, loadText, type ManualPage, search } from './contents';
 import { InlineMarkdown, Markdown } from './Markdown';
 import './manual.css';
@@ -14,6 +15,8 @@ const HOME = 'README';
 
 export default function Manual() {
   const { value: contents, error } = useLoaded(loadContents);
+  // In a narrow window, the list covers the page until a link is followed.
+  const [isListed = false, setListed] = useStateOf<boolean>(route.value);
   if (!contents) return <Pending error={error} />;
 
   const { rest, parameters } = route.value;
@@ -24,6 +27,9 @@ export default function Manual() {
     <div class="manual">
       <div class="manual-side">
         <SearchBox words={words} />
+        <button type="button" class="plain manual-menu" aria-expanded={isListed} onClick={() => setListed(!isListed)}>
+          Contents
+        </button>
         <Pages contents={contents} current={page} />
       </div>
       <article key={page?.name} aria-label={page?.title ?? 'Search results'} tabIndex={0}>
@@ -105,6 +111,15 @@ function Text({ page, address }: { page: ManualPage; address: string }) {
   return text === undefined ? <Pending error={error} /> : <Markdown text={text} page={page} />;
 }
 
+/** An excerpt may be a part of a table. Bars in code stay. */
+const withoutBars = (excerpt: string): string =>
+  excerpt
+    .replace(
+      /(`[^`]*`)|\s*(?<!\\)\|(?:\s*(?::?-{3,}:?\s*)?\|)*\s*/g,
+      (_, code) => code?.replaceAll('\\|', '|') ?? ' · ',
+    )
+    .replace(/^ · | · $/g, '');
+
 function Hits({ words }: { words: string }) {
   const { value: hits, error } = useLoaded(() => search(words), [words]);
   if (!hits) return <Pending error={error} />;
@@ -117,7 +132,7 @@ function Hits({ words }: { words: string }) {
           <li key={address}>
             <a href={manualHref(address)}>{title}</a> <span class="mono muted">{address}</span>
             <p>
-              <InlineMarkdown text={excerpt} />
+              <InlineMarkdown text={withoutBars(excerpt)} />
             </p>
           </li>
         ))}

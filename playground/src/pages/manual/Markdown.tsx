@@ -81,7 +81,13 @@ function Link({ link }: { link: Tokens.Link }) {
 
 function Table({ table }: { table: Tokens.Table }) {
   const cells = (name: 'th' | 'td', row: Tokens.TableCell[]) =>
-    row.map(cell => h(name, { style: { textAlign: cell.align } }, render(cell.tokens)));
+    row.map((cell, at) =>
+      h(
+        name,
+        { style: { textAlign: cell.align }, 'data-title': table.header[at]?.text.replaceAll('`', '') },
+        render(cell.tokens),
+      ),
+    );
   return (
     <div class="manual-table" role="group" aria-label="Table" tabIndex={0}>
       <table>

@@ -43,10 +43,10 @@ import { TimeTravelBar } from '../past/TimeTravel';
 import { Docs, type DocsPlace } from './Docs';
 import { headersOf, parseHeaders } from './headers';
 import { type Actions, Operation } from './Operation';
-import { operationAt } from './operation';
+import { type Meant, operationAt } from './operation';
 import { addIndexes } from './quicken';
 import { Result } from './Result';
-import { cancel, explain, followMoment, outcomes, run, running } from './run';
+import { cancel, explain, followMoment, outcomeOf, run, running } from './run';
 import { tourOf, wantedStep } from './tours';
 import './query.css';
 
@@ -62,7 +62,7 @@ let loaded = false;
 export default function Query() {
   const editor = useEditor();
   const cursor = useRef(0);
-  const [meant, setMeant] = useState('');
+  const [meant, setMeant] = useState<Meant>({ kind: 'query' });
   const [view, setView] = useState('Result');
   const [side, setSide] = useState('Docs');
   const [pane, setPane] = useState('Operation');
@@ -71,8 +71,11 @@ export default function Query() {
   const [snippets, setSnippets] = useState<Request>();
 
   const tab = activeTab();
-  const outcome = tab && outcomes.value.get(tab.id);
-  const look = () => setMeant(tab ? operationAt(tab.query, cursor.current).kind : '');
+  const outcome = tab && outcomeOf(tab, meant);
+  const look = () => {
+    const now = operationAt(tab?.query ?? '', cursor.current);
+    if (now.kind !== meant.kind || now.name !== meant.name) setMeant(now);
+  };
   useEffect(look, [tab?.query, tab?.id]);
   useEffect(() => followMoment(cursor.current), [asOf.value, tab?.id, running.value]);
 
@@ -133,7 +136,7 @@ export default function Query() {
           <Operation
             actions={actions}
             faults={outcome?.plan?.faults ?? outcome?.reply?.body.errors ?? NO_FAULTS}
-            writes={meant === 'mutation'}
+            writes={meant.kind === 'mutation'}
             onCursor={head => {
               cursor.current = head;
               look();
@@ -155,7 +158,7 @@ export default function Query() {
         <Result
           key={tab.id}
           outcome={outcome}
-          writes={meant === 'mutation'}
+          writes={meant.kind === 'mutation'}
           view={view}
           onView={onView}
           explain={showPlan}

@@ -148,6 +148,12 @@ export default function Tour({ run, showSnippets }: Props) {
 }
 
 function Actions({ step, run, show }: { step: Step; run(): Promise<void>; show(variables?: string): void }) {
+  if (viewAs && (step.confirm || step.writes))
+    return (
+      <button type="button" class="run" onClick={() => switchView(undefined)}>
+        Stop viewing as {viewAs.name}: this step needs an admin
+      </button>
+    );
   if (step.confirm || step.writes) return <Writes step={step} run={run} />;
   if (step.id === 'live') return <Sale />;
   if (step.id === 'view') return <Views />;

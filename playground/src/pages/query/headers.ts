@@ -16,7 +16,10 @@ export function parseHeaders(text: string): Headers {
     const colon = line.indexOf(':');
     const name = line.slice(0, colon).trim();
     if (colon < 1 || !NAME.test(name)) return { headers, fault: `"${line}" is not a header. Write Name: value.` };
-    headers[name.toLowerCase()] = line.slice(colon + 1).trim();
+    const value = line.slice(colon + 1).trim();
+    if (/[^\t -~\xa0-\xff]/.test(value))
+      return { headers, fault: `A browser cannot send the value of ${name}. Use Latin letters, or percent-encode it.` };
+    headers[name.toLowerCase()] = value;
   }
   return { headers };
 }

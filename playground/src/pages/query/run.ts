@@ -5,6 +5,7 @@ import { type GraphQLFault, isCancelled, messageOf } from '../../api/errors';
 import type { execute, PlanNode, Reply } from '../../api/http';
 import { record } from '../../state/history';
 import { asOf, READ_ONLY } from '../../state/past';
+import { health } from '../../state/server';
 import { newId } from '../../state/store';
 import { activeTab, type Tab, titleOf } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
@@ -16,6 +17,8 @@ import { headersOf, parseHeaders } from './headers';
 import { type Meant, operationAt } from './operation';
 
 export interface Plan {
+  /** The `subjectOf` that it was made for. */
+  subject: string;
   nodes?: PlanNode | PlanNode[];
   measured: boolean;
   faults?: GraphQLFault[];
@@ -35,6 +38,16 @@ export interface Outcome {
 /** By tab. Answers are large, so only those of open tabs are kept, in memory. */
 export const outcomes = signal<ReadonlyMap<string, Outcome>>(new Map());
 export const running = signal<AbortController | undefined>(undefined);
+
+/** All that a plan depends on, besides the records. */
+const subjectOf = ({ id, query, variables }: Tab, { name }: Meant): string =>
+  JSON.stringify([query, name, variables, headersOf(id), asOf.value, health.value?.schema.version]);
+
+/** What came of a tab's last run. It has a plan only while the tab holds the operation that the plan is of. */
+export function outcomeOf(tab: Tab, meant: Meant): Outcome | undefined {
+  const outcome = outcomes.value.get(tab.id);
+  return outcome?.plan && outcome.plan.subject !== subjectOf(tab, meant) ? { ...outcome, plan: undefined } : outcome;
+}
 
 export function keep(tab: string, outcome: Outcome): void {
   outcomes.value.get(tab)?.feed?.stop();
@@ -185,11 +198,12 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
   if (problem) return keep(tab.id, { problem });
   if (meant.kind === 'subscription')
     return keep(tab.id, { problem: 'To see the plan of a live query, run it as a query.' });
+  const subject = subjectOf(tab, meant);
   const moment = asOf.value;
   await alone(tab, meant, async signal => {
     const before = outcomes.value.get(tab.id);
     const reply = await send(tab, meant, { signal, explain: measured ? 'analyze' : 'plan' });
-    const plan = { nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
+    const plan = { subject, nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
     // An estimate runs nothing, so what was answered before still stands.
     return measured || plan.faults ? { reply, moment, plan } : { reply: before?.reply, moment: before?.moment, plan };
   });

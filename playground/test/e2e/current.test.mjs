@@ -1,0 +1,268 @@
+//! Pages act on what the server has now, and hand over what they show: bulk edits, exports, downloads, entries and plans.
+//! The tab has no key, as in the demo. One page serves all tests, in their order.
+
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { browser, closePages } from './browser.mjs';
+import { downloadOf, open, Server, shot, shows, textOf, write } from './stage.mjs';
+
+const SCHEMA = `
+type Ticket @collection @history @access(to: [READ], role: "user") {
+  id: ID!
+  number: Int! @unique
+  state: String @search
+  price: Decimal @precision(digits: 6, scale: 2)
+  due: DateTime
+  owner: Person @relation(inverse: "tickets")
+  secret: String @hidden
+  notes: [Note!]! @relation(inverse: "ticket", onDelete: CASCADE)
+}
+type Note @collection { id: ID! ticket: Ticket! @relation(inverse: "notes") }
+type Person @collection @account(login: "email") {
+  id: ID!
+  badge: Int! @unique
+  email: Email! @unique
+  name: String
+  tickets: [Ticket!]! @relation(inverse: "owner")
+}`;
+
+describe('current', () => {
+  let server;
+  let watched;
+  let page;
+  before(async () => {
+    server = new Server(SCHEMA);
+    server.options = ['--dev'];
+    await server.start();
+    const data = Array.from({ length: 200 }, (_, at) => ({
+      number: at + 1,
+      state: 'open',
+      price: '88.50',
+      secret: 'hush',
+      owner: { connect: { badge: 1 + (at % 2) } },
+    }));
+    // Each name is the other's key, so a paste must not take a key for a name.
+    const people = '[{ badge: 1, name: "2", email: "a@example.com" }, { badge: 2, name: "1", email: "b@example.com" }]';
+    await server.data(
+      `mutation ($data: [TicketCreate!]!) { createPeople(data: ${people}) { affectedCount } createTickets(data: $data) { affectedCount } }`,
+      { data },
+    );
+    watched = await open(await browser(), server, {
+      hash: '#/data/Ticket?orderBy=number',
+      timezoneId: 'Europe/Berlin',
+    });
+    page = watched.page;
+  });
+  after(async () => {
+    await closePages();
+    await server?.remove();
+  });
+
+  const button = name => page.getByRole('button', { name, exact: true });
+  const cell = (row, column) => page.locator(`.records [aria-rowindex="${row + 1}"] > [aria-colindex="${column}"]`);
+  const go = hash => page.evaluate(to => location.assign(to), hash);
+  const update = (number, data) =>
+    server.data(`mutation { updateTicket(by: { number: ${number} }, data: ${data}) { __typename } }`);
+  const stateOf = async number => (await server.data(`{ ticket(by: { number: ${number} }) { state } }`)).ticket.state;
+  const commit = async () => {
+    await page.keyboard.press('Control+Shift+s');
+    await page.locator('.pending').waitFor({ state: 'detached' });
+    await page.locator('.status').getByText('reading').waitFor({ state: 'detached' });
+  };
+  /** Returns what the page says about it. */
+  const paste = async text => {
+    await page.evaluate(copied => {
+      for (const dismiss of document.querySelectorAll('.toast [aria-label="Dismiss"]')) dismiss.click();
+      return navigator.clipboard.writeText(copied);
+    }, text);
+    await page.keyboard.press('Control+v');
+    return page.locator('.toast .grow').innerText();
+  };
+
+  test('bulk actions use the present values of rows that are out of sight', async () => {
+    await page.getByLabel('Select row 1', { exact: true }).check();
+    await button('Select all 200').click();
+    await page.getByText('200 selected').waitFor();
+    await update(151, '{ state: "closed" }');
+    await cell(1, 3).click();
+    await page.keyboard.press('Control+c');
+    await page.getByText('Copied 200 tickets.').waitFor();
+    assert.match(await page.evaluate(() => navigator.clipboard.readText()), /\t151\tclosed\t/);
+
+    await button('Set a field…').click();
+    await page.getByLabel('Value', { exact: true }).fill('open');
+    await button('Add to pending changes').click();
+    await page.getByText('1 pending change').waitFor();
+    await commit();
+    assert.equal(await stateOf(151), 'open');
+    await button('Clear the selection').click();
+
+    await update(152, '{ state: "closed" }');
+    await cell(1, 3).click();
+    assert.equal(await paste('open\n'.repeat(200)), 'Pending: 1 changed record.');
+    await commit();
+    assert.equal(await stateOf(152), 'open');
+  });
+
+  test('another spelling of a decimal is no change, and a time that the clocks skip is no value', async () => {
+    await cell(1, 4).click();
+    assert.equal(await paste('88.5'), 'Nothing changed.');
+    await cell(1, 5).click();
+    assert.match(await paste('2026-03-29 02:30'), /Correct 1 invalid value/);
+    await page.locator('.pending').getByText('the clocks skip this one').waitFor();
+    await button('Discard all').click();
+  });
+
+  test('an export has the rows, the order and the columns of the grid, and pastes back', async () => {
+    const exported = async () => {
+      await button('Export').click();
+      const file = await downloadOf(page, () =>
+        page.getByRole('dialog').getByRole('button', { name: 'Export' }).click(),
+      );
+      await button('Close').click();
+      return file;
+    };
+    const numbersIn = file =>
+      file
+        .trim()
+        .split('\r\n')
+        .slice(1)
+        .map(line => Number(line.split(',')[1]));
+    await go('#/data/Ticket?orderBy=-number');
+    await cell(1, 2).getByText('200').waitFor();
+    await cell(0, 5).click({ button: 'right' });
+    await page.getByRole('menuitem', { name: 'Hide column' }).click();
+    await cell(1, 3).click();
+    await paste('pending');
+    await button('Export').click();
+    await page.getByText('without your 1 pending change').waitFor();
+    await shot(page, 'data-export');
+    await button('Close').click();
+    await button('Discard all').click();
+
+    const file = await exported();
+    assert.equal(file.split('\r\n')[0], '\ufeffid,number,state,price,owner.badge');
+    assert.deepEqual(
+      numbersIn(file),
+      Array.from({ length: 200 }, (_, at) => 200 - at),
+    );
+    await cell(1, 3).click();
+    assert.equal(await paste(file), 'Nothing changed.');
+    assert.equal(
+      await paste(file.replace(',200,open,88.50,2', ',200,open,88.50,1').replaceAll(',', '\t')),
+      'Pending: 1 changed record.',
+    );
+    await commit();
+    assert.equal((await server.data('{ ticket(by: { number: 200 }) { owner { badge } } }')).ticket.owner.badge, 1);
+
+    await update(3, '{ state: "urgent, but with many other words around it" }');
+    await update(9, '{ state: "urgent" }');
+    await go('#/data/Ticket?search=urgent');
+    await page.locator('.status').getByText('2 records').waitFor();
+    assert.deepEqual(numbersIn(await exported()), [9, 3]);
+  });
+
+  test('a delete says what cannot be restored', async () => {
+    await server.data('mutation { createNote(data: { ticket: { connect: { number: 9 } } }) { __typename } }');
+    await cell(1, 2).click({ button: 'right' });
+    await page.getByRole('menuitem', { name: 'Delete the record…' }).click();
+    await page.getByText('This cannot be undone: deleted notes cannot be restored without @history.').waitFor();
+    await shot(page, 'data-final-delete');
+    await button('Cancel').click();
+  });
+
+  test('a pending value of a field that another admin has renamed is shown, and can be discarded alone', async () => {
+    await go('#/data/Ticket?orderBy=number');
+    await cell(1, 2).getByText('1', { exact: true }).waitFor();
+    await cell(1, 3).click();
+    await paste('done\t12.5');
+    await server.apply(SCHEMA.replace('price: Decimal', 'cost: Decimal @rename(from: "price")'), { force: true });
+    await page.reload();
+    await page.getByText('price cannot be written any more. Your value: 12.5').waitFor();
+    await shot(page, 'data-stranded');
+    await button('Discard price').click();
+    await commit();
+    assert.equal(await stateOf(1), 'done');
+  });
+
+  test('downloads are whole although the tab has no key', async () => {
+    await go('#/data/Person');
+    await button('Export').click();
+    await page.getByLabel('Format').selectOption('jsonl');
+    await page.getByLabel('All fields').check();
+    const dialog = page.getByRole('dialog');
+    assert.match(
+      await downloadOf(page, () => dialog.getByRole('button', { name: 'Export' }).click()),
+      /a@example\.com/,
+    );
+    await button('Close').click();
+
+    await button('Use in my app').click();
+    assert.match(await downloadOf(page, () => dialog.getByRole('button', { name: /^Schema/ }).click()), /createTicket/);
+    await dialog.getByRole('tab', { name: 'REST' }).click();
+    assert.match(await downloadOf(page, () => dialog.getByRole('button', { name: /^OpenAPI/ }).click()), /\/tickets/);
+    await page.keyboard.press('Escape');
+
+    await go('#/overview');
+    await button('Download a backup').click();
+    assert.ok((await downloadOf(page, () => button('Download').click())).length > 1_000);
+    await dialog.waitFor({ state: 'detached' });
+    await page.keyboard.press('?');
+    assert.match(await downloadOf(page, () => button('metrics').click()), /^vivarium_/m);
+    await page.keyboard.press('Escape');
+  });
+
+  test('an open entry of a bucket follows other clients, and an overwrite keeps their expiry', async () => {
+    const put = rest => server.data(`mutation { putKv(bucket: "carts", key: "ada", ${rest}) { __typename } }`);
+    await put('value: "first"');
+    await go('#/buckets/carts');
+    await button('ada').click();
+    await shows(page, 'Value', 'first');
+    await put('value: "second"');
+    await shows(page, 'Value', 'second');
+
+    await write(page, 'Value', '"mine"');
+    await put('value: "third", ttl: "PT1H"');
+    await page.getByText('Someone else has changed this entry').waitFor();
+    assert.equal(await textOf(page, 'Value'), '"mine"');
+    await button('Save').click();
+    await page.getByText('Overwriting keeps that.').waitFor();
+    await shot(page, 'buckets-overwrite');
+    await button('Overwrite it').click();
+    await page.getByText('Saved ada.').waitFor();
+    const { kv } = await server.data('{ kv(bucket: "carts", key: "ada") { value expiresAt } }');
+    assert.equal(kv.value, 'mine');
+    assert.ok(Math.abs(Date.parse(kv.expiresAt) - Date.now() - 3_600_000) < 60_000, kv.expiresAt);
+  });
+
+  test('the Plan tab shows the plan of the operation in the editor', async () => {
+    const tab = name => page.getByRole('tab', { name, exact: true });
+    const plan = page.getByRole('table', { name: 'Plan' });
+    await go('#/query');
+    await write(page, 'Operation', '{ tickets(first: 1) { nodes { id } } }');
+    await tab('Plan').click();
+    await plan.getByText('tickets').first().waitFor();
+    await write(page, 'Operation', '{ people(first: 1) { nodes { id } } }');
+    await tab('Result').click();
+    await tab('Plan').click();
+    await plan.getByText('people').first().waitFor();
+    await tab('Result').click();
+  });
+
+  test('a header that a browser cannot send is named, and the server does not count as gone', async () => {
+    await page.getByRole('tab', { name: 'Headers' }).click();
+    await page.getByLabel('Headers, one on a line').fill('X-Name: Ольга');
+    await page.keyboard.press('Control+Enter');
+    await page.getByText('A browser cannot send the value of X-Name.').first().waitFor();
+    await page.getByLabel('Headers, one on a line').fill('');
+  });
+
+  test('Compare shows no records for a blocked user', async () => {
+    await server.admin('mutation { blockUser(user: "a@example.com") }');
+    await go('#/compare/Ticket?left=user:a@example.com&right=user:b@example.com');
+    await page.getByText('a@example.com is blocked').waitFor();
+    await page.getByLabel('Ticket as b@example.com').first().waitFor();
+    assert.equal(await page.getByLabel('Ticket as a@example.com').count(), 0);
+    await watched.clean();
+  });
+});
