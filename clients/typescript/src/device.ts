@@ -35,8 +35,8 @@ export class Device {
     this.database = new IndexedDb(timeoutMs);
     const read = () => void this.outbox.read();
     this.context = { stores, tabs: new Tabs(`vivarium:${nodes[0]}`, read), definitions: new Map() };
-    // A tab that was frozen may have missed news.
-    listen('visibilitychange', read);
+    // A tab that was frozen may have missed news. One that is being left must begin no transaction.
+    listen('visibilitychange', () => globalThis.document?.hidden || read());
 
     this.openOutbox(barrier);
     if (firstUser !== account.value?.user.id) this.forget(this.storeOf(firstUser));

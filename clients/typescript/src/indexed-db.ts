@@ -2,6 +2,7 @@
 // Invariant: a transaction that throws has changed nothing.
 
 import { StorageError } from './errors.js';
+import { listen } from './platform.js';
 
 const NAME = 'vivarium';
 const TABLES = ['writes', 'contents', 'responses', 'reserves', 'results', 'sizes'];
@@ -49,7 +50,7 @@ export class IndexedDb {
     const transaction = database.transaction(TABLES, mode === 'read' ? 'readonly' : 'readwrite', { durability });
     const completed = new Promise((resolve, reject) => {
       transaction.oncomplete = resolve;
-      transaction.onabort = () => reject(transaction.error ?? new Error('The transaction has timed out.'));
+      transaction.onabort = () => reject(transaction.error ?? new Error('The transaction was interrupted.'));
     });
     const abort = () => {
       try {
@@ -59,6 +60,8 @@ export class IndexedDb {
       }
     };
     const timer = setTimeout(abort, this.timeoutMs);
+    // WebKit freezes a page that its user leaves, and an open transaction of that page blocks the writes of the next.
+    const unlisten = listen('pagehide', abort);
     const tables = {
       states: transaction.objectStore('writes'),
       contents: transaction.objectStore('contents'),
@@ -77,6 +80,7 @@ export class IndexedDb {
       throw error;
     } finally {
       clearTimeout(timer);
+      unlisten();
     }
   }
 

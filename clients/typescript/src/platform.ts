@@ -42,7 +42,7 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   return value as T;
 }
 
-type PageEvent = 'online' | 'offline' | 'storage' | 'beforeunload' | 'visibilitychange';
+type PageEvent = 'online' | 'offline' | 'storage' | 'beforeunload' | 'pagehide' | 'visibilitychange';
 
 /** Listens to an event of a page or a worker, if this is one. Returns a function that ends this. */
 export function listen(type: PageEvent, listener: (event: Event) => void): () => void {
