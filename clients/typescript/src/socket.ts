@@ -15,8 +15,7 @@ export type Frame =
 type Receiver = (frame: Frame) => void;
 
 export interface Socket {
-  /** From the acknowledgement. Older servers send none of it, and ignore `extensions.after`. */
-  after: boolean;
+  /** From the acknowledgement. */
   operationsMax: number;
   receivers: Map<string, Receiver>;
   /** Starts a subscription, whose `payload` is JSON text. Returns a function that ends it. */
@@ -77,7 +76,7 @@ export function openSocket(session: Session, node: string, token: Token, onClose
       if (frame.type !== 'connection_ack') return receivers.get(frame.id)?.(frame as Frame);
       state = 'open';
       closeWhenIdle();
-      settle({ after: false, operationsMax: OPERATIONS_MAX, ...frame.payload, receivers, subscribe });
+      settle({ operationsMax: OPERATIONS_MAX, ...frame.payload, receivers, subscribe });
     } catch {
       close();
     }

@@ -38,7 +38,7 @@ export async function* overSocket<Data>(
       );
     const socket = await untilAborted(sockets.get(key) as Opening, attempt.ended);
     if (socket && 'error' in socket) return socket;
-    if (!socket || (after && !socket.after)) break;
+    if (!socket) break;
     if (socket.receivers.size >= socket.operationsMax) continue;
     const payload = after ? `${body.slice(0, -1)},"extensions":${JSON.stringify({ after })}}` : body;
     return yield* receive<Data>(socket, attempt, payload);

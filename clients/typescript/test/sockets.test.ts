@@ -134,19 +134,6 @@ test('a slow reader leaves the socket, and resumes after what it has', async () 
   assert.ok(results < 40 && route.streams === 0, `${results} messages`);
 });
 
-test('a server that ignores extensions.after resumes a change stream as NDJSON, and keeps stores on the socket', async t => {
-  const route = new Route(chat, { token: chat.key });
-  route.edit = ({ payload, ...frame }) => {
-    if (frame.type === 'connection_ack') return frame;
-    return { ...frame, payload: frame.type === 'subscribe' ? { ...payload, extensions: undefined } : payload };
-  };
-  const { reaches } = record(t, route.db.live(Posts, { room: 'old' }));
-  await reaches(state => state.data);
-  await checkBacklog(route, 'old', 3, () => route.sockets[0]?.terminate());
-  await reaches(state => texts(state.data?.posts.nodes).length === 3);
-  assert.equal(route.streams, 1);
-});
-
 test('NDJSON serves where no socket opens, but not after one failed handshake', async () => {
   for (const [refusals, expected] of [
     [1, [2, 0]],
