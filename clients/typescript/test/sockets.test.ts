@@ -7,7 +7,7 @@ import { Observable } from 'rxjs';
 // Unlike Node's own WebSocket, this one can drop its connection without a close frame.
 import { WebSocket } from 'ws';
 import { until } from '../../../server/tests/clients/src/server.js';
-import { type Chat, newUser, Posts, record, Send, SharedStorage, startChat, texts } from './posts.js';
+import { type Chat, newUser, Posts, record, Send, SharedStorage, startChat } from './posts.js';
 
 const Changes: Document<{ postChanges: { post: { text: string } }[] }, { room: string }> =
   'subscription ($room: String!) { postChanges(where: { room: { eq: $room } }) { post { text } } }';
