@@ -516,15 +516,15 @@ def club_reads() -> Iterator[Json]:
 
 
 def club_use() -> Iterator[Json]:
-    """A contested address gets a reset in place of a verification, and its proof replaces the strangers' data."""
+    """A reset takes the address from an unverified record, and gives its owner a new one."""
     yield command("jobs resume --database club")  # A restored database sends no mail before that.
-    yield http("POST /db/club/auth/mail", "public", body={"email": "una@example.com", "kind": "VERIFY"})
+    yield http("POST /db/club/auth/mail", "public", body={"email": "una@example.com", "kind": "RESET"})
     yield http(
         "POST /db/club/auth/password",
         "public",
         body={"new": "of the owner", "data": {"name": "una"}},
         mailed="RESET una@example.com",
-        ignore=["token", "expiresAt"],
+        ignore=["token", "expiresAt", "id"],
     )
     for relation in ("following", "followers"):  # LINK opens only the first
         data = f'{{{relation}: {{connect: {{email: "abe@example.com"}}}}}}'
