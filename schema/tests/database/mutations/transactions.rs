@@ -105,7 +105,7 @@ fn a_read_version_guards_relations_that_are_replaced() {
         };
         let update = async |record: &str, data: &str, version: &Value| {
             let query = format!(
-                "mutation ($v: CommitVersion) {{ update{record}, data: {data}, ifUnchangedSince: $v) {{ commit {{ version }} }} }}"
+                "mutation ($v: CommitVersion @optional) {{ update{record}, data: {data}, ifUnchangedSince: $v) {{ commit {{ version }} }} }}"
             );
             let answer = Box::pin(server.ask(&query, json!({ "v": version }))).await;
             answer.get("errors").map(|errors| errors[0]["extensions"].clone())

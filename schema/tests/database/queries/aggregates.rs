@@ -308,18 +308,20 @@ fn bad_arguments_are_refused_with_their_path() {
 }
 
 #[test]
-fn an_empty_having_is_ignored() {
+fn an_empty_having_is_ignored_if_it_is_optional() {
     run(async {
         let server = open().await;
         let all = aggregated(&server, "sales { groups(by: { land: true }) { aggregate { count } } }").await;
         for having in
             ["{}", "{ amount: {} }", "{ amount: { sum: { gt: null } } }", "{ and: [], not: {} }", "{ or: [{}] }"]
         {
-            let query =
-                format!("sales {{ groups(by: {{ land: true }}, having: {having}) {{ aggregate {{ count }} }} }}");
-            assert_eq!(aggregated(&server, &query).await, all, "{having}");
+            let query = format!(
+                "query ($having: SaleHaving = {having} @optional) {{
+                    sales {{ groups(by: {{ land: true }}, having: $having) {{ aggregate {{ count }} }} }} }}"
+            );
+            assert_eq!(server.data(&query, json!({})).await["sales"], all, "{having}");
         }
-        let query = "query ($least: Int) { sales { groups(by: { land: true }, having: { count: { gte: $least } }) { aggregate { count } } } }";
+        let query = "query ($least: Int @optional) { sales { groups(by: { land: true }, having: { count: { gte: $least } }) { aggregate { count } } } }";
         assert_eq!(server.data(query, json!({})).await["sales"], all);
         assert_eq!(server.data(query, json!({ "least": 1000 })).await["sales"]["groups"], json!([]));
     });

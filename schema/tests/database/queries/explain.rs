@@ -52,8 +52,8 @@ fn explain_does_not_execute() {
         let answer = explained(&server, QUERY, Explain::Plan).await;
         assert!(answer.get("data").is_none() && answer.get("errors").is_none(), "{answer}");
         insta::assert_snapshot!(plan(&answer), @r#"
-        Query | query cost=902
-          Connection | customers: Customer first 20
+        Query | query cost=45047
+          Connection | customers: Customer all
             Intersection | Customer that 2 accesses all lead to in order | estimatedRows: 1 | estimatedCost: 4
               IndexRange | index name on Customer [begins with "A"] | index: "name" | estimatedRows: 1 | estimatedCost: 1
               IndexRange | index tags on Customer [= "vip"] | index: "tags" | estimatedRows: 2 | estimatedCost: 2
@@ -89,8 +89,8 @@ fn analyze_reports_the_rows_of_each_step() {
         let answer = explained(&server, QUERY, Explain::Analyze).await;
         assert_eq!(answer["data"]["customers"]["nodes"][0]["name"], "Ada");
         insta::assert_snapshot!(plan(&answer), @r#"
-        Query | query cost=902
-          Connection | customers: Customer first 20 | actualRows: 1 | batches: 6
+        Query | query cost=45047
+          Connection | customers: Customer all | actualRows: 1 | batches: 6
             Intersection | Customer that 2 accesses all lead to in order | estimatedRows: 1 | estimatedCost: 4 | actualRows: 1 | batches: 3
               IndexRange | index name on Customer [begins with "A"] | index: "name" | estimatedRows: 1 | estimatedCost: 1 | actualRows: 1 | batches: 0
               IndexRange | index tags on Customer [= "vip"] | index: "tags" | estimatedRows: 2 | estimatedCost: 2 | actualRows: 1 | batches: 0

@@ -111,14 +111,13 @@ fn a_deviation_is_the_nearest_double_whatever_the_mean() {
 fn nodes_are_the_first_visible_records_of_each_group() {
     let app = App::blog();
     let best = |filter: &str| {
-        let nodes = "best: nodes(orderBy: { views: DESC }) { title tags { totalCount } } all: nodes(orderBy: { title: ASC }, first: 9) { title }";
+        let nodes = "best: nodes(orderBy: { views: DESC }, first: 1) { title tags { totalCount } } all: nodes(orderBy: { title: ASC }, first: 9) { title }";
         format!("{{ posts{filter} {{ groups(by: {{ published: true }}) {{ {nodes} }} }} }}")
     };
     assert_eq!(app.admin().values(&best("")), "secret 1 draft secret news 0 hello news");
     assert_eq!(app.admin().values(&best("(where: { views: { lt: 25 } })")), "draft 0 draft hello 2 hello");
     assert_eq!(app.user("ann").values(&best("")), "draft 0 draft news 0 hello news");
-    let of_each =
-        "{ users(orderBy: { name: ASC }) { nodes { posts { groups(by: { published: true }) { nodes { title } } } } } }";
+    let of_each = "{ users(orderBy: { name: ASC }) { nodes { posts { groups(by: { published: true }) { nodes(first: 1) { title } } } } } }";
     assert_eq!(app.user("ann").values(of_each), "draft hello news");
 }
 
@@ -146,7 +145,8 @@ async fn nodes_are_live_and_have_a_past() {
     let Host { main: db, .. } = &Host::open(TASKS).await;
     create(db, "Task", "a", r#"rank: 1, project: { create: { name: "p" } }"#).await;
     let then = create(db, "Task", "b", r#"rank: 1, project: { create: { name: "q" } }"#).await;
-    let field = "tasks { groups(by: { rank: true }) { nodes(orderBy: { project: { name: ASC } }) { name } } }";
+    let field =
+        "tasks { groups(by: { rank: true }) { nodes(orderBy: { project: { name: ASC } }, first: 1) { name } } }";
     let mut first = subscribe(db, field, "a").await;
     update(db, "Project", "p", r#"name: "z""#).await;
     assert_eq!(first.next().await, "b");
@@ -182,7 +182,7 @@ fn a_record_is_once_in_the_group_of_each_element() {
         ("first: 1", "groupCount(by: [{ colours: true }, { sizes: true }]) aggregate { count }", "6 3"),
         (
             "first: 1",
-            "groups(by: { sizes: true }, orderBy: { sizes: DESC }) { key { sizes } nodes(orderBy: { price: ASC }) { name } }",
+            "groups(by: { sizes: true }, orderBy: { sizes: DESC }) { key { sizes } nodes(orderBy: { price: ASC }, first: 1) { name } }",
             "L wool hat S wool sock null silk tie",
         ),
     ] {

@@ -362,8 +362,9 @@ fn a_long_list_uses_its_index_although_its_sample_exceeds_one_probe() {
             // The common tag is one of 16 in the sample, so it stands for six.
             (format!("tags: {{ hasAny: {tags} }}"), 699, "[in 100 values], rows~3294 "),
         ] {
-            let query =
-                format!("{{ rows(where: {{ {filter} }}, orderBy: {{ rank: ASC }}) {{ totalCount nodes {{ id }} }} }}");
+            let query = format!(
+                "{{ rows(where: {{ {filter} }}, orderBy: {{ rank: ASC }}, first: 20) {{ totalCount nodes {{ id }} }} }}"
+            );
             let plan = server.explain(&query, json!({})).await;
             assert!(plan.contains(estimate), "{plan}");
             assert_eq!(server.data(&query, json!({})).await["rows"]["totalCount"], found);

@@ -66,15 +66,20 @@ fn a_write_without_a_schema_explains_how_to_declare_one() {
 }
 
 #[test]
-fn queries_ignore_empty_conditions() {
+fn queries_ignore_the_empty_conditions_of_optional_variables() {
     run(async {
         let server = shop::open().await;
         let total = async |filter: &str, variables: Value| {
-            let declared =
-                ["$name: String", "$min: Int"].into_iter().filter(|it| filter.contains(it.split(':').next().unwrap()));
+            let declared = ["$name: String @optional", "$min: Int @optional"]
+                .into_iter()
+                .filter(|it| filter.contains(it.split(':').next().unwrap()));
             let declared = declared.collect::<Vec<_>>().join(", ");
-            let head = if declared.is_empty() { String::new() } else { format!("query ({declared}) ") };
-            let query = format!("{head}{{ customers(where: {filter}) {{ totalCount }} }}");
+            let query = match declared.is_empty() {
+                true => format!(
+                    "query ($w: CustomerWhere = {filter} @optional) {{ customers(where: $w) {{ totalCount }} }}"
+                ),
+                false => format!("query ({declared}) {{ customers(where: {filter}) {{ totalCount }} }}"),
+            };
             server.data(&query, variables).await["customers"]["totalCount"].as_u64().unwrap()
         };
         let all = 5;
@@ -120,7 +125,7 @@ fn queries_ignore_empty_conditions() {
         assert_eq!(total(form, json!({})).await, all);
         assert_eq!(total(form, json!({ "min": null })).await, all);
         assert_eq!(total(form, json!({ "name": "Ada" })).await, ada);
-        let whole = "query($where: CustomerWhere) { customers(where: $where) { totalCount } }";
+        let whole = "query($where: CustomerWhere @optional) { customers(where: $where) { totalCount } }";
         for filter in [json!({}), json!({ "where": null }), json!({ "where": { "name": { "in": null } } })] {
             assert_eq!(server.data(whole, filter).await, json!({ "customers": { "totalCount": 5 } }));
         }
@@ -143,8 +148,11 @@ fn filters_that_cannot_be_meant_are_refused() {
         }
         let query = "query($name: String) { customers(where: { name: { eq: $name, ne: \"x\" } }) { nodes { name } } }";
         let error = server.error(query, json!({ "name": null })).await;
-        assert_eq!(error["extensions"]["inputPath"], json!(["where", "name", "eq"]));
-        assert_eq!(error["message"], "\"eq\" is null: leave it out, or test for null with { isNull: true }.");
+        assert_eq!(
+            error["message"],
+            "$name has no value for the condition. Send a value, or declare it as `$name: String @optional` to omit the \
+             condition when it has none. To match null values, use isNull."
+        );
         let absent = "{ categories(where: { isNull: true }) { totalCount } }";
         assert_eq!(input_path(&server, absent, json!({})).await, json!(["where", "isNull"]));
     });

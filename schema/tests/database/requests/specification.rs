@@ -114,7 +114,7 @@ fn documents_that_the_specification_allows_are_answered() {
             ),
             // 6.4.1: an argument without a value has its default.
             (
-                "mutation ($m: Int) { deleteProbes(where: {no: {gt: 90}}, maxAffected: $m) { affectedCount } }",
+                "mutation ($m: Int @optional) { deleteProbes(where: {no: {gt: 90}}, maxAffected: $m) { affectedCount } }",
                 json!({}),
                 "/deleteProbes/affectedCount",
                 json!(0),

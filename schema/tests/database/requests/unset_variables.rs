@@ -96,7 +96,7 @@ async fn a_variable_without_a_value_is_rejected_unless_it_is_optional() {
     assert_error(&server.ask(guarded, json!({})).await, "BAD_USER_INPUT", "The condition has no value");
 
     let upsert =
-        r#"mutation ($c: LaneOnConflict) { createLanes(data: { name: "a" }, onConflict: $c) { affectedCount } }"#;
+        r#"mutation ($c: LaneConflict) { createLanes(data: { name: "a" }, onConflict: $c) { affectedCount } }"#;
     let conflict = json!({ "c": { "key": "NAME", "action": "UPDATE", "update": null } });
     assert_error(&server.ask(upsert, conflict).await, "BAD_USER_INPUT", "$c has no value for onConflict.update");
 

@@ -68,11 +68,14 @@ async fn writes_streams_and_rules_take_it() {
         assert_error(&json(&refused), "BAD_USER_INPUT", "matches every record");
     }
     let long = format!(r#"(where: {{ text: {{ matches: "{} calm" }} }})"#, "wave ".repeat(900));
-    let cut = ask(db, admin, &format!("{{ notes{long} {{ nodes {{ name }} aggregate {{ count }} }} }}")).await;
-    assert!(values(&cut) == "a 1" && cut["extensions"]["warnings"].to_string().contains("only the beginning"), "{cut}");
-    let refused = ask(db, admin, &format!("mutation {{ deleteNotes{long} {{ affectedCount }} }}")).await;
-    assert_eq!(assert_error(&refused, "BAD_USER_INPUT", "1000 characters")["inputPath"][2], "matches");
-    assert_eq!(read(db, "notes(where: { text: { matches: null } }) { totalCount }").await, "2");
+    for operation in
+        [format!("{{ notes{long} {{ totalCount }} }}"), format!("mutation {{ deleteNotes{long} {{ affectedCount }} }}")]
+    {
+        let rejected = ask(db, admin, &operation).await;
+        assert_eq!(assert_error(&rejected, "BAD_USER_INPUT", "1000 characters")["inputPath"][2], "matches");
+    }
+    let unset = "query ($text: String = null @optional) { notes(where: { text: { matches: $text } }) { totalCount } }";
+    assert_eq!(values(&ask(db, admin, unset).await), "2");
 }
 
 #[tokio::test]
