@@ -46,7 +46,7 @@ const ANSWERED: [&str; 12] = [
     "query ($unset: Int) { tasks(first: $unset, last: 5) { nodes { id } } }",
     "query ($n: Int!, $c: String) { tasks(first: $n, after: $c) { nodes { id } } }",
     "query ($t: String!) { tasks(search: { text: $t }, first: 5) { nodes { id } } }",
-    "query ($d: Date, $p: GeoPoint!) { tasks(where: { due: { eq: $d } }, orderBy: { distance: { at: $p } }) { totalCount } }",
+    "query ($d: Date!, $p: GeoPoint!) { tasks(where: { due: { eq: $d } }, orderBy: { distance: { at: $p } }) { totalCount } }",
     "query ($w: TaskWhere!, $id: ID!) { tasks(where: $w) { totalCount } task(by: { id: $id }) { id } }",
     "query ($v: CommitVersion!) @asOf(version: $v) { tasks { totalCount } }",
     "mutation ($t: String!, $d: Date) { createTask(data: { text: $t, due: $d }) { task { id } } }",
