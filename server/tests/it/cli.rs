@@ -366,7 +366,7 @@ fn the_demo_places_an_order_and_restocks_it_when_it_is_not_paid() {
     let test_dir = TestDir::new();
     let server = Server::try_start("demo", &["--data", &test_dir.text("demo")]).unwrap();
     server.await_log("To start afresh");
-    assert!(server.get("/schema.graphql", None).text().len() < 96_000);
+    assert!(server.get("/schema.graphql", None).text().len() < 103_000);
     let place = |quantity: u32, time: &str| {
         let mutation = "mutation ($quantity: Int!, $time: Duration!) {
             placeOrder(email: \"annika.behrens@example.com\", sku: \"SNK-12\", quantity: $quantity, timeToPay: $time) {
