@@ -162,22 +162,15 @@ REGIONS ?= 0
 reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement; REGIONS=1 delays their links
 	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) VIVARIUM_REALITY_REGIONS=$(REGIONS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
-FIRST_RELEASE = d8eba8a
-LATER_RELEASES = 31a4b1a a5ad00c6 78121c77 4c7b15d0
+PREVIOUS_RELEASE = d4cc9996
 release = target/releases/$(1)/bin/vivarium
-UPGRADE_TESTS = $(NEXTEST) --workspace --test reality --run-ignored only --test-threads 1 upgrade::
 
-upgrade: $(addprefix upgrade-from-,$(LATER_RELEASES) $(FIRST_RELEASE)) ## Earlier releases beside this one in a cluster under load: up and back
+upgrade: nextest $(call release,$(PREVIOUS_RELEASE)) ## The previous release beside this one in a cluster under load: up and back
+	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(PREVIOUS_RELEASE))" \
+		$(NEXTEST) --workspace --test reality --run-ignored only --test-threads 1 upgrade::
 
-# The tests in first_release ask for features that later releases have.
-upgrade-from-%: nextest $(call release,%)
-	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$*)" $(UPGRADE_TESTS) $(if $(filter $(FIRST_RELEASE),$*),,-- --skip first_release::)
-
-# Make would delete them after the tests, as intermediate files.
-.PRECIOUS: $(call release,%)
-
-# Debug builds, like the binary beside them: optimised ones take about an hour of CPU time. They share their
-# dependencies. Cargo would also take the crates of one release for those of the next, so these are deleted first.
+# A debug build, like the binary beside it. The dependencies stay for the next release. Cargo would also take the crates
+# of one release for those of the next, so these are deleted first.
 $(call release,%):
 	mkdir -p target/releases/build
 	find target/releases/build -name 'vivarium-*' -prune -exec rm -rf {} +

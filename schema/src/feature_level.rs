@@ -1,4 +1,5 @@
-//! Guards data that the members of an older release would not understand.
+//! Guards data that the members of an older release would not understand. Only levels above [`FeatureLevel::FLOOR`]
+//! need a guard.
 
 use crate::suggest::upgrade_advice;
 use crate::{ApiError, Code, TransactionError};
@@ -11,6 +12,11 @@ pub(crate) async fn require(
     level: FeatureLevel,
     reason: &str,
 ) -> Result<(), TransactionError> {
+    // Asking the members takes a round trip, which only the first use of a level needs.
+    if transaction.required_level()? >= level {
+        return Ok(());
+    }
+
     let outdated = node.members_below(level).await?;
     if outdated.is_empty() {
         return Ok(transaction.require_level(level)?);

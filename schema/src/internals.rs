@@ -26,7 +26,7 @@ pub use crate::query::planner::cost::sampled_rows;
 pub use crate::query::read::memory::MemoryBudget;
 pub use crate::surrogate::find as find_lone_surrogate;
 pub use crate::view::statistics::Sample;
-pub use crate::view::write::{LinkIndexes, TombstoneObstacle};
+pub use crate::view::write::LinkIndexes;
 pub use crate::write::deferred::KeyRelease;
 pub use crate::write::links::{LINKS_EACH_MAX, LINKS_MAX, Removal, RemovalPlanner};
 pub use crate::write::violation::a as with_article;

@@ -337,6 +337,12 @@ async fn wait_until_replicated(node: &Node) {
 }
 
 async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: &AppState) -> Result<(), StartError> {
+    state.require_floor().await.map_err(|error| match error {
+        // The operator can still upgrade or remove the older members.
+        vivarium_consensus::Error::Refused(_) => StartError::Transient(error),
+        error => StartError::of(error.into(), |error| database_failure(&settings.data, error)),
+    })?;
+
     let opened = state.databases().open_main().await;
     let database = opened.map_err(|error| StartError::of(error, |error| database_failure(&settings.data, error)))?;
     startup_keys::secure(settings, state).await?;

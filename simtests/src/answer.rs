@@ -54,8 +54,6 @@ pub struct Circumstances {
     pub clocks_jump: bool,
     /// A workload changes the schema, which ends the walks over one snapshot.
     pub schema_changes: bool,
-    /// The cluster begins with an older release, beside which no block rewrites records or restarts a sequence.
-    pub older_release: bool,
 }
 
 impl Circumstances {
@@ -63,13 +61,7 @@ impl Circumstances {
     pub fn explain(self, reply: &Reply) -> bool {
         self.clocks_jump && is_refusal(reply, "INVALID_CURSOR", "is gone")
             || self.schema_changes && is_refusal(reply, "INVALID_CURSOR", "The schema has changed since")
-            || self.older_release && is_refused_for_older_release(reply)
     }
-}
-
-/// True if a request was refused because a member has an older release. It did nothing.
-pub fn is_refused_for_older_release(reply: &Reply) -> bool {
-    is_refusal(reply, "PRECONDITION_FAILED", "older release")
 }
 
 fn is_refusal(reply: &Reply, code: &str, words: &str) -> bool {
@@ -115,9 +107,7 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
         Some(Violation::new("workload", "bad-request", detail()))
     } else if codes.contains(&"INTERNAL_SERVER_ERROR") && disk == Disk::Sound {
         Some(Violation::new("certificate", "internal-error", detail()))
-    } else if codes.contains(&"DISK_FULL") && (disk != Disk::Small || !action.is_mutation())
-        || is_refused_for_older_release(&reply)
-    {
+    } else if codes.contains(&"DISK_FULL") && (disk != Disk::Small || !action.is_mutation()) {
         Some(Violation::new("certificate", "wrongly-refused", detail()))
     } else {
         None
@@ -148,7 +138,6 @@ mod tests {
         let cases = [
             ("INVALID_CURSOR", "Its snapshot is gone.", Circumstances { clocks_jump: true, ..none }),
             ("INVALID_CURSOR", "The schema has changed since then.", Circumstances { schema_changes: true, ..none }),
-            ("PRECONDITION_FAILED", "Older releases do not notice.", Circumstances { older_release: true, ..none }),
         ];
         for (code, message, own) in cases {
             let errors = vec![(code.to_owned(), message.to_owned())];

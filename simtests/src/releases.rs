@@ -1,6 +1,6 @@
 //! Older releases on simulated machines, and the levels that their stores require.
 //!
-//! A node of an older release runs today's code and announces a lower feature level. The harness asks it for nothing above it.
+//! A node of an older release runs today's code and announces a lower feature level. It never raises the level to the floor.
 
 use crate::check::levels::LevelHistory;
 use crate::check::{Violation, muted_checkers};

@@ -84,7 +84,6 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     shared.set_circumstances(Circumstances {
         clocks_jump: plan.has_clock_jumps(),
         schema_changes: plan.knobs.workload.iter().any(Workload::changes_schema),
-        older_release: plan.older_level().is_some(),
     });
     if plan.has_clock_jumps() && (plan.knobs.workload.has_notes() || plan.knobs.workload.has(Workload::Ledger)) {
         shared.record_clock_jump();

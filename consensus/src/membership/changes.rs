@@ -1,6 +1,5 @@
 //! The transactions that change the member table: admit, replace, move and remove a member.
 
-use super::check_members_run;
 use crate::progress::RETRY_WITHOUT_LEADER;
 use crate::running_node::RunningNode;
 use crate::state_machine::{FeatureLevel, JoinId, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
@@ -16,9 +15,6 @@ const ADDRESS_BYTES_MAX: usize = 260;
 pub const REMOVED: &str = "this node was removed from its cluster";
 /// The maximum cluster size. Every node logs every entry, and is connected to every other node.
 pub const NODES_MAX: usize = 48;
-/// The same for the releases below [`MORE_NODES_LEVEL`], which do not start with a longer list of nodes.
-const EARLIER_NODES_MAX: usize = 16;
-const MORE_NODES_LEVEL: FeatureLevel = FeatureLevel::EXACT_RESULTS;
 
 /// Assigns an id to a joining node. A retry with the same join id gets the same node id.
 ///
@@ -151,10 +147,6 @@ async fn change(
         if rows.is_empty() {
             return Ok(id);
         }
-        let grows = member_table.get(id).is_none() && rows.iter().all(|(_, row)| !row.removed);
-        if let Some(level) = new_member_level.filter(|_| grows && member_table.present().count() >= EARLIER_NODES_MAX) {
-            allow_more_nodes(node, &mut transaction, level).await?;
-        }
         for (changed, row) in rows {
             if row.removed {
                 check_dispensable(node, &mut transaction, changed).await?;
@@ -180,20 +172,6 @@ async fn change(
             Err(error) => return Err(error),
         }
     }
-}
-
-/// Raises the required level for a member beyond [`EARLIER_NODES_MAX`], which runs `level`.
-async fn allow_more_nodes(node: &Arc<RunningNode>, transaction: &mut Transaction, level: FeatureLevel) -> Result<()> {
-    let feature = format!("more than {EARLIER_NODES_MAX} nodes");
-    if level < MORE_NODES_LEVEL {
-        return Err(Error::Refused(format!(
-            "{feature} need a newer release on every node, also on the one that joins"
-        )));
-    }
-    if transaction.required_level()? < MORE_NODES_LEVEL {
-        check_members_run(node, MORE_NODES_LEVEL, &feature).await?;
-    }
-    transaction.require_level(MORE_NODES_LEVEL)
 }
 
 /// Fails unless every shard of a member has another replica that is up to date.

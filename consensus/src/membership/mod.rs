@@ -25,7 +25,7 @@ mod token;
 pub use changes::{NODES_MAX, REMOVED};
 pub(crate) use changes::{admit_member, check_not_removed, mark_removed, read_table, replace_member, update_address};
 pub(crate) use discovery::{discover_peers, find_duplicate};
-pub(crate) use feature_negotiation::{FeatureLevelNegotiator, all_members_run, check_members_run, members_below};
+pub(crate) use feature_negotiation::{FeatureLevelNegotiator, members_below, raise_to_floor, require_floor};
 pub use forced_recovery::{RecoveryReport, SurvivorReport, recover, recover_with};
 pub(crate) use founding::answer_probe;
 pub use founding::{found_or_join, is_replicated};

@@ -1,9 +1,9 @@
 //! Changes the row of regions: each node records its own, and an operator the preferred ones.
 
-use super::{all_members_run, check_members_run, read_table};
+use super::{raise_to_floor, read_table};
 use crate::running_node::RunningNode;
 use crate::shards::Regions;
-use crate::state_machine::{FeatureLevel, MemberTable};
+use crate::state_machine::MemberTable;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
 use crate::{Error, Result};
 use std::collections::BTreeSet;
@@ -12,18 +12,16 @@ use std::time::Duration;
 use vivarium_storage::Space;
 use vivarium_storage::runtime::{Instant, now};
 
-/// An earlier release would place replicas and voters without the row, and so undo what this one has placed.
-const LEVEL: FeatureLevel = FeatureLevel::EXACT_RESULTS;
 /// How long recording a node's region may take. A failed attempt is repeated.
 const RECORD_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Records the region of this node if it has changed, unless a member runs an earlier release.
+/// Records the region of this node if it has changed.
 ///
 /// # Errors
-/// Transaction errors.
+/// `Refused` while a member is below the floor of feature levels; transaction errors.
 pub(crate) async fn record_region(node: &Arc<RunningNode>) -> Result<()> {
     let id = node.identity.node;
-    if node.address_book.regions().of(id) == node.region || !all_members_run(node, LEVEL)? {
+    if node.address_book.regions().of(id) == node.region {
         return Ok(());
     }
     let record = |regions: &mut Regions| {
@@ -36,7 +34,6 @@ pub(crate) async fn record_region(node: &Arc<RunningNode>) -> Result<()> {
 /// See [`crate::Node::prefer_regions`].
 pub(crate) async fn prefer_regions(node: &Arc<RunningNode>, preferred: &[String], deadline: Instant) -> Result<()> {
     if !preferred.is_empty() {
-        check_members_run(node, LEVEL, "regions").await?;
         record_region(node).await?;
     }
     let prefer = |regions: &mut Regions| {
@@ -83,8 +80,8 @@ async fn update(
         if regions == before {
             return Ok(());
         }
-        check_members_run(node, LEVEL, "regions").await?;
-        transaction.require_level(LEVEL)?;
+        // This runs before the node serves requests.
+        raise_to_floor(node, &mut transaction).await?;
         transaction.put(Space::Meta, Regions::KEY.into(), regions.encode());
         match transaction.commit(CommitOptions::default(), deadline).await {
             // Reading the row again resolves an unknown outcome.

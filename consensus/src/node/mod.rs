@@ -377,21 +377,13 @@ impl Node {
         Box::pin(async move { membership::members_below(&self.running()?, required).await })
     }
 
-    /// Whether the local store records at least the level `required` for every other member. It asks no node, so it
-    /// misses a restart or a join in the last seconds: before writing data, use [`Node::members_below`].
+    /// Makes the store require [`FeatureLevel::FLOOR`], after which no older release can open it or join. Nothing else
+    /// checks for that level, so call this before writing any data.
     ///
     /// # Errors
-    /// As [`Node::members_below`].
-    pub fn all_members_run(&self, required: FeatureLevel) -> Result<bool> {
-        membership::all_members_run(&self.running()?, required)
-    }
-
-    /// The members below [`FeatureLevel::CONVERSIONS`].
-    ///
-    /// # Errors
-    /// As [`Node::members_below`].
-    pub fn outdated_members(&self) -> BoxFuture<'_, Result<Vec<u64>>> {
-        Box::pin(async move { self.members_below(FeatureLevel::CONVERSIONS).await })
+    /// `Refused`, with the members that are below it; transaction errors.
+    pub fn require_floor(&self, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { membership::require_floor(&self.running()?, deadline).await })
     }
 
     /// The cluster's join token; `None` for a standalone node.

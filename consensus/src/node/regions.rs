@@ -58,7 +58,7 @@ impl Node {
     /// Sets the regions in which the leader is to be, the best first. With none, leadership stays where it is.
     ///
     /// # Errors
-    /// `Refused` for a region without a node or one that is listed twice, and while a member runs an earlier release;
+    /// `Refused` for a region without a node or one that is listed twice, and as [`Node::require_floor`];
     /// transaction errors.
     pub fn prefer_regions<'f>(&'f self, regions: &'f [String], deadline: Instant) -> BoxFuture<'f, Result<()>> {
         Box::pin(async move { membership::prefer_regions(&self.running()?, regions, deadline).await })

@@ -35,7 +35,7 @@ impl Node {
     /// Sets the number of replicas of each shard. The shards then move in the background.
     ///
     /// # Errors
-    /// `Refused` outside a cluster, and the first time while a member is unreachable or of an older release;
+    /// `Refused` outside a cluster, and the first time while a member is unreachable or below the floor;
     /// transaction errors.
     pub fn set_replicas(&self, replicas: Replicas, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move { rebalance::set_replicas(&self.running()?, replicas, deadline).await })

@@ -1,11 +1,10 @@
 //! Operator commands for shards: setting the number of replicas, and reporting their placement.
 
 use super::planner::views;
-use crate::membership::{members_below, read_table};
+use crate::membership::{raise_to_floor, read_table};
 use crate::running_node::RunningNode;
 use crate::shard_rpc::ShardReport;
 use crate::shards::{Assignment, Placement, Replicas, ShardMap, next_step};
-use crate::state_machine::FeatureLevel;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
 use crate::{Error, Result};
 use std::collections::BTreeSet;
@@ -106,21 +105,18 @@ async fn first_map(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Re
     if ids.is_empty() || node.address_book.transport().is_none() {
         return Err(Error::Refused("this node is in no cluster: serve it with --cluster-listen first".to_owned()));
     }
-    let refuse = |ids: &[u64], reason: &str| {
-        let nodes: Vec<String> = ids.iter().map(|id| format!("node {id}")).collect();
-        Err(Error::Refused(format!("{reason}: {}", nodes.join(", "))))
-    };
-    let outdated = members_below(node, FeatureLevel::SHARDS).await?;
-    if !outdated.is_empty() {
-        return refuse(&outdated, "shards need a newer release on every node; upgrade or remove these first");
-    }
+    raise_to_floor(node, transaction).await?;
+
     // Without its zone, a node would be given shards that must move again.
     let mut poll = node.shards.poll_replicas(0, None, |_| false).await?;
     let silent: Vec<u64> = ids.iter().copied().filter(|id| !poll.0.contains_key(id)).collect();
     if !silent.is_empty() {
-        return refuse(&silent, "every node must be reachable when data is first sharded; start or remove these");
+        let silent = Vec::from_iter(silent.iter().map(|id| format!("node {id}"))).join(", ");
+        return Err(Error::Refused(format!(
+            "every node must be reachable when data is first sharded; start or remove these: {silent}"
+        )));
     }
-    transaction.require_level(FeatureLevel::SHARDS)?;
+
     let mut placement = |id: &u64| Some((*id, Placement { zone: poll.0.remove(id)?.zone, is_leaving: false }));
     Ok(ShardMap { members: ids.iter().filter_map(&mut placement).collect(), ..ShardMap::fully_replicated(ids) })
 }

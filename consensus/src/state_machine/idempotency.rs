@@ -141,14 +141,15 @@ pub(crate) fn note_required_level(pending: &mut WriteSet, writes: &[Mutation]) {
     }
 }
 
-/// The periodic sweep suffices. But earlier releases sweep at each insert too, so all do while one could be a member.
+/// The periodic sweep suffices. But earlier releases swept at each insert too, and all replicas must apply their
+/// log entries alike.
 fn inserts_sweep(snapshot: &Snapshot, pending: &mut WriteSet) -> Result<bool> {
     if pending.get(Space::Meta, REQUIRED_LEVEL_KEY).is_none() {
         let stored = snapshot.get_many(Space::Meta, &[FeatureLevel::required_key()], snapshot.version())?.pop();
         pending.write(Space::Meta, FeatureLevel::required_key(), stored.flatten().map(|cell| cell.value.to_vec()));
     }
     let row = pending.get(Space::Meta, REQUIRED_LEVEL_KEY).flatten().map(uncommitted_cell);
-    Ok(FeatureLevel::decode(row.as_ref())? < FeatureLevel::EXACT_RESULTS)
+    Ok(FeatureLevel::decode(row.as_ref())? < FeatureLevel::PERIODIC_SWEEP)
 }
 
 /// The records that have expired by `now` in one page after the key `after`, and the page's last key if more may follow.

@@ -73,7 +73,7 @@ fn a_sweep_spares_a_key_that_was_used_again() {
 
 #[test]
 fn inserts_sweep_until_no_earlier_release_can_be_a_member() {
-    for (level, kept) in [(FeatureLevel::SEARCH, &[3][..]), (FeatureLevel::EXACT_RESULTS, &[2, 3])] {
+    for (level, kept) in [(FeatureLevel(8), &[3][..]), (FeatureLevel::PERIODIC_SWEEP, &[2, 3])] {
         for batch in [1, 2, 4] {
             let (mut fixture, mut log) = (fixture(), entries(&[(Some(1), 0), (Some(2), 25), (None, 1), (Some(3), 25)]));
             let (key, value) = (FeatureLevel::required_key(), level.encode());

@@ -41,8 +41,7 @@ impl Transaction {
     }
 
     /// Deletes the idempotency records that have expired by `now` in one page after the key `after`. Returns the key
-    /// after which the next page begins. The transaction must write nothing else, and every member must run
-    /// [`crate::FeatureLevel::PRIVACY`].
+    /// after which the next page begins. The transaction must write nothing else.
     ///
     /// # Errors
     /// `Storage`, `Reopened`.

@@ -2,7 +2,6 @@
 
 use super::Transaction;
 use super::cluster_snapshot::RoutedReader;
-use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
 use vivarium_storage::engine::{AmbiguousTimes, ChangePage, CommitChanges, Retention};
 use vivarium_storage::runtime::{BoxFuture, CLOCK_TOLERANCE_MICROS};
@@ -201,7 +200,7 @@ impl Transaction {
     }
 
     /// Sets the retention of a collection from this commit on; `None` releases its retained history permanently. Writes
-    /// nothing if nothing changes. A retention requires [`FeatureLevel::LIVE_DATA`] of every member.
+    /// nothing if nothing changes.
     ///
     /// # Errors
     /// As [`Transaction::peek`].
@@ -215,9 +214,6 @@ impl Transaction {
         self.depend_on(Space::Meta, &key);
         let stored = self.peek_stored(&key)?;
         let value = retention.map(|retention| retention.encode(stored.as_ref())).transpose()?;
-        if value.is_some() {
-            self.require_level(FeatureLevel::LIVE_DATA)?;
-        }
         if value.as_deref() == stored.as_ref().map(|cell| &*cell.value) {
             // The cell's version is part of its meaning, so even an equal value must not be written.
             self.writes.restore(Space::Meta, key, None);

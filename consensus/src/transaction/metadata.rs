@@ -112,9 +112,7 @@ impl Transaction {
     /// # Errors
     /// As [`Transaction::peek`].
     pub fn require_level(&mut self, level: FeatureLevel) -> Result<()> {
-        let required = self.required_level()?;
-        // A planted bug: the level of the newest feature in use replaces a higher one.
-        if required < level || (required > level && vivarium_storage::runtime::mutant("required-level-is-lowered")) {
+        if self.required_level()? < level {
             self.read_set.range(Space::Meta, FeatureLevel::rows());
             self.put(Space::Meta, FeatureLevel::required_key(), level.encode());
         }

@@ -1,8 +1,8 @@
-//! Cluster prerequisites of access control: a release that enforces it on every member, and a shared key for cursors.
+//! The key for a database's cursors, which all nodes share.
 
 use super::cells::CellKind;
-use crate::{TransactionError, feature_level, meta};
-use vivarium_consensus::{FeatureLevel, Node, Transaction};
+use crate::{TransactionError, meta};
+use vivarium_consensus::Transaction;
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Runtime;
 
@@ -29,10 +29,4 @@ pub(crate) fn create_cursor_key(
         meta::put(transaction, key, &runtime.random_bytes::<32>());
     }
     Ok(())
-}
-
-/// Fails while a member runs a release without access control. Once the transaction commits, no such node can join.
-pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) -> Result<(), TransactionError> {
-    let reason = "Older releases ignore keys, accounts, access rules and further databases.";
-    feature_level::require(node, transaction, FeatureLevel::ACCESS_CONTROL, reason).await
 }

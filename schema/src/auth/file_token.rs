@@ -36,7 +36,7 @@ enum Holder {
     Key(Digest),
     /// The text of a JWT, which the server verifies again for each download.
     Bearer(String),
-    /// The contents of a JWT, for members of older releases, and for callers within the process.
+    /// The contents of a JWT, for callers within the process.
     Jwt {
         digest: Digest,
         subject: String,

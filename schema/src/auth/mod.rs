@@ -17,7 +17,7 @@ pub(crate) mod garbage;
 mod identity;
 pub(crate) mod links;
 mod mail;
-pub(crate) mod password_hash;
+mod password_hash;
 pub(crate) mod pending_sign_ups;
 pub mod scram;
 mod session;
@@ -33,8 +33,8 @@ pub use account::{Entered, SignedIn, SignedUp, StoredPassword};
 pub use api_key::{Expiry, Installed, IssuedKey, KeyInfo, NewKey, ROTATION_GRACE, check_key_name};
 pub use audit::{AuditEntry, AuditReport};
 pub(crate) use authenticator::Authenticator;
+pub(crate) use cluster::create_cursor_key;
 pub use cluster::cursor_key;
-pub(crate) use cluster::{create_cursor_key, require_level};
 pub use file_token::FileCredential;
 pub use flow::{Flow, FlowPurpose};
 pub use identity::{

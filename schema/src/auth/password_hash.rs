@@ -3,9 +3,8 @@
 //! Invariant: the cost of a stored hash is bounded, because anybody can make the server pay it by signing in.
 
 use super::Secret;
-use crate::{ApiError, Code, TransactionError, feature_level};
+use crate::{ApiError, Code};
 use argon2::{Params, PasswordHash};
-use vivarium_consensus::{FeatureLevel, Node, Transaction};
 
 const ARGON2_MEMORY_KIB_MAX: u32 = 128 * 1024;
 const ARGON2_ITERATIONS_MAX: u32 = 10;
@@ -30,19 +29,6 @@ pub fn check_password_hash(hash: &Secret) -> Result<(), ApiError> {
 /// Whether a hash is bcrypt's, which its user's first sign-in replaces.
 pub fn is_bcrypt(hash: &Secret) -> bool {
     BCRYPT_PREFIXES.iter().any(|prefix| hash.expose().starts_with(prefix))
-}
-
-/// Fails while a member of the cluster could not compare this hash.
-pub(crate) async fn require_level(
-    node: &Node,
-    transaction: &mut Transaction,
-    hash: &Secret,
-) -> Result<(), TransactionError> {
-    if !is_bcrypt(hash) {
-        return Ok(());
-    }
-    let reason = "Older releases take every password for wrong if its hash is bcrypt's.";
-    feature_level::require(node, transaction, FeatureLevel::PENDING_SIGN_UPS, reason).await
 }
 
 /// The error is a sentence.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::{DatabaseId, FieldId};
 
-/// How an account got its unproved address. Older releases ignore the mark, and drop it when they write the account.
+/// How an account got its unproved address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Unproved {

@@ -9,7 +9,7 @@ use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
 use crate::auth::cells::CellKind;
 use crate::auth::user::User;
-use crate::auth::{Digest, LinkedIdentity, Secret, check_password_hash, password_hash};
+use crate::auth::{Digest, LinkedIdentity, Secret, check_password_hash};
 use crate::catalog::{
     BLOCKED_MEMBER, Catalog, Collection, IDENTITIES_MEMBER, PASSWORD_HASH_MEMBER, Scalar, SignInMethod,
 };
@@ -152,7 +152,6 @@ impl BatchImport<'_> {
         if let Some(hash) = &carried.password_hash
             && let Some(mut account) = self.account(id).await?
         {
-            password_hash::require_level(self.node, self.transaction, hash).await?;
             account.set_password(hash);
             account.save(self.transaction);
         }

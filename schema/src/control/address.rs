@@ -9,8 +9,7 @@ use crate::auth::account::Account;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::{Mail, MailKind, Secret, StoredPassword, Token, check_address, normalize_login, wrong_password};
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, Session, TransactionError, feature_level};
-use vivarium_consensus::FeatureLevel;
+use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_storage::Space;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
@@ -19,8 +18,7 @@ impl<'f> Accounts<'f> {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `BAD_USER_INPUT` unless the schema verifies logins
-    /// and the address is one mailbox; those of updating the record as its user;
-    /// `PRECONDITION_FAILED` during an upgrade.
+    /// and the address is one mailbox; those of updating the record as its user.
     pub fn request_address(
         self,
         session: &'f Session,
@@ -35,8 +33,6 @@ impl<'f> Accounts<'f> {
                     Box::pin(async move {
                         let (_, mut account) = attempt.fresh_session(session).await?;
                         let (node, transaction) = (self.database.node(), &mut attempt.transaction);
-                        let reason = "Older releases cannot read an account that awaits a new address.";
-                        feature_level::require(node, transaction, FeatureLevel::EXACT_RESULTS, reason).await?;
                         let mail = account.issue_mail(transaction, login.clone(), MailKind::NewEmail, node.runtime());
                         account.save(transaction);
                         Ok(mail)

@@ -12,8 +12,7 @@ use crate::auth::{
 };
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, GlobalId, Session, TransactionError, feature_level};
-use vivarium_consensus::FeatureLevel;
+use crate::{ApiError, Code, GlobalId, Session, TransactionError};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// The user in whose session a flow begins, as an authenticator needs it.
@@ -146,12 +145,6 @@ impl<'f> Accounts<'f> {
                         let owner = attempt.owner_of_flow(flow, session).await?;
                         let mut account = owner.ok_or_else(|| invalid_proof("the flow began without a session"))?;
                         account.add_passkey(passkey.clone())?;
-                        if passkey.name.is_some() {
-                            let node = self.database.node();
-                            let reason = "Older releases would drop the name of a passkey.";
-                            feature_level::require(node, &mut attempt.transaction, FeatureLevel::FINER_ACCESS, reason)
-                                .await?;
-                        }
                         account.save(&mut attempt.transaction);
                         Ok(account.user.id)
                     })

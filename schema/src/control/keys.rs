@@ -3,7 +3,7 @@
 //!
 //! A token that rotation has replaced cannot change keys (`FORBIDDEN`): it could otherwise outlive its grace period.
 
-use crate::access::{ADMIN, FORWARD};
+use crate::access::ADMIN;
 use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey, Verifiers};
 use crate::auth::cells::CellKind;
 use crate::auth::scram::Challenge;
@@ -11,9 +11,9 @@ use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Sc
 use crate::database::registry;
 use crate::database::transact::Attempt;
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{ApiError, Code, Database, Session, TransactionError, commit, feature_level};
+use crate::{ApiError, Code, Database, Session, TransactionError, commit};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, FeatureLevel};
+use vivarium_consensus::Consistency;
 use vivarium_storage::Space;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -210,11 +210,6 @@ impl Attempt<'_> {
     /// Writes a new key. Returns whether it is the first.
     async fn add_key(&mut self, key: &ApiKey, action: &str) -> Result<bool, TransactionError> {
         let (node, transaction) = (self.database.node(), &mut self.transaction);
-        auth::require_level(node, transaction).await?;
-        if key.roles.contains(FORWARD) {
-            let reason = "Older releases would let a key with the role @forward run operations, without a rate limit.";
-            feature_level::require(node, transaction, FeatureLevel::EXACT_RESULTS, reason).await?;
-        }
         transaction.depend_on(Space::Meta, &Marker::Closed.key());
         let first = !Marker::Closed.is_set(transaction);
         if key.is_cluster_admin() {

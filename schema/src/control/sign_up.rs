@@ -21,8 +21,7 @@ use crate::catalog::{ChangeKind, SignInMethod};
 use crate::database::account_record::{NewRecord, new_user};
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, GlobalId, TransactionError, feature_level};
-use vivarium_consensus::FeatureLevel;
+use crate::{ApiError, Code, GlobalId, TransactionError};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, Space};
 
@@ -43,7 +42,7 @@ impl<'f> Accounts<'f> {
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
-    /// verifies logins; `PRECONDITION_FAILED` during an upgrade, if it does; those of creating a record.
+    /// verifies logins; those of creating a record.
     pub fn sign_up(
         self,
         login: &'f str,
@@ -143,14 +142,6 @@ impl Attempt<'_> {
     async fn sign_up(&mut self, spelling: &str, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
         self.require_method(SignInMethod::Password)?;
         let is_pending = self.verifies_logins();
-        // The stored level spares each sign-up a probe of all members.
-        if is_pending && self.transaction.required_level()? < FeatureLevel::PENDING_SIGN_UPS {
-            let reason = "Sign-ups are not possible yet, because older releases cannot keep one pending until its \
-                          address is verified.";
-            let node = self.database.node();
-            feature_level::require(node, &mut self.transaction, FeatureLevel::PENDING_SIGN_UPS, reason).await?;
-        }
-
         let Some(holder) = self.account_by_login(spelling).await? else {
             if is_pending && !mutant("pending-sign-up-creates-record") {
                 self.rehearse(form, &form.login).await?;

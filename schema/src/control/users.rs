@@ -2,9 +2,8 @@
 
 use crate::auth::account::Account;
 use crate::auth::links::LinkKind;
-use crate::auth::password_hash;
 use crate::auth::user::User;
-use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
+use crate::auth::{MailKind, Scope, Secret, UserInfo, credential};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::horizon::Horizons;
@@ -111,7 +110,7 @@ impl<'f> Users<'f> {
     /// Invalidates the JWTs that a subject was issued so far. It needs no record.
     ///
     /// # Errors
-    /// As [`Users::list`]; `PRECONDITION_FAILED` during an upgrade.
+    /// As [`Users::list`].
     pub fn sign_out_subject(
         self,
         session: &'f Session,
@@ -122,7 +121,6 @@ impl<'f> Users<'f> {
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
                         attempt.require_admin(session, Scope::Database).await?;
-                        auth::require_level(self.database.node(), &mut attempt.transaction).await?;
                         credential::sign_out_subject(
                             &mut attempt.transaction,
                             self.database.id(),
@@ -239,7 +237,6 @@ impl Attempt<'_> {
 
     async fn set_password(&mut self, name: &str, hash: &Secret) -> Result<(), TransactionError> {
         self.require_method(SignInMethod::Password)?;
-        password_hash::require_level(self.database.node(), &mut self.transaction, hash).await?;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
         if user.login(directory.catalog).is_none() {

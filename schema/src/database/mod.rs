@@ -96,7 +96,7 @@ pub use sandbox::{RuleMatch, Sandbox, Writer};
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
     Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaOwner,
-    SchemaVersion, apply, first_schema_of, resume,
+    SchemaVersion, apply, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};

@@ -6,18 +6,13 @@ use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
 use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
 use crate::{ApiError, Code, Session, TransactionError};
-use vivarium_consensus::{FeatureLevel, Node, Transaction};
+use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
 /// Databases per cluster, dropped ones included. Each node reads all their catalogs after a start.
 const DATABASES_MAX: usize = 20_000;
-/// Earlier releases keep all databases open, and allow no more than these.
-const EARLIER_DATABASES_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 63;
-
-/// Earlier releases would ignore the quota of sessions, and drop it when they change another.
-const SESSION_QUOTA_LEVEL: FeatureLevel = FeatureLevel::EXTENDED_SDL;
 
 impl Databases {
     /// Creates an empty database.
@@ -170,21 +165,8 @@ impl Databases {
             .transact(self.main().control_options(), |attempt| {
                 Box::pin(async move {
                     attempt.require_admin(session, Scope::Cluster).await?;
-                    auth::require_level(self.main().node(), &mut attempt.transaction).await?;
                     let all = self.hosted.named(&mut attempt.transaction, name)?;
                     let info = decide(attempt, &all)?;
-                    if info.quotas.sessions.is_some() {
-                        let (node, reason) =
-                            (self.main().node(), "A quota of sessions needs a newer release on every node.");
-                        crate::feature_level::require(node, &mut attempt.transaction, SESSION_QUOTA_LEVEL, reason)
-                            .await?;
-                    }
-                    if self.hosted.count_with(info.id) > EARLIER_DATABASES_MAX {
-                        let (node, level) = (self.main().node(), FeatureLevel::EXACT_RESULTS);
-                        let reason =
-                            format!("More than {EARLIER_DATABASES_MAX} databases need a newer release on every node.");
-                        crate::feature_level::require(node, &mut attempt.transaction, level, &reason).await?;
-                    }
                     info.save(&mut attempt.transaction)?;
                     if info.quotas == Quotas::default() {
                         attempt.audit(action, &info.name)?;

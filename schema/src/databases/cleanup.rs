@@ -5,7 +5,7 @@ use crate::auth::{Scope, garbage};
 use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
 use crate::database::registry::{self, DatabaseInfo};
 use crate::{Session, TransactionError};
-use vivarium_consensus::{Consistency, FeatureLevel, RangeCursor};
+use vivarium_consensus::{Consistency, RangeCursor};
 use vivarium_storage::runtime::{buggify, mutant};
 use vivarium_storage::{Key, KeyRange, MetaKind, Space, Version};
 
@@ -80,10 +80,6 @@ impl Hosted {
 
     async fn sweep_answers(&self, time: Version) -> Result<(), TransactionError> {
         let (node, mut last) = (self.main.node(), None);
-        // An older release would also delete the answer of a key that was used again meanwhile.
-        if !node.members_below(FeatureLevel::PRIVACY).await?.is_empty() {
-            return Ok(());
-        }
         loop {
             let (options, after) = (TransactOptions::until(self.main.default_deadline()).unqueued(), last.as_ref());
             last = transact_internal(node, options, |attempt| {

@@ -8,7 +8,6 @@ use crate::database::functions::Reported;
 use crate::database::schema_change::BufferedChange;
 use crate::sdl::{BYTES_PER_SDL_BYTE, Compiler};
 use std::sync::Arc;
-use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::BoxFuture;
 
 impl Interactive {
@@ -70,18 +69,6 @@ impl Interactive {
             }
             self.set_change(Some(Arc::new(change)));
             Ok(())
-        })
-    }
-
-    /// Whether a member runs a release that lacks the parameters of indexes and approximate vectors.
-    ///
-    /// # Errors
-    /// Transaction errors.
-    pub fn has_older_members(&mut self) -> BoxFuture<'_, Result<bool, TransactionError>> {
-        Box::pin(async move {
-            let level = FeatureLevel::EXACT_RESULTS;
-            Ok(self.transaction.required_level()? < level
-                && !self.database.node().members_below(level).await?.is_empty())
         })
     }
 

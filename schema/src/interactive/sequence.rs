@@ -74,7 +74,7 @@ impl Interactive {
     /// Sets a sequence at once. A rollback does not undo that, unless this transaction has created or restarted it.
     ///
     /// # Errors
-    /// `FORBIDDEN`; `PRECONDITION_FAILED` while a member runs an older release.
+    /// `FORBIDDEN`.
     pub fn set_sequence(
         &mut self,
         id: SequenceId,

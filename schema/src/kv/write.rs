@@ -33,9 +33,6 @@ pub(crate) async fn write(
     let entry = next_entry(write, current, now_micros)?;
     if entry.is_some() {
         access::require(view, bucket, &pair, &[if current.is_some() { Update } else { Create }])?;
-        if stored.is_none() {
-            view.require_buckets().await?;
-        }
     }
     let [old_expiry, new_expiry] = [&stored, &entry].map(|entry| entry.as_ref()?.expires_at);
     if let Some(expiry) = old_expiry.filter(|_| old_expiry != new_expiry) {

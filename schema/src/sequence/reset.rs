@@ -4,11 +4,10 @@
 //! reset a sequence itself takes the numbers among its own writes, so a rollback leaves the sequence as it was.
 
 use super::{RESERVE_TIMEOUT, Sequences, decode, key};
+use crate::TransactionError;
 use crate::catalog::{Catalog, Field};
 use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
-use crate::suggest::upgrade_advice;
-use crate::{ApiError, Code, TransactionError};
-use vivarium_consensus::{Error, FeatureLevel, Transaction};
+use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space, Version};
 
@@ -112,11 +111,10 @@ impl SequenceAt {
         Ok(Some(Reset { state, start: number(8)?, version: cell.version }))
     }
 
-    fn put_reset(self, database: DatabaseId, transaction: &mut Transaction, state: SequenceState) -> Result<(), Error> {
+    fn put_reset(self, database: DatabaseId, transaction: &mut Transaction, state: SequenceState) {
         let value = [&state.last.to_be_bytes()[..], &self.start.to_be_bytes(), &[u8::from(state.is_called)]].concat();
         transaction.put(Space::Meta, self.reset_key(database), value);
         self.put_next(database, transaction, state.next());
-        transaction.require_level(FeatureLevel::EXTENDED_SDL)
     }
 }
 
@@ -179,8 +177,8 @@ impl Sequences {
             *self.block(at.schema_version, at.collection, at.field).await = state.next()..i64::MAX;
             return Ok(());
         }
-        self.refuse_outdated().await?;
-        Ok(at.put_reset(self.database, transaction, state)?)
+        at.put_reset(self.database, transaction, state);
+        Ok(())
     }
 
     /// Sets a sequence at once, unless `transaction` has created or restarted it.
@@ -193,14 +191,16 @@ impl Sequences {
         if self.is_uncommitted(at.collection, at.field) || is_own(at.peek_reset(self.database, transaction)?.as_ref()) {
             return self.restart(transaction, at, state).await;
         }
-        self.refuse_outdated().await?;
         let (database, mut blocks) = (self.database, self.blocks.lock().await);
         let block = blocks.entry((at.collection, at.field)).or_default();
         block.unused = 0..0;
         // A repetition could set it back after another node has taken numbers.
         let options = TransactOptions::until(runtime::now() + RESERVE_TIMEOUT).nested().unqueued();
         transact_internal(&self.node, options, |InternalAttempt { transaction, .. }| {
-            Box::pin(async move { at.put_reset(database, transaction, state) })
+            Box::pin(async move {
+                at.put_reset(database, transaction, state);
+                Ok(())
+            })
         })
         .await?;
         block.reset = self.stored(at).await?.1.map_or(block.reset, |reset| reset.version);
@@ -267,15 +267,6 @@ impl Sequences {
                 )
             },
         ))
-    }
-
-    async fn refuse_outdated(&self) -> Result<(), TransactionError> {
-        let outdated = self.node.members_below(FeatureLevel::EXTENDED_SDL).await?;
-        if outdated.is_empty() {
-            return Ok(());
-        }
-        let message = format!("Older releases do not notice that a sequence is set. {}", upgrade_advice(&outdated));
-        Err(ApiError::new(Code::PreconditionFailed, message).into())
     }
 }
 

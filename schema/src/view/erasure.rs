@@ -1,11 +1,10 @@
 //! The view's part in erasures.
 
 use super::{IndexRef, Record, View, relation_prefix};
+use crate::TransactionError;
 use crate::catalog::FieldKind;
 use crate::erasure::{self, Cascade, Erasure};
-use crate::{TransactionError, feature_level};
 use std::collections::BTreeMap;
-use vivarium_consensus::FeatureLevel;
 use vivarium_storage::engine::{ChangeKind, ErasedRecord};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, KeyRange, ValueRef, Version};
 
@@ -120,13 +119,6 @@ impl<'a> View<'a> {
         }
         let stored = self.stored_documents(&Vec::from_iter(found.iter().map(|id| (holder, *id)))).await?;
         Ok(found.into_iter().zip(stored).filter(|(_, cell)| cell.is_none()).map(|(id, _)| id).collect())
-    }
-
-    /// Fails while a member runs a release without erasures.
-    pub(crate) async fn require_erasures(&mut self) -> Result<(), TransactionError> {
-        assert!(self.policy.is_none(), "only the API of admins has erasures");
-        let reason = "Older releases would keep the history of erased records.";
-        feature_level::require(self.node, self.transaction, FeatureLevel::PRIVACY, reason).await
     }
 
     pub(crate) async fn put_erasure(&mut self, erasure: Erasure<'_>) -> Result<(), TransactionError> {

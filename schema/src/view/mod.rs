@@ -86,7 +86,7 @@ pub(crate) use vector_bounds::{Extent, VectorBounds};
 pub(crate) use vector_cache::VectorCache;
 pub(crate) use vector_candidates::VectorCandidates;
 pub(crate) use verdict::Verdict;
-pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
+pub(crate) use write::{EntryKey, LinkIndexes, link_key};
 
 /// The version of records that the view's own transaction wrote.
 pub(crate) const UNCOMMITTED: Version = Transaction::OWN;

@@ -1,8 +1,8 @@
 //! The view's bucket operations: rows of the key-value space. `kv/` applies their rules and their expiry.
 
 use super::View;
-use crate::{TransactionError, feature_level};
-use vivarium_consensus::{FeatureLevel, RangeCursor};
+use crate::TransactionError;
+use vivarium_consensus::RangeCursor;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::{Cell, Key, Space};
 
@@ -31,14 +31,5 @@ impl View<'_> {
 
     pub(crate) fn delete_kv(&mut self, key: Key) {
         self.transaction.delete(Space::KeyValue, key);
-    }
-
-    /// Fails while a member runs a release without buckets. Once the transaction commits, no such node can join.
-    pub(crate) async fn require_buckets(&mut self) -> Result<(), TransactionError> {
-        if self.transaction.required_level()? >= FeatureLevel::LIVE_DATA {
-            return Ok(());
-        }
-        let reason = "Older releases neither serve nor expire buckets.";
-        Box::pin(feature_level::require(self.node, self.transaction, FeatureLevel::LIVE_DATA, reason)).await
     }
 }

@@ -23,15 +23,6 @@ pub struct LinkIndexes {
     pub(crate) inverse: IndexRef,
 }
 
-/// Why no link tombstone may be written now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TombstoneObstacle {
-    /// A schema change derives the next schema's links from the individual entries that a commit writes.
-    SchemaChange,
-    /// These nodes may run a release that ignores tombstones, and would keep serving the dead links.
-    OutdatedNodes(Vec<u64>),
-}
-
 impl LinkIndexes {
     /// The indexes of a many-to-many field of `collection`.
     pub fn of(collection: CollectionId, field: &Field) -> LinkIndexes {
@@ -108,16 +99,6 @@ impl View<'_> {
 
     pub(crate) fn delete_entry(&mut self, key: Key) {
         self.transaction.delete(Space::Index, key);
-    }
-
-    /// The reason that prevents [`View::put_tombstone`], if any. May query other nodes, so call it only when a
-    /// tombstone is due.
-    pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, TransactionError> {
-        if self.catalog.pending.is_some() {
-            return Ok(Some(TombstoneObstacle::SchemaChange));
-        }
-        let outdated = self.node.outdated_members().await?;
-        Ok((!outdated.is_empty()).then_some(TombstoneObstacle::OutdatedNodes(outdated)))
     }
 
     /// Begins writes that [`View::keep_if_they_fit`] may undo.

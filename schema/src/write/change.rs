@@ -492,7 +492,7 @@ async fn change_links(
         linked = relatives(working_set, indexes.forward, id, at).await?;
     } else if wanted.set.is_some() {
         let first = working_set.view.relatives(indexes.forward, &[id], LINKS_EACH_MAX + 1).await?.concat();
-        match RemovalPlanner::default().plan(&mut working_set.view, indexes, id, first, place).await? {
+        match RemovalPlanner::default().plan(&working_set.view, indexes, id, first, place)? {
             Removal::OneByOne(all) => linked = all,
             // This removes the links that stay as well, which are then written again.
             Removal::Tombstone => working_set.put_tombstone(indexes, id)?,

@@ -501,7 +501,7 @@ async fn links(
                 let failure = working_set.deferred.about(failure, working_set.collection(side.collection), id);
                 return Err(path.blame(failure).into());
             }
-            match planner.plan(&mut working_set.view.including_hidden(), indexes, id, others, path).await? {
+            match planner.plan(&working_set.view, indexes, id, others, path)? {
                 Removal::Tombstone => unlinked.push((indexes, id)),
                 Removal::OneByOne(others) => {
                     let entries = others.into_iter().flat_map(|other| indexes.entries(working_set.database, id, other));

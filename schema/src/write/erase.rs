@@ -25,7 +25,7 @@ impl Writer<'_> {
     /// Erases records, whether or not they or their collection exist. Returns them and their cascades, ascending.
     ///
     /// # Errors
-    /// As [`Writer::delete`]; `PRECONDITION_FAILED` while a member runs an older release.
+    /// As [`Writer::delete`].
     pub(crate) fn erase<'f>(
         &'f mut self,
         collection: CollectionId,
@@ -36,7 +36,6 @@ impl Writer<'_> {
             if ids.is_empty() {
                 return Ok(Vec::new());
             }
-            self.view.require_erasures().await?;
             let ids = BTreeSet::from_iter(ids.iter().copied());
             let mut erased = self.delete_existing(collection, &ids).await?;
             if erased.len() > 1 {

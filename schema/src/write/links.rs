@@ -1,13 +1,13 @@
 //! Links of many-to-many relations: written and removed one by one, or hidden all at once by a tombstone.
 //!
-//! Invariant: a tombstone is written only when every node understands it and no schema change is running.
+//! Invariant: a tombstone is written only while no schema change is running.
 
 use super::revision::ENTRY_BYTES;
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::TransactionError;
 use crate::input_path::InputPath;
-use crate::view::{LinkIndexes, TombstoneObstacle, View};
+use crate::view::{LinkIndexes, View};
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{buggify, mutant};
 
@@ -83,8 +83,6 @@ pub enum Removal {
 pub struct RemovalPlanner {
     /// Links that the write already removes one by one.
     pub removed: usize,
-    /// The view's result, cached after the first call.
-    pub obstacle: Option<Option<TombstoneObstacle>>,
 }
 
 impl RemovalPlanner {
@@ -92,9 +90,9 @@ impl RemovalPlanner {
     ///
     /// # Errors
     /// `AFFECTED_LIMIT_EXCEEDED` if there are too many links to remove one by one and no tombstone may be written.
-    pub async fn plan(
-        &mut self,
-        view: &mut View<'_>,
+    pub fn plan(
+        &self,
+        view: &View<'_>,
         indexes: LinkIndexes,
         id: DocumentId,
         first: Vec<DocumentId>,
@@ -104,24 +102,14 @@ impl RemovalPlanner {
         if first.is_empty() || !(many || buggify("buggify: few links are left to a sweep")) {
             return Ok(Removal::OneByOne(first));
         }
-        let obstacle = match &self.obstacle {
-            Some(known) => known,
-            None => self.obstacle.insert(Box::pin(view.tombstone_obstacle()).await?),
-        };
-        let collection = view.collection(indexes.inverse.target);
-        let failure = match obstacle {
-            None => return Ok(Removal::Tombstone),
-            Some(_) if !many => return Ok(Removal::OneByOne(first)),
-            Some(TombstoneObstacle::SchemaChange) => violation::too_many_links(collection, id),
-            Some(TombstoneObstacle::OutdatedNodes(nodes)) => {
-                let left = LINKS_MAX.saturating_sub(self.removed);
-                let all = view.relatives(indexes.forward, &[id], left + 1).await?.concat();
-                if all.len() <= left {
-                    return Ok(Removal::OneByOne(all));
-                }
-                violation::links_need_upgrade(collection, id, LINKS_MAX, nodes)
-            }
-        };
-        Err(path.blame(failure).into())
+
+        // A schema change derives the next schema's links from the individual entries that a commit writes.
+        if view.catalog().pending.is_none() {
+            return Ok(Removal::Tombstone);
+        }
+        if !many {
+            return Ok(Removal::OneByOne(first));
+        }
+        Err(path.blame(violation::too_many_links(view.collection(indexes.inverse.target), id)).into())
     }
 }

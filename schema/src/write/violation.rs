@@ -278,20 +278,6 @@ pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> ApiErro
     ApiError::new(Code::AffectedLimitExceeded, message)
 }
 
-/// Only a tombstone could remove so many links, and some nodes would ignore it.
-pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit: usize, nodes: &[u64]) -> ApiError {
-    let noun = if nodes.len() == 1 { "node" } else { "nodes" };
-    let nodes: Vec<String> = nodes.iter().map(u64::to_string).collect();
-    let message = format!(
-        "{} {} has too many links: one write removes at most {limit} until every node runs this release. Disconnect them in \
-         steps, or upgrade {noun} {}.",
-        collection.name,
-        global(collection, id),
-        nodes.join(", ")
-    );
-    ApiError::new(Code::AffectedLimitExceeded, message).with("limit", limit)
-}
-
 /// One field's nested writes exceed the limit.
 pub(super) fn too_many_nested(limit: usize) -> ApiError {
     let message = format!("More than {limit} records are written through relations: write them in steps.");

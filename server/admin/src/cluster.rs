@@ -3,7 +3,7 @@
 //! Refusals are members of the result unions, so clients can handle them by type.
 
 use super::big_int::BigInt;
-use super::context::{database_of, session_of};
+use super::context::session_of;
 use super::disk::DiskAlarm;
 use super::error::{refused, unexpected_of_node};
 use super::mutation::RefusedChange;
@@ -290,10 +290,12 @@ pub(super) fn audit<'a>(
     detail: &'a str,
 ) -> BoxFuture<'a, async_graphql::Result<()>> {
     Box::pin(async move {
-        if !context.data::<AppState>()?.databases().is_closed().map_err(refused)? {
+        let databases = context.data::<AppState>()?.databases();
+        if !databases.is_closed().map_err(refused)? {
             return Ok(());
         }
-        AuditLog::of(database_of(context)?)
+        // Also before the database is open: it may wait for the member that this request removes.
+        AuditLog::of(databases.main())
             .record(session_of(context)?, Scope::Cluster, action, detail)
             .await
             .map_err(refused)

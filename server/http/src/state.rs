@@ -3,6 +3,7 @@
 //! Invariant: until the main database is open, requests are refused with a reason and a retry hint.
 
 use crate::master_keys::KeyLoader;
+use arc_swap::ArcSwapOption;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -16,6 +17,8 @@ use vivarium_storage::runtime;
 const FRESH_FOR: Duration = Duration::from_secs(2);
 /// How long a probe waits for the node to catch up: less than the timeout of the probe in `deploy/kubernetes/`.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(3);
+/// The timeout of one attempt to raise the feature level.
+const FLOOR_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A node and its databases. Cheap to clone.
 #[derive(Clone)]
@@ -26,6 +29,8 @@ pub struct AppState {
     keys: Arc<KeyLoader>,
     database: Arc<OnceLock<Database>>,
     is_seeding: Arc<AtomicBool>,
+    /// Why the store does not require the floor of feature levels yet.
+    outdated_members: Arc<ArcSwapOption<String>>,
 }
 
 impl AppState {
@@ -39,6 +44,7 @@ impl AppState {
             keys,
             database: Arc::default(),
             is_seeding: Arc::default(),
+            outdated_members: Arc::default(),
         }
     }
 
@@ -65,6 +71,17 @@ impl AppState {
     /// The main database, once it is open.
     pub fn database(&self) -> Option<&Database> {
         self.database.get()
+    }
+
+    /// As [`Node::require_floor`]. A refusal becomes the reason why the server is not ready.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn require_floor(&self) -> Result<(), Error> {
+        let required = self.node.require_floor(runtime::now() + FLOOR_TIME_MAX).await;
+        let reason = if let Err(Error::Refused(reason)) = &required { Some(Arc::new(reason.clone())) } else { None };
+        self.outdated_members.store(reason);
+        required
     }
 
     /// Publishes the database to the handlers.
@@ -120,6 +137,9 @@ impl AppState {
         }
         if self.node.needs_checkpoint() {
             return Some("this node is far behind its cluster, and fetches a checkpoint".to_owned());
+        }
+        if let Some(reason) = self.outdated_members.load_full() {
+            return Some(reason.to_string());
         }
         self.database().is_none().then(|| "this node has not caught up with its cluster yet".to_owned())
     }

@@ -9,6 +9,7 @@ use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use vivarium_backup::{Erasures, Location, copy_store, recovery_point};
 use vivarium_consensus::{Error, Node};
 use vivarium_http::config::EncryptionFlags;
@@ -16,6 +17,9 @@ use vivarium_schema::database::{DatabaseInfo, MAIN_NAME};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Databases, GlobalId, TransactionError};
 use vivarium_storage::{DatabaseId, Version};
+
+/// How long raising the feature level of the unpacked folder may take.
+const FLOOR_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The options for later erasures.
 #[derive(Args)]
@@ -135,6 +139,7 @@ impl LaterErasures {
         runtime()?.block_on(async {
             let node = Node::open(offline_settings(unpacked)?.node()).await.map_err(failed)?;
             node.set_master_keys(super::encryption::master_keys(encryption, data)?);
+            node.require_floor(vivarium_storage::runtime::now() + FLOOR_TIME_MAX).await.map_err(failed)?;
             let (store, mut count) = (node.store().map_err(failed)?, 0);
             let entries = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
             for (id, records) in self.0.iter().filter(|(id, _)| store.snapshot().catalog_version(**id) > Version(0)) {

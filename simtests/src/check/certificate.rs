@@ -170,8 +170,8 @@ fn check_refusal(
 ) -> Result<(), Violation> {
     let Some(ended) = call.ended else { return Ok(()) };
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
-    // `answer::judge` has reported a full disk, or an older release, where none can be.
-    let is_judged = codes == ["DISK_FULL"] || answer::is_refused_for_older_release(reply);
+    // `answer::judge` has reported a full disk where none can be.
+    let is_judged = codes == ["DISK_FULL"];
     let is_temporal = answer::refuses_version(&call.action, reply) || answer::refuses_token(&call.action, reply);
     if codes == ["TRANSACTION_CONFLICT"] || is_judged || is_temporal {
         return Ok(());

@@ -3,7 +3,6 @@
 //! have seen the counts of the moment of their commit, and no slot has changed while it was locked.
 
 use super::Violation;
-use crate::answer;
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::ledger::{ERA_NUMBERS, Extra, Task};
@@ -48,15 +47,11 @@ fn answered(history: &History) -> impl Iterator<Item = (&Call, Task, &Value)> {
     })
 }
 
-/// Besides conflicts and full disks, only an older release is a reason, and only against a restart or a migration.
+/// Only conflicts and full disks are reasons to refuse.
 fn check_refusal(call: &Call) -> Result<(), Violation> {
     let (Action::Ledger(task), End::Refused(reply)) = (&call.action, &call.end) else { return Ok(()) };
-    let needs_this_release = matches!(
-        task,
-        Task::Bill { with: Extra::Restart | Extra::UndoneRestart | Extra::Migration | Extra::UndoneMigration, .. }
-    );
     let is_passing = reply.errors.iter().all(|(code, _)| code == "TRANSACTION_CONFLICT" || code == "DISK_FULL");
-    if is_passing || needs_this_release && answer::is_refused_for_older_release(reply) {
+    if is_passing {
         return Ok(());
     }
     let detail = format!("{task:?} was refused with {:?}", reply.errors);

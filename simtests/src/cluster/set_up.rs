@@ -31,7 +31,7 @@ impl Cluster {
                 .ok_or_else(|| Violation::new("liveness", "hangs", "the schema is not declared in time"))?
                 .map_err(|error| Violation::new("liveness", "no-schema", error))?,
         }
-        self.install_older_release(&first).await?;
+        self.install_older_release();
         self.members.insert(0);
         self.membership.token = Some(token.clone());
         for index in 1..self.founding_machines() {

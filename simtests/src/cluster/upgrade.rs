@@ -4,7 +4,6 @@ use super::{Cluster, now};
 use crate::check::Violation;
 use crate::machine_slot::{PlannedCrash, State};
 use crate::nemesis::Fault;
-use crate::node::NodeHandle;
 use crate::plan::Operation;
 use crate::{releases, trace};
 use std::collections::VecDeque;
@@ -18,18 +17,14 @@ const SHARDS_LEVEL: u8 = 4;
 pub(super) type Upgrades = VecDeque<(Duration, Operation)>;
 
 impl Cluster {
-    /// Gives all machines the older release, while the founder is alone and has the schema. That release must be able to
-    /// run the workload.
-    pub(super) async fn install_older_release(&mut self, founder: &NodeHandle) -> Result<(), Violation> {
-        let Some(level) = self.plan.older_level() else { return Ok(()) };
-        let required = founder.run(|databases| async move { releases::required(databases.main().node()) }).await;
-        let (_, required) = required.flatten().ok_or_else(|| Violation::new("harness", "level", "it is unreadable"))?;
-        let level = level.max(required).max(if self.cluster.sharding.is_some() { SHARDS_LEVEL } else { 0 });
+    /// Gives all machines the older release, while the founder is alone. That release must know shards if the run has any.
+    pub(super) fn install_older_release(&self) {
+        let Some(level) = self.plan.older_level() else { return };
+        let level = level.max(if self.cluster.sharding.is_some() { SHARDS_LEVEL } else { 0 });
         trace::event("operator", &format!("all machines have a release of level {level}"), &[]);
         for slot in &self.slots {
             releases::set(slot.machine.id(), level);
         }
-        Ok(())
     }
 
     /// Schedules the plan's upgrades from now on.

@@ -2,7 +2,6 @@
 
 use super::schema_edit::{self, Breaking};
 use super::sign_in;
-use crate::releases;
 use crate::workload::Reply;
 use crate::workload::access::{Grant, GrantKind, Task, Usage};
 use madsim::time::timeout;
@@ -94,7 +93,6 @@ async fn follow(database: &Database, grant: &Grant, request: Request) -> Result<
 }
 
 async fn issue(database: &Database, kind: GrantKind) -> Result<Grant, TaskError> {
-    let kind = if releases::are_mixed() { kind.with_password() } else { kind };
     let name = format!("g{:x}", database.node().runtime().random());
     let (name, (token, proof)) = if matches!(kind, GrantKind::Key | GrantKind::Rule) {
         ignore(create_key(database, Scope::Cluster, "root", "admin").await, Code::UniqueViolation)?;

@@ -176,9 +176,6 @@ impl Block<'_> {
         match self.open.change_schema(SchemaEdit { sdl: &marked(&next), records_max: usize::MAX }).await {
             Ok(()) => Ok(()),
             Err(SchemaRefusal::Invalid(SchemaError::Consensus(error))) => Err(error.into()),
-            Err(SchemaRefusal::TooLarge(reason)) if reason.contains("older release") => {
-                Err(ApiError::new(Code::PreconditionFailed, reason).into())
-            }
             // All records fit both schemas, so the checkers take this as a fault of the node.
             Err(refusal) => Err(ApiError::new(Code::InternalServerError, format!("{refusal:?}")).into()),
         }

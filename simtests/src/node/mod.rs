@@ -61,6 +61,8 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// After this a joining node tries another member.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long raising the feature level may take.
+const FLOOR_TIME_MAX: Duration = Duration::from_secs(30);
 /// The pause before that next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The deadline of a membership change or leadership transfer.
@@ -428,10 +430,13 @@ async fn publish_status(node: Node, published: SharedStatus) {
 }
 
 async fn declare(database: &Database, workload: Workloads) -> Result<(), String> {
-    let mut sdl = encryption::marked(&workload.schema());
-    if releases::are_mixed() {
-        sdl = sdl.replace(crate::workload::access::METHODS, "");
+    // A run with older releases raises the level by its operations.
+    if !releases::are_mixed() {
+        let required = database.node().require_floor(now() + FLOOR_TIME_MAX).await;
+        required.map_err(|error| format!("the feature level is not raised: {error}"))?;
     }
+
+    let sdl = encryption::marked(&workload.schema());
     let applied = database.apply_schema(&sdl, ApplyOptions::default()).await;
     applied.map(|_| ()).map_err(|error| format!("the schema is not applied: {error:?}"))
 }

@@ -71,9 +71,7 @@ pub(super) async fn reuse(database: &Database, grant: &Grant) -> Result<Option<G
 async fn by_password(accounts: Accounts<'_>, address: &str) -> Result<SignedIn, TransactionError> {
     let mail = match accounts.sign_up(address, &Secret::new("hash".into()), None).await? {
         SignedUp::Pending(Some(mail)) if mail.kind == MailKind::Verify => mail,
-        // Beside an older release, the schema does not verify logins.
-        SignedUp::SignedIn(session) => return Ok(session),
-        SignedUp::Pending(_) => return Err(taken()),
+        _ => return Err(taken()),
     };
     let stored = accounts.password_of_mail(parsed(&mail.token)).await?.expect("the user has signed up with one");
     let user = accounts.verify_login_with_password(parsed(&mail.token), &stored).await?;

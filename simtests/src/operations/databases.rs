@@ -6,8 +6,7 @@ use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
 use crate::check::databases::{DatabaseModel, Life};
 use crate::node::NodeHandle;
-use crate::plan::{DatabaseChange, Feature};
-use crate::releases;
+use crate::plan::DatabaseChange;
 use crate::workload::Reply;
 use madsim::time::sleep;
 use std::collections::BTreeSet;
@@ -188,10 +187,6 @@ fn name_of(number: u64) -> String {
 
 /// `None` if the change may not have happened.
 async fn send(databases: &Databases, name: &str, change: DatabaseChange) -> Option<()> {
-    // Further databases came with quotas; an older release has neither.
-    if releases::of_caller() < Feature::Quota.level() {
-        return None;
-    }
     let admin = Session::admin();
     let (changed, repeated) = match change {
         DatabaseChange::Create => (databases.create(&admin, name, Quotas::default()).await, Code::UniqueViolation),

@@ -7,7 +7,7 @@ mod copies;
 mod databases;
 mod drill;
 mod erasure;
-mod features;
+mod floor;
 mod follower;
 mod request;
 mod search;
@@ -141,7 +141,7 @@ impl Operators {
                 let _ = task.await;
             }
             if self.has_releases {
-                features::use_newest(&self.nodes).await?;
+                floor::require(&self.nodes).await?;
             }
             if let Some(shop) = &self.shop {
                 muted_checkers::unless_muted(shop.close().await)?;
@@ -186,7 +186,7 @@ impl Operators {
                 self.follower.note_point(back_micros).await;
                 Ok(())
             }
-            Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
+            Operation::RequireFloor => floor::try_to_require(&self.nodes).await.map(drop),
             Operation::Shop { step } => self.shop.as_ref().expect("the plan has its steps").take(step).await,
             Operation::Search { step } => self.blog.as_ref().expect("the plan has its steps").take(step).await,
             // Each kind of ordered steps has its own task, and the cluster starts its machines.

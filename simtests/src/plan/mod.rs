@@ -19,7 +19,7 @@ pub use drill::{Drill, DrillFault, ObjectKind, RequestKind, Rollback};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
 pub use geography::Geography;
 pub use operations::{
-    CopyKind, DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
+    CopyKind, DatabaseChange, ErasureStep, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
 };
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};

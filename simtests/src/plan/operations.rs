@@ -91,7 +91,7 @@ pub enum Operation {
     },
     /// All machines begin with an older release, whatever the time of this operation.
     OlderRelease {
-        /// Its feature level, unless the workload needs a higher one.
+        /// Its feature level, unless shards need a higher one.
         level: u8,
     },
     /// A machine is restarted with this release.
@@ -126,11 +126,8 @@ pub enum Operation {
     },
     /// A spare machine joins with the release that it has, if there is one.
     Join,
-    /// Asks once for a feature that raises the level, which is refused while a member lacks it.
-    Use {
-        /// Which.
-        feature: Feature,
-    },
+    /// Tries once to raise the level to the floor, which is refused while a member is below it.
+    RequireFloor,
 }
 
 /// A change of the registry of databases.
@@ -233,35 +230,6 @@ pub enum SearchStep {
     ReadPast,
     /// A schema change builds an index of trigrams, and one of words for each team.
     Backfill,
-}
-
-/// A feature that needs a level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Feature {
-    /// A quota of requests.
-    Quota,
-    /// A schema with `@ttl`, in a database of its own.
-    Expiry,
-    /// A quota of sessions.
-    SessionQuota,
-    /// A schema with a module, in a database of its own.
-    Functions,
-    /// A schema with `@search`, a sequence that cycles, `LINK` on a field and pending sign-ups, in a database of its own.
-    TextIndex,
-}
-
-impl Feature {
-    /// The level that docs/internals/wire.md gives it.
-    pub fn level(self) -> u8 {
-        match self {
-            Feature::Quota => 2,
-            Feature::Expiry => 3,
-            Feature::SessionQuota => 5,
-            Feature::Functions => 7,
-            Feature::TextIndex => 11,
-        }
-    }
 }
 
 impl Plan {
@@ -504,7 +472,6 @@ fn draw_search(draft: &mut Draft) {
 fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
-    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::Functions, Feature::TextIndex];
     let mut upgraded_ms = 0;
     for node in 1..=draft.machines {
         // Healing upgrades the machines that are left.
@@ -516,17 +483,16 @@ fn draw_upgrades(draft: &mut Draft) {
         let (kills, down_ms) = (draft.rng.chance(1, 2), draft.rng.spread(10, 2000));
         draft.add(at_ms, Operation::Upgrade { node, kills, down_ms });
         let back_ms = at_ms + down_ms + draft.rng.spread(1, 2000);
-        draft.add(back_ms, Operation::Use { feature: Feature::SessionQuota });
+        draft.add(back_ms, Operation::RequireFloor);
         upgraded_ms = upgraded_ms.max(back_ms);
     }
     // An older node asks to join while the level is raised, or after that.
     let raised_ms = upgraded_ms + draft.rng.between(0, 2000);
-    draft.add(raised_ms, Operation::Use { feature: Feature::SessionQuota });
+    draft.add(raised_ms, Operation::RequireFloor);
     let joins_ms = (raised_ms + draft.rng.spread(1, 1000)).saturating_sub(JOIN_LEAD_MS);
     draft.add(joins_ms, Operation::Join);
     for _ in 0..draft.rng.between(4, 10) {
-        let feature = *draft.rng.pick(&features);
-        draft.scatter(Operation::Use { feature });
+        draft.scatter(Operation::RequireFloor);
     }
 }
 
@@ -542,13 +508,9 @@ mod tests {
     }
 
     #[test]
-    fn upgrades_ask_for_the_level_of_this_release() {
-        let level = |scheduled: ScheduledOperation| match scheduled.operation {
-            Operation::Use { feature } => u32::from(feature.level()),
-            _ => 0,
-        };
-        let highest = plans(Profile::Upgrades).into_iter().flat_map(|plan| plan.operations).map(level).max();
-        assert_eq!(highest, Some(vivarium_storage::engine::FORMAT_MAX));
+    fn the_floor_is_the_level_of_this_release() {
+        // A higher level needs an operation that uses it, and older releases that run the floor.
+        assert_eq!(vivarium_consensus::FeatureLevel::FLOOR, vivarium_consensus::FeatureLevel::CURRENT);
     }
 
     #[test]

@@ -10,8 +10,6 @@ use serde_json::{Value, json};
 
 /// The schema that it begins with.
 pub const SCHEMA: &str = include_str!("access.graphql");
-/// What [`SCHEMA`] loses in a run with an older release, which has only passwords and no pending sign-ups.
-pub const METHODS: &str = r#", verified: "verifiedAt", methods: [PASSWORD, CODE, PROVIDER, PASSKEY]"#;
 
 /// How a grant is revoked. Its user signs in with a password, unless the kind names another way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,16 +100,6 @@ impl GrantKind {
         Self::Identity,
         Self::Passkey,
     ];
-
-    /// The kind that is revoked in the same way, and needs none of the [`METHODS`].
-    pub fn with_password(self) -> GrantKind {
-        match self {
-            GrantKind::Code => GrantKind::Session,
-            GrantKind::Identity => GrantKind::User,
-            GrantKind::Passkey => GrantKind::Block,
-            kind => kind,
-        }
-    }
 }
 
 impl Task {
@@ -180,16 +168,4 @@ pub(super) fn draw(rng: &mut Rng) -> Task {
         _ => Usage::Read,
     };
     Task::UseRecent(usage, *rng.pick(&[0, 0, 0, 0, 1, 1, 2, 5]))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use vivarium_schema::sdl::declare;
-
-    #[test]
-    fn without_its_methods_the_schema_suits_an_older_release() {
-        let level = |sdl: &str| declare(sdl, None).unwrap().required_level().unwrap().level;
-        assert!(level(&SCHEMA.replace(METHODS, "")) < level(SCHEMA));
-    }
 }

@@ -128,12 +128,8 @@ impl Schema {
         directive.set("options", has_options.then(|| one_or_list(&parts.options)));
         directive.set("include", (!index.include.is_empty()).then(|| list(&index.include)));
         directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(source_of(expr))));
-        if with.is_some() && self.has_older_members {
-            self.notices.push("a member runs an older release: the search stays exact, and WITH is ignored".to_owned());
-        } else {
-            directive.set("parameters", with.filter(|all| !all.is_empty()).map(|all| list(&all)));
-            self.add_servants(table, &directive);
-        }
+        directive.set("parameters", with.filter(|all| !all.is_empty()).map(|all| list(&all)));
+        self.add_servants(table, &directive);
         if kind == IndexKind::Primary {
             self.refuse_other_key(table)?;
             index.columns.iter().try_for_each(|column| self.require(table, column))?;

@@ -129,11 +129,6 @@ impl Draft {
         result
     }
 
-    /// Leaves out of the indexes of vectors that follow what members of an older release would not understand.
-    pub fn respect_older_members(&mut self) {
-        self.schema.has_older_members = true;
-    }
-
     /// Sets the time zone of the statements that follow.
     pub fn set_zone(&mut self, zone: &TimeZone) {
         self.schema.zone = Some(zone.clone()).filter(|zone| !zone.to_fixed_offset().is_ok_and(|it| it.is_zero()));

@@ -58,8 +58,6 @@ pub(super) struct Schema {
     pub(super) makes_links: bool,
     /// See [`super::Draft::with_keys_by_value`].
     pub(super) makes_keys_by_value: bool,
-    /// See [`super::Draft::respect_older_members`].
-    pub(super) has_older_members: bool,
     /// Its steps are applied in one transaction, so any of them may fail.
     pub(super) is_atomic: bool,
 }

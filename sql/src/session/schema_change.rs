@@ -100,12 +100,6 @@ impl Session<'_> {
                 draft.atomic(unwritten)
             }
         };
-        if matches!(statement, ast::Statement::CreateIndex(create) if create.using.is_some())
-            && source.wait(async |open| open.has_older_members().await)?
-        {
-            edits.respect_older_members();
-            change.online.iter_mut().for_each(|online| Rc::make_mut(online).respect_older_members());
-        }
         let outcome = self.edit(&mut edits, statement)?;
         change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
         let text = (edits.earlier_steps() == 0).then(|| edits.sdl());
@@ -168,7 +162,7 @@ impl Session<'_> {
         match refusal {
             SchemaRefusal::TooLarge(reason) => too_large(&reason),
             SchemaRefusal::Invalid(SchemaError::Schema(errors)) => invalid_schema(&errors),
-            // No row is the cause: members run an older release, or the database is dropped.
+            // No row is the cause: the database is dropped.
             SchemaRefusal::Invalid(SchemaError::Refused(reason)) => Error::new(SqlState::FEATURE_NOT_SUPPORTED, reason),
             SchemaRefusal::Invalid(error) => of_schema_change(error),
             SchemaRefusal::Violated(violation, sentence) => {

@@ -92,21 +92,6 @@ fn search_outlives_edits_of_its_column_and_of_its_per() {
 }
 
 #[test]
-fn an_index_of_vectors_needs_no_upgrade_of_older_members() {
-    let level = |mut draft: Draft| {
-        let statements =
-            "CREATE TABLE t (e vector(3)); CREATE INDEX near ON t USING hnsw (e vector_ip_ops) WITH (m = 8)";
-        parse(statements).unwrap().iter().for_each(|statement| drop(draft.apply(statement).unwrap()));
-        let catalog = declare(&draft.sdl());
-        assert!(ddl::print(&catalog).contains("near ON t USING hnsw (e vector_ip_ops)"));
-        catalog.required_level().unwrap().level.0
-    };
-    let mut mixed = Draft::for_dump();
-    mixed.respect_older_members();
-    assert_eq!([level(mixed), level(Draft::for_dump())], [8, 9]);
-}
-
-#[test]
 fn the_shop_is_printed_as_tables() {
     assert_golden("shop.sql", &ddl::print(&declare(&read("examples/shop/schema.graphql"))));
 }

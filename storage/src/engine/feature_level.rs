@@ -21,30 +21,12 @@ static SIMULATED: std::sync::OnceLock<fn() -> Option<u8>> = std::sync::OnceLock:
 impl FeatureLevel {
     /// Releases that predate feature negotiation.
     pub const BASELINE: FeatureLevel = FeatureLevel(0);
-    /// Adds link tombstones, and schema changes that convert values or relations.
-    pub const CONVERSIONS: FeatureLevel = FeatureLevel(1);
-    /// Adds API keys, accounts, access rules and further databases.
-    pub const ACCESS_CONTROL: FeatureLevel = FeatureLevel(2);
-    /// Adds retained history, expiry and key-value buckets.
-    pub const LIVE_DATA: FeatureLevel = FeatureLevel(3);
-    /// Adds the shard map, stores that lack shards, and two-phase commits.
-    pub const SHARDS: FeatureLevel = FeatureLevel(4);
-    /// Adds schemas with `@deprecated`, type extensions, or the `length` of a text in a check or a rule.
-    pub const EXTENDED_SDL: FeatureLevel = FeatureLevel(5);
-    /// Adds erasures and encrypted fields.
-    pub const PRIVACY: FeatureLevel = FeatureLevel(6);
-    /// Adds functions, triggers and the queue of jobs.
-    pub const FUNCTIONS: FeatureLevel = FeatureLevel(7);
-    /// Adds indexes of trigrams and words.
-    pub const SEARCH: FeatureLevel = FeatureLevel(8);
-    /// Adds sequences that cycle, and the conversions of floats in computed fields.
-    pub const EXACT_RESULTS: FeatureLevel = FeatureLevel(9);
-    /// Adds restrictions of access that older releases would ignore, such as `LINK` for one relation and closed copies.
-    pub const FINER_ACCESS: FeatureLevel = FeatureLevel(10);
-    /// Adds sign-ups that have no record until their address is proved, bcrypt hashes, and large cascades.
-    pub const PENDING_SIGN_UPS: FeatureLevel = FeatureLevel(11);
+    /// From this level on, only the periodic sweep deletes idempotency records.
+    pub const PERIODIC_SWEEP: FeatureLevel = FeatureLevel(9);
+    /// The level of release 0.5.0. A node serves no request until its store requires it, so nothing else checks for it.
+    pub const FLOOR: FeatureLevel = FeatureLevel(11);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::PENDING_SIGN_UPS;
+    pub const CURRENT: FeatureLevel = FeatureLevel(11);
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub fn running() -> FeatureLevel {

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::Space;
-use vivarium_storage::runtime::{mutant, now, sometimes};
+use vivarium_storage::runtime::{Instant, mutant, now, sometimes};
 
 /// How long a connected member may take to respond to a probe. All members are probed concurrently.
 const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
@@ -51,39 +51,48 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
     Ok(outdated.map(|(member, _)| member.node).collect())
 }
 
-/// Fails if a member runs a release below `required`. `features` names what needs it, in the plural.
+/// See [`crate::Node::require_floor`].
 ///
 /// # Errors
-/// `Refused`, and as [`crate::Node::members_below`].
-pub(crate) async fn check_members_run(node: &Arc<RunningNode>, required: FeatureLevel, features: &str) -> Result<()> {
-    let outdated = Vec::from_iter(members_below(node, required).await?.iter().map(|id| format!("node {id}")));
-    if outdated.is_empty() {
-        return Ok(());
-    }
-    let outdated = outdated.join(", ");
-    Err(Error::Refused(format!(
-        "{features} need a newer release on every node; upgrade or remove these first: {outdated}"
-    )))
-}
-
-/// See [`crate::Node::all_members_run`].
-///
-/// # Errors
-/// Storage errors.
-pub(crate) fn all_members_run(node: &Arc<RunningNode>, required: FeatureLevel) -> Result<bool> {
-    let others =
-        members(node).into_iter().filter(|member| member.node != node.identity.node && is_admitted(node, member));
-    let keys: Vec<_> = others.map(|member| FeatureLevel::key(member.node)).collect();
-    let snapshot = node.store.snapshot();
-    for row in snapshot.get_many(Space::Meta, &keys, snapshot.version())? {
-        if FeatureLevel::decode(row.as_ref())? < required {
-            return Ok(false);
+/// As [`crate::Node::require_floor`].
+pub(crate) async fn require_floor(node: &Arc<RunningNode>, deadline: Instant) -> Result<()> {
+    loop {
+        let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
+        if !raise_to_floor(node, &mut transaction).await? {
+            return Ok(());
+        }
+        match transaction.commit(CommitOptions::default(), deadline).await {
+            // Reading the level again resolves an unknown outcome.
+            Err(Error::Conflict | Error::UnknownOutcome) => {}
+            committed => return committed.map(drop),
         }
     }
+}
+
+/// Makes a transaction require [`FeatureLevel::FLOOR`]. Returns false if the store does already.
+///
+/// # Errors
+/// `Refused` while a member is below it; as [`crate::Node::members_below`].
+pub(crate) async fn raise_to_floor(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Result<bool> {
+    // A simulated older release knows no level above its own.
+    let floor = FeatureLevel::FLOOR.min(FeatureLevel::running());
+    if transaction.required_level()? >= floor {
+        return Ok(false);
+    }
+
+    let outdated = Vec::from_iter(members_below(node, floor).await?.iter().map(|id| format!("node {id}")));
+    if !outdated.is_empty() {
+        return Err(Error::Refused(format!(
+            "these members are not known to run release 0.5.0 or later: {}. Start each of them with this release, or \
+             remove it with `vivarium cluster remove`",
+            outdated.join(", ")
+        )));
+    }
+    transaction.require_level(floor)?;
     Ok(true)
 }
 
-/// Keeps the recorded levels current. Runs on every node, because the leader may be of a release that records none.
+/// Keeps the recorded levels current. Runs on every node.
 #[derive(Default)]
 pub(crate) struct FeatureLevelNegotiator {
     /// For each member: the start time of the connection on which it was last probed, and the result. A member changes

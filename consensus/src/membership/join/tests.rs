@@ -1,8 +1,8 @@
 //! Joining through a member that is being removed, and with an older release.
 
 use super::*;
-use crate::membership::changes::{admit_member, mark_removed, replace_member};
-use crate::membership::fixture::{Cluster, free_address, soon, until};
+use crate::membership::changes::{admit_member, mark_removed};
+use crate::membership::fixture::{Cluster, free_address, soon};
 use crate::{Node, NodeOptions};
 use std::time::Duration;
 use vivarium_storage::runtime::timeout;
@@ -35,42 +35,27 @@ async fn a_release_below_the_required_level_cannot_join() {
     let cluster = Cluster::of(1).await;
     let node = &cluster.nodes[&1];
     let deadline = soon();
-    let mut transaction = node.begin(crate::Consistency::Strong, deadline).await.unwrap();
-    transaction.require_level(FeatureLevel::ACCESS_CONTROL).unwrap();
-    transaction.commit(crate::CommitOptions::default(), deadline).await.unwrap();
+    node.require_floor(deadline).await.unwrap();
     let address = free_address();
     let admit = async |level| admit_member(&node.running().unwrap(), [7; 16], &address, level, deadline).await;
-    assert!(admit(FeatureLevel::CONVERSIONS).await.unwrap_err().to_string().contains("would misread"));
-    assert!(admit(FeatureLevel::ACCESS_CONTROL).await.is_ok());
+    assert!(admit(FeatureLevel(10)).await.unwrap_err().to_string().contains("would misread"));
+    assert!(admit(FeatureLevel::FLOOR).await.is_ok());
     node.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_seventeenth_member_needs_a_new_release_everywhere_and_48_are_the_most() {
+async fn a_cluster_has_at_most_48_members() {
     let cluster = Cluster::of(1).await;
     let node = &cluster.nodes[&1];
     let deadline = now() + Duration::from_secs(60);
-    // The other members never answer, so their recorded levels apply.
     let listeners = [(); 50].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let address = |nth: u8| listeners[usize::from(nth)].local_addr().unwrap().to_string();
     let running = || node.running().unwrap();
-    let admit = async |nth, level| admit_member(&running(), [nth; 16], &address(nth), level, deadline).await;
-    let required = async || node.begin(crate::Consistency::Strong, deadline).await.unwrap().required_level().unwrap();
-    let (old, new) = (FeatureLevel(8), FeatureLevel::EXACT_RESULTS);
-    for nth in 2..=16 {
-        admit(nth, if nth == 16 { old } else { new }).await.unwrap();
+    let admit = async |nth| admit_member(&running(), [nth; 16], &address(nth), FeatureLevel::CURRENT, deadline).await;
+    for nth in 2..=48 {
+        admit(nth).await.unwrap();
     }
-    assert_eq!(admit(16, old).await.unwrap(), 16, "a repeated request adds no member");
-    assert!(admit(17, new).await.unwrap_err().to_string().ends_with("upgrade or remove these first: node 16"));
-    replace_member(&running(), 16, [1; 16], &address(1), new, deadline).await.unwrap();
-    assert!(admit(17, old).await.unwrap_err().to_string().ends_with("also on the one that joins"));
-    assert!(required().await < new, "sixteen nodes can go back");
-    until("the replaced member is gone", || async { node.members().unwrap().len() <= 16 }).await;
-    admit(17, new).await.unwrap();
-    assert_eq!(required().await, new);
-    for nth in 18..=48 {
-        admit(nth, new).await.unwrap();
-    }
-    assert!(admit(49, new).await.unwrap_err().to_string().contains("has 48 nodes, which is the most"));
+    assert_eq!(admit(48).await.unwrap(), 48, "a repeated request adds no member");
+    assert!(admit(49).await.unwrap_err().to_string().contains("has 48 nodes, which is the most"));
     node.close().await.unwrap();
 }

@@ -3,7 +3,7 @@
 use super::fixture::*;
 use futures_util::FutureExt;
 use tempfile::TempDir;
-use vivarium_consensus::{Error, FeatureLevel, Node, ReadLimit, Result, Retention, TombstoneId, recover, restore};
+use vivarium_consensus::{Error, Node, ReadLimit, Result, Retention, TombstoneId, recover, restore};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentBuilder, DocumentId, IndexId, Key, Space, Version, key};
 
 const DATABASE: DatabaseId = DatabaseId(1);
@@ -57,7 +57,6 @@ async fn only_retained_collections_are_read_below_the_watermark() {
     let refused = past.get_many(Space::Document, &[record(PLAIN)]).await;
     assert!(matches!(refused, Err(Error::NotRetained { id: 2, oldest, .. }) if oldest == watermark));
     assert!(past.get_many(Space::Document, &[record(RETAINED), record(PLAIN)]).await.is_err());
-    assert_eq!(past.required_level().unwrap(), FeatureLevel::LIVE_DATA);
     assert_eq!(past.versions(DATABASE, RETAINED, ID, second, 9).await.unwrap().len(), 1);
     assert_eq!(commits_after(&node, RETAINED, first).await.unwrap(), [second]);
     for token in [first, Version(u64::MAX)] {

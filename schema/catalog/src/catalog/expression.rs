@@ -76,17 +76,6 @@ impl Expression {
     pub(super) fn reads_other_records(&self) -> bool {
         self.has(&|part| matches!(part, Expression::Related(_) | Expression::Relation(_)))
     }
-
-    /// Whether it calls `float`, `real`, `rint`, `decimal` or `text`.
-    pub(super) fn converts_floats(&self) -> bool {
-        use Function::{Decimal, Float, Real, RoundToEven, Text};
-        self.has(&|part| matches!(part, Expression::Apply(Float | Real | RoundToEven | Decimal | Text, _)))
-    }
-
-    /// Whether it takes the `length` of `Bytes`.
-    pub(super) fn measures_bytes(&self) -> bool {
-        self.has(&|part| matches!(part, Expression::Apply(Function::ByteLength, _)))
-    }
 }
 
 /// An aggregate function over list elements. Nulls are ignored.

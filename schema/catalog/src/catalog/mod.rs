@@ -1,7 +1,7 @@
 //! The catalog: a database's schema, with every name resolved to an ID that is never reused.
 //!
 //! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that later releases can read it. A new member or
-//! variant needs a place in `feature_level/`.
+//! variant needs a place in `stored_members.rs`.
 
 mod access;
 mod aggregation;
@@ -15,7 +15,6 @@ mod derived;
 mod encoder;
 mod encryption;
 mod expression;
-pub(crate) mod feature_level;
 mod file;
 mod foreign_key;
 mod lifetime;
@@ -28,6 +27,8 @@ mod schedule;
 mod search;
 mod sign_in;
 mod spatial;
+#[cfg(test)]
+mod stored_members;
 mod table;
 mod text_delta;
 
@@ -45,7 +46,6 @@ pub use derived::{Branch, ComputedRelation, Path, Related, owner_below};
 pub use encoder::{CatalogEncoder, EncodedCatalog};
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
-pub use feature_level::RequiredLevel;
 pub use file::{FILE_TYPE, FileMember};
 pub use foreign_key::{ForeignKey, foreign_keys, key_values, tests_key};
 pub use lifetime::ChangeKind;

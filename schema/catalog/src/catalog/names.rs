@@ -374,10 +374,6 @@ impl Field {
     pub fn is_text(&self) -> bool {
         self.list.is_none() && matches!(self.kind, FieldKind::Scalar(scalar) if scalar.filtered_as() == Scalar::String)
     }
-    /// Whether it is one value of `Bytes`.
-    pub(crate) fn is_bytes(&self) -> bool {
-        self.list.is_none() && self.kind == FieldKind::Scalar(Scalar::Bytes)
-    }
     /// Whether the API returns a connection.
     pub fn is_to_many(&self) -> bool {
         match self.kind {

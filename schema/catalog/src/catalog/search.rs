@@ -107,41 +107,9 @@ impl Collection {
     pub fn names_analyzer(&self) -> bool {
         self.fields.iter().any(|field| field.search.is_some_and(|search| search.names_analyzer))
     }
-
-    /// Whether it has got the second analyzer only for being new: the SDL names none, and no index of it was built.
-    fn is_free_to_choose(&self, previous: &Catalog) -> bool {
-        let is_built = |index: &Index| index.kind().is_words() && index.id.0 < previous.next_index;
-        self.analyzer() == Some(Analyzer::Words2) && !self.names_analyzer() && !self.indexes.iter().any(is_built)
-    }
 }
 
 impl Catalog {
-    /// Whether an index holds parts of a text.
-    pub fn has_text_index(&self) -> bool {
-        self.collections.iter().flat_map(|collection| &collection.indexes).any(Index::is_text)
-    }
-
-    /// Whether a member of an embedded type has `@search`.
-    pub(crate) fn searches_embedded_values(&self) -> bool {
-        self.embedded.iter().flat_map(|each| &each.fields).any(|field| field.search.is_some())
-    }
-
-    /// Whether [`Catalog::choose_first_analyzer`] applies to it.
-    pub fn may_choose_analyzer(&self, previous: &Catalog) -> bool {
-        !self.searches_embedded_values()
-            && self.collections.iter().any(|collection| collection.is_free_to_choose(previous))
-    }
-
-    /// Gives the collections that get their first `@search` the analyzer that members of feature level 8 know.
-    pub fn choose_first_analyzer(&mut self, previous: &Catalog) {
-        for collection in self.collections.iter_mut().filter(|collection| collection.is_free_to_choose(previous)) {
-            let searches = collection.fields.iter_mut().filter_map(|field| field.search.as_mut());
-            searches.for_each(|search| search.analyzer = Analyzer::Words1);
-            let elements = collection.indexes.iter_mut().flat_map(|index| &mut index.elements);
-            elements.filter(|element| element.kind.is_words()).for_each(|element| element.kind = ElementKind::Words);
-        }
-    }
-
     /// Offers a rebuild for each collection that has the first analyzer without asking for it.
     pub fn analyzer_warnings(&self) -> Vec<String> {
         let is_old = |each: &&Collection| each.analyzer() == Some(Analyzer::Words1) && !each.names_analyzer();

@@ -1,6 +1,6 @@
 //! Fields that hold positions: places and vectors.
 
-use super::{ArgumentKind, Catalog, Field, FieldKind, Scalar};
+use super::{Catalog, Field, FieldKind, Scalar};
 
 impl Field {
     /// Whether it holds a position.
@@ -33,14 +33,5 @@ impl Catalog {
     /// Whether the caller may sort some list by a distance.
     pub fn has_distances(&self) -> bool {
         self.all_fields().any(Field::has_distances)
-    }
-
-    /// Whether a field or a function has the type of a position.
-    pub fn has_positions(&self) -> bool {
-        let (functions, inputs) = (&self.logic.functions, &self.logic.inputs);
-        let mut arguments =
-            functions.iter().flat_map(|each| &each.arguments).chain(inputs.iter().flat_map(|each| &each.fields));
-        self.all_fields().chain(functions.iter().map(|each| &each.field)).any(Field::is_spatial)
-            || arguments.any(|each| matches!(each.kind, ArgumentKind::Scalar(scalar) if scalar.is_spatial()))
     }
 }

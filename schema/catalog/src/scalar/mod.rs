@@ -26,7 +26,7 @@ pub use number::Precision;
 pub use number::{exact, is_integer as is_whole};
 pub(crate) use place::has_height;
 pub use place::point;
-pub(crate) use shape::{is_plain_shape, shape};
+pub(crate) use shape::shape;
 pub use table::{Definition, Operators};
 pub use table::{Representation, Scalar};
 pub use text::write_utf8;

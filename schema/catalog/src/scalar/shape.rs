@@ -7,8 +7,6 @@ use crate::search::region::Region;
 
 /// The positions of one shape. A request's body holds about as many.
 const POSITIONS_MAX: usize = 100_000;
-/// Those that releases of feature level 8 accept.
-const PLAIN_POSITIONS_MAX: usize = 10_000;
 
 const SIDES: [&str; 4] = ["west", "south", "east", "north"];
 
@@ -27,20 +25,6 @@ pub(crate) fn shape(input: &Input) -> Result<Region, String> {
     let mut shape = Shape::default();
     shape.add(input)?;
     Ok(Region::Polygons(shape.polygons.into()))
-}
-
-/// Whether releases of feature level 8 read it too: a small `Polygon` or `MultiPolygon` within ±180°, without heights.
-pub(crate) fn is_plain_shape(input: &Input) -> bool {
-    fn plain_positions(coordinates: &Input) -> Option<usize> {
-        match items(coordinates).ok()? {
-            [longitude, rest @ ..] if items(longitude).is_err() => {
-                (rest.len() == 1 && degrees(longitude).ok()?.abs() <= 180.0).then_some(1)
-            }
-            parts => parts.iter().map(plain_positions).sum(),
-        }
-    }
-    matches!(kind(input), "Polygon" | "MultiPolygon")
-        && member(input, "coordinates").and_then(plain_positions).is_some_and(|count| count <= PLAIN_POSITIONS_MAX)
 }
 
 impl Shape {

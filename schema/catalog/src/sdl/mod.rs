@@ -56,7 +56,6 @@ mod sql_schema;
 mod table;
 mod unpaired;
 
-pub use crate::catalog::feature_level::is_extended;
 pub use annotation::is_annotated;
 pub use caller_value::{editable_text, escape_warnings, escaped, unescaped};
 pub use compiler::{BYTES_PER_SDL_BYTE, Compiler, CompilerWork};

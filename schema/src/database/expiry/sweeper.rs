@@ -13,7 +13,7 @@ use crate::horizon::Horizons;
 use crate::view::View;
 use crate::{TransactionError, commit, meta};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, FeatureLevel, ReadSet};
+use vivarium_consensus::{Consistency, Error, ReadSet};
 use vivarium_storage::runtime::{self, Instant, buggify_setting, mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, Version, key};
 
@@ -92,10 +92,6 @@ impl Sweeper {
         lag.start();
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         let since = snapshot.version();
-        if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
-            lag.set(None);
-            return Ok(Next::idle(snapshot.into_reads(), since, POLL_INTERVAL));
-        }
         snapshot.read_only();
         snapshot.skip_shards(self.outage.shards);
         let schema = database.compiled_schema(&mut snapshot).await?;

@@ -2,7 +2,7 @@
 
 use crate::auth::{self, FileCredential, file_token};
 use crate::{Database, Session, TransactionError, commit};
-use vivarium_consensus::{Consistency, FeatureLevel};
+use vivarium_consensus::Consistency;
 use vivarium_storage::runtime::BoxFuture;
 
 /// A credential for downloads only.
@@ -36,9 +36,6 @@ impl Database {
             Box::pin(async move {
                 attempt.identify(session).await?;
                 let (database, runtime) = (self.id(), self.node().runtime());
-                // Older releases could not open the token.
-                let is_readable = self.node().all_members_run(FeatureLevel::PENDING_SIGN_UPS)?;
-                let jwt_text = jwt_text.filter(|_| is_readable);
                 let grant =
                     file_token::Grant::of(session, jwt_text, &mut attempt.transaction, database, attempt.now).await?;
                 // A database that only knows JWTs may have none yet.

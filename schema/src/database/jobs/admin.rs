@@ -196,14 +196,6 @@ impl Database {
                 if Control::pause(self, &mut attempt.transaction)?.is_some() == new.is_some() {
                     return if ends_hold { attempt.audit("jobs.resume", "").map(|()| true) } else { Ok(false) };
                 }
-                let reason = "Older releases have no jobs.";
-                crate::feature_level::require(
-                    self.node(),
-                    &mut attempt.transaction,
-                    vivarium_consensus::FeatureLevel::FUNCTIONS,
-                    reason,
-                )
-                .await?;
                 Control::write((self.node(), self.id()), &mut attempt.transaction, new);
                 attempt.audit(if new.is_some() { "jobs.pause" } else { "jobs.resume" }, "").map(|()| true)
             })

@@ -2,9 +2,9 @@
 
 use super::key_index;
 use super::row::{Job, Work};
+use crate::TransactionError;
 use crate::database::request::execution::Execution;
-use crate::{TransactionError, feature_level};
-use vivarium_consensus::{FeatureLevel, Transaction};
+use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{mutant, sometimes};
 
 /// One `tx.later`, `tx.send` or `tx.cancel`.
@@ -38,7 +38,7 @@ impl Default for Due {
 
 impl QueueChange {
     /// # Errors
-    /// `PRECONDITION_FAILED` while a member would misread the row; `KeyMissing`; node errors.
+    /// `KeyMissing`; node errors.
     pub(in crate::database) async fn apply(
         self,
         execution: &mut Execution<'_>,
@@ -50,13 +50,6 @@ impl QueueChange {
                 key_index::release(transaction, database.id(), &key).await?;
             }
             QueueChange::Add(work, later) => {
-                let level = FeatureLevel::EXACT_RESULTS;
-                // Asking the members takes a round trip, which only the first such row needs.
-                if let Some(reason) = later.level_reason().or(work.level_reason())
-                    && transaction.required_level()? < level
-                {
-                    feature_level::require(database.node(), transaction, level, reason).await?;
-                }
                 let mut job = Job { trace: execution.trace.clone(), ..later.job(work, execution.now_micros) };
                 if let Some(key) = &job.key {
                     job.digest = Some(key_index::release(transaction, database.id(), key).await?);
@@ -69,12 +62,6 @@ impl QueueChange {
 }
 
 impl Later {
-    /// Why its row needs a later feature level than the queue, if it does.
-    fn level_reason(&self) -> Option<&'static str> {
-        let is_new = self.key.is_some() || matches!(self.due, Due::At(_));
-        is_new.then_some("Older releases ignore the key and the time of a job.")
-    }
-
     fn job(self, work: Work, now: i64) -> Job {
         let (due, at_micros) = match self.due {
             Due::After(delay) => (now.saturating_add(delay), None),

@@ -47,11 +47,6 @@ impl Retries {
         *self == Retries::default()
     }
 
-    /// Whether it has an option that an older release would ignore.
-    pub(super) fn has_options(&self) -> bool {
-        self.attempts_max.is_some() || self.on_give_up.is_some()
-    }
-
     /// Takes note of the answer to the current attempt, and returns whether it means "try later".
     pub(super) fn asks_for_retry(&mut self, reply: &Reply, now_micros: u64) -> bool {
         let earlier_unknown = self.unknown.unwrap_or_default().saturating_sub(1);

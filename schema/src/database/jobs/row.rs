@@ -118,13 +118,6 @@ impl Work {
         first.into_iter().chain(second.filter(|_| second != first))
     }
 
-    /// Why a release before feature level 9 would get it wrong, if it would.
-    pub(super) fn level_reason(&self) -> Option<&'static str> {
-        let Work::Delivery { request, retries, .. } = self else { return None };
-        let is_new = retries.has_options() || !request.secrets.is_empty() || request.idempotency_key().is_some();
-        is_new.then_some("Older releases ignore attempts, onGiveUp, tx.secret and the Idempotency-Key of a request.")
-    }
-
     pub(in crate::database) fn payload_bytes(&self) -> usize {
         match self {
             Work::Call { argument, .. } => argument.len(),

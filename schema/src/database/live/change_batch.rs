@@ -94,7 +94,7 @@ impl Batch {
             through = database.node().store()?.position().version;
         }
         let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
-        let position = Position { token, origin: continuity.origin(origin, &transaction)? };
+        let position = Position { token, origin: Some(continuity.origin(origin, &transaction)?) };
         let token = position.issued();
         let extensions = Extensions { token: Some(token), cost: Some(cost), ..ready.extensions(request) };
         let is_empty = changes == 0 && data.warnings.is_empty();

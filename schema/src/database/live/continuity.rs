@@ -13,7 +13,7 @@ use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
 use crate::view::{Record, View};
 use crate::{ApiError, Catalog, ResumeToken, TransactionError, auth};
-use vivarium_consensus::{ChangePage, Error, FeatureLevel, Lineage, Transaction};
+use vivarium_consensus::{ChangePage, Error, Lineage, Transaction};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Version};
 
@@ -82,13 +82,9 @@ impl<'a> Continuity<'a> {
         Err(ending("The token was issued by another cluster or database", transaction.version()).into())
     }
 
-    /// What tells this cluster and database from others in a digest, unless it is `known`. `None` while a member runs a
-    /// release that would refuse such a token.
-    pub(super) fn origin(&self, known: Option<u64>, transaction: &Transaction) -> Result<Option<u64>, Error> {
-        if known.is_some() || !self.subscriber.database.node().all_members_run(FeatureLevel::FINER_ACCESS)? {
-            return Ok(known);
-        }
-        Ok(Some(self.origin_of(transaction.lineage()?)))
+    /// What tells this cluster and database from others in a digest, unless it is `known`.
+    pub(super) fn origin(&self, known: Option<u64>, transaction: &Transaction) -> Result<u64, Error> {
+        known.map_or_else(|| Ok(self.origin_of(transaction.lineage()?)), Ok)
     }
 
     fn origin_of(&self, Lineage { cluster, since }: Lineage) -> u64 {
@@ -103,10 +99,6 @@ impl<'a> Continuity<'a> {
         version: Version,
         transaction: &mut Transaction,
     ) -> Result<ResumeToken, TransactionError> {
-        // The token may be presented to any member, and earlier releases accept only versions.
-        if self.rights.is_none() && !self.subscriber.database.node().all_members_run(FeatureLevel::EXTENDED_SDL)? {
-            return Ok(version.into());
-        }
         let rights = match self.rights.filter(|_| self.is_unchanged()) {
             Some(rights) => rights,
             None => self.rights_at(version, transaction).await?,

@@ -6,14 +6,14 @@
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::diff::Difference;
-use super::held::{self, HeldCommit};
+use super::held::HeldCommit;
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::stage::{self, Stage};
 use super::transition;
 use super::validate::{self, Validator};
-use super::{Applied, ApplyOptions, Change, Error, access, compatibility, diff, gate, sealing, unfinished_deletes};
+use super::{Applied, ApplyOptions, Change, Error, access, diff, gate, sealing, unfinished_deletes};
 use crate::migrate::Migration;
 use crate::plan::Limits;
 use crate::sdl::Exemption;
@@ -200,11 +200,10 @@ async fn try_apply(
     {
         refuse_outdated(&mut transaction, database, &previous, &target).await?;
     }
-    let Some((mut stage, mut differences)) = first? else {
+    let Some((stage, mut differences)) = first? else {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
     };
-    compatibility::choose_analyzer(node, &previous, &mut stage.target).await?;
     let last = stage.check_later((node, database), &mut transaction).await?;
     if options.only_newer {
         refuse_outdated(&mut transaction, database, &previous, &stage.target).await?;
@@ -222,14 +221,13 @@ async fn try_apply(
     }
     access::check_applicable((node, database), &mut transaction, &stage.target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
-    let held_writes = goal.writes().map(|writes| announce(&mut transaction, writes, &last)).transpose()?;
+    let held_writes = goal.writes().map(|writes| announce(writes, &last)).transpose()?;
     let builds = transition::needs_backfill(&previous, &stage.target) || held_writes.is_some();
     let has_backfill = builds || last.version != stage.target.version;
     if has_backfill {
         sealing::check_readable(&transaction, database, &stage.target)?;
     }
-    let legacy = if builds { compatibility::legacy_transitional(node, &previous, &stage.target).await? } else { None };
-    let build = Build { dual_writes: legacy.is_none(), held_writes, ..build_of(previous, stage, options) };
+    let build = Build { held_writes, ..build_of(previous, stage, options) };
     let changes = try_on_records(place, &build, &differences, options).await?.unwrap_or(changes);
     if options.dry_run {
         return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
@@ -244,7 +242,7 @@ async fn try_apply(
         pending.drop_indexes.extend(earlier.drop_indexes);
     }
     if builds {
-        let served = legacy.unwrap_or_else(|| transition::transitional(build.migration()));
+        let served = transition::transitional(build.migration());
         catalog_store::put_catalog(&mut transaction, database, &served).await?;
         catalog_store::put_pending(&mut transaction, database, &PendingChange { build: Some(build), ..pending });
     } else {
@@ -296,13 +294,12 @@ fn first_stage<'o>(
     Ok(Some((stage, differences)))
 }
 
-/// Prepares the first commit of a change that ends with `last` and these writes. Returns their token.
-fn announce(transaction: &mut Transaction, writes: &HeldCommit, last: &Catalog) -> Result<u64, Error> {
+/// The token of the writes that end a change together with `last`.
+fn announce(writes: &HeldCommit, last: &Catalog) -> Result<u64, Error> {
     // A change that was rolled back meanwhile has used up IDs.
     if writes.collections != last.collections {
         return Err(vivarium_consensus::Error::Conflict.into());
     }
-    transaction.require_level(held::LEVEL)?;
     Ok(writes.token)
 }
 

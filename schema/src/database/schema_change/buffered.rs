@@ -19,7 +19,7 @@ use crate::write::Sequences;
 use crate::{ApiError, Catalog, Code, blind_keys, meta};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_consensus::{Error as NodeError, FeatureLevel, Node, RangeCursor, ReadSet, Transaction};
+use vivarium_consensus::{Error as NodeError, Node, RangeCursor, ReadSet, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
@@ -161,7 +161,7 @@ impl BufferedChange {
         self.sequences.store_uncommitted(transaction).await;
         let migrator =
             Migrator { database: id, migration, to_migrate: &to_migrate, clock: (database.node(), now_micros) };
-        self.migrate(database, transaction, &migrator, records_max).await?;
+        self.migrate(transaction, &migrator, records_max).await?;
         catalog_store::carry_sequences(transaction, id, &target).await?;
         self.sequences = self.sequences.with_uncommitted(transaction, self.base.catalog.version, created).await?;
         self.drop_collections.extend(transition::dropped_collections(&previous, &target));
@@ -203,7 +203,6 @@ impl BufferedChange {
         let (node, id, base, catalog) = (database.node(), database.id(), &*self.base.catalog, &*self.schema.catalog);
         sometimes("a transaction commits a schema change");
         self.sequences.store_uncommitted(transaction).await;
-        catalog_store::admit_deltas(node, transaction, catalog).await?;
         let delta = catalog_store::delta(transaction, id, (base, catalog))?;
         let encoded = match &delta {
             Some(delta) => catalog_store::json(delta),
@@ -245,7 +244,6 @@ impl BufferedChange {
     /// Migrates the records of an edit. From the first edit that is too large on, only those of new collections.
     async fn migrate(
         &mut self,
-        database: &Database,
         transaction: &mut Transaction,
         migrator: &Migrator<'_>,
         records_max: usize,
@@ -255,7 +253,7 @@ impl BufferedChange {
         self.migrated.add(&self.base.catalog, migrator.migration, &read);
         if self.postponed.is_none() {
             let attempt = transaction.begin_subtransaction();
-            match self.migrate_all(database, transaction, migrator, records_max).await {
+            match self.migrate_all(transaction, migrator, records_max).await {
                 Err(SchemaRefusal::TooLarge(reason)) => self.postponed = Some(reason),
                 migrated => {
                     transaction.keep(attempt);
@@ -271,22 +269,19 @@ impl BufferedChange {
 
     async fn migrate_all(
         &mut self,
-        database: &Database,
         transaction: &mut Transaction,
         migrator: &Migrator<'_>,
         records_max: usize,
     ) -> Result<(), SchemaRefusal> {
-        self.record_migration(database, transaction, migrator.migration, migrator.to_migrate).await?;
+        self.record_migration(migrator.migration, migrator.to_migrate)?;
         migrator.check_sizes(transaction, records_max).await?;
         migrator.migrate_records(transaction, &migrator.collections()).await?;
         Ok(migrator.convert_links(transaction).await?)
     }
 
     /// Keeps what readers of history need to show the older versions of the records in the new schema.
-    async fn record_migration(
+    fn record_migration(
         &mut self,
-        database: &Database,
-        transaction: &mut Transaction,
         Migration { previous, target, .. }: Migration<'_>,
         to_migrate: &[CollectionId],
     ) -> Result<(), SchemaRefusal> {
@@ -296,15 +291,10 @@ impl BufferedChange {
         if !target.collections.iter().any(is_migrated) && !target.conversions.iter().any(links) {
             return Ok(());
         }
-        if !database.node().members_below(FeatureLevel::EXTENDED_SDL).await?.is_empty() {
-            let reason = "Some nodes run an older release, with which no transaction can migrate records.";
-            return Err(SchemaRefusal::TooLarge(reason.to_owned()));
-        }
         if self.migrations.len() >= MIGRATIONS_MAX {
             let reason = format!("The transaction would migrate records more than {MIGRATIONS_MAX} times.");
             return Err(SchemaRefusal::TooLarge(reason));
         }
-        transaction.require_level(FeatureLevel::EXTENDED_SDL)?;
         let part = |catalog: &Catalog| {
             let mut part = Catalog { sdl: String::new(), logic: Logic::default(), ..catalog.clone() };
             part.collections.retain(is_migrated);

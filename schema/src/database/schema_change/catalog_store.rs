@@ -11,7 +11,7 @@ use crate::write::sequence_key;
 use crate::{Catalog, meta};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
-use vivarium_consensus::{FeatureLevel, Node, RangeCursor, Result, Retention, Transaction};
+use vivarium_consensus::{Result, Retention, Transaction};
 use vivarium_storage::engine::{self, Scan};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version};
 
@@ -121,9 +121,6 @@ struct Entry {
     /// An earlier version of the schema, and what turns its text into this one's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delta: Option<(u32, TextDelta)>,
-    /// In a database's first entry, the feature level of the release that wrote it. Those below 9 did not record it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    release_level: Option<u8>,
     /// The digest of the module.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     module: Option<String>,
@@ -134,8 +131,6 @@ struct Entry {
 
 /// Enough for a rollback. A bundle has up to 1 MiB, and `--dev` applies one at each save.
 const MODULES_KEPT: u32 = 10;
-/// Up to this many collections, a whole catalog costs too little to raise a store's format for deltas.
-const SMALL_SCHEMA_COLLECTIONS_MAX: usize = 16;
 
 impl Entry {
     /// `known` is any other version. It saves the way back to a whole text if this one follows it.
@@ -167,13 +162,6 @@ impl Entry {
 /// `[5][database][version]`, big-endian: a schema that was applied.
 pub(super) fn history_key(database: DatabaseId, version: u32) -> Key {
     meta::key(MetaKind::SchemaHistory, database, &version.to_be_bytes())
-}
-
-/// The database whose first schema is stored under a key of the meta space.
-pub fn first_schema_of(key: &[u8]) -> Option<DatabaseId> {
-    meta::split(MetaKind::SchemaHistory, key)
-        .map(|(database, _)| database)
-        .filter(|database| *history_key(*database, 1) == *key)
 }
 
 /// `[6][database]`: the pending change.
@@ -230,30 +218,6 @@ pub(super) async fn put_catalog(transaction: &mut Transaction, database: Databas
     put_encoded(transaction, database, (catalog, Vec::from_iter(&catalog.collections)), json(catalog)).await
 }
 
-/// Raises the store's format for the deltas of a large schema, unless there is an upgrade that could still be undone.
-pub(super) async fn admit_deltas(node: &Node, transaction: &mut Transaction, catalog: &Catalog) -> Result<()> {
-    let level = FeatureLevel::EXACT_RESULTS;
-    if catalog.collections.len() > SMALL_SCHEMA_COLLECTIONS_MAX
-        && transaction.required_level()? < level
-        && !has_schema_of_earlier_release(transaction).await?
-        && node.members_below(level).await?.is_empty()
-    {
-        transaction.require_level(level)?;
-    }
-    Ok(())
-}
-
-/// Whether any database has got its first schema from a release that reads no deltas.
-async fn has_schema_of_earlier_release(transaction: &mut Transaction) -> Result<bool> {
-    let mut cursor = RangeCursor::new(Space::Meta, KeyRange::prefix(&[MetaKind::SchemaHistory as u8])).recording_rows();
-    while let Some((key, cell)) = cursor.next(transaction, 1).await?.and_then(|mut rows| rows.pop()) {
-        let first: Entry = meta::decode(&cell.value)?;
-        let Some(database) = first.release_level.and(first_schema_of(&key)) else { return Ok(true) };
-        cursor.skip_through(&history_key(database, u32::MAX));
-    }
-    Ok(false)
-}
-
 /// The delta from the stored catalog, which is `base`, to the one of a transaction's edits; `None` if that must be
 /// stored whole.
 pub(super) fn delta(
@@ -261,9 +225,6 @@ pub(super) fn delta(
     database: DatabaseId,
     (base, catalog): (&Catalog, &Catalog),
 ) -> Result<Option<CatalogDelta>> {
-    if transaction.required_level()? < FeatureLevel::EXACT_RESULTS {
-        return Ok(None);
-    }
     let served = transaction.peek(&engine::catalog_key(database))?;
     let entry = transaction.peek(&history_key(database, base.version))?;
     // The history has the catalog's text if one commit has written both.
@@ -337,9 +298,7 @@ pub(super) fn put_history_as(
     let applied_micros = i64::try_from(now_micros).unwrap_or(i64::MAX);
     let module = catalog.logic.module.as_ref().map(|module| module.digest.clone());
     let sdl = if delta.is_some() { String::new() } else { catalog.sdl.clone() };
-    let reads_deltas = FeatureLevel::running() >= FeatureLevel::EXACT_RESULTS;
-    let release_level = (catalog.version == 1 && reads_deltas).then_some(FeatureLevel::running().0);
-    let entry = Entry { applied_micros, sdl, delta, release_level, module, functions: catalog.logic.module.clone() };
+    let entry = Entry { applied_micros, sdl, delta, module, functions: catalog.logic.module.clone() };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
     let old_key = history_key(database, catalog.version.saturating_sub(MODULES_KEPT));
     if let Some(old @ Entry { functions: Some(_), .. }) = meta::peek(transaction, &old_key)? {

@@ -12,7 +12,6 @@ use crate::catalog::{Catalog, Collection, Collections, Field, FieldKind, Index};
 use crate::commit::TransactOptions;
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::suggest::upgrade_advice;
 use crate::{TransactionError, meta, sdl};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,8 +20,6 @@ use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet,
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version, key};
 
-/// Older releases would finish the change of a node that has died, without its writes.
-pub(super) const LEVEL: FeatureLevel = FeatureLevel::EXACT_RESULTS;
 /// The rows that the last commit reads again. A migration tool reads its own table, which has a row for each migration.
 const ROWS_READ_MAX: usize = 50_000;
 /// `[database][collection]` and `[database][index]`.
@@ -116,11 +113,6 @@ impl HeldWrites {
     pub fn commit_with(self, sdl: &str, options: ApplyOptions) -> BoxFuture<'_, Result<(), SchemaRefusal>> {
         Box::pin(async move {
             let (database, base) = (self.database.clone(), self.base.catalog.clone());
-            let outdated = database.node().members_below(LEVEL).await?;
-            if !outdated.is_empty() {
-                let reason = "Older releases cannot commit writes with an online change.";
-                return Err(SchemaRefusal::TooLarge(format!("{reason} {}", upgrade_advice(&outdated))));
-            }
             let previous = Some(&*base).filter(|base| base.version > 0);
             let target = sdl::declare_exempt(sdl, previous, sdl::Exemption::Inherited).map_err(Error::Schema)?;
             let stage = Stage::first(&base, target, options.ddl_steps.as_deref().unwrap_or_default())?;

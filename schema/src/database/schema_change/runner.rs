@@ -8,7 +8,7 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::held::HeldCommit;
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
-use super::{Error, compatibility, stage, transition, validate};
+use super::{Error, stage, transition, validate};
 use crate::catalog::{Catalog, Collection, Conversion};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -36,7 +36,7 @@ pub(super) enum Finished {
 /// Finishes the pending change. Usually there is none, which costs one read.
 ///
 /// # Errors
-/// Node errors, and `Refused` if a rollback has to wait for outdated members.
+/// Node errors.
 pub fn resume<'f>(
     node: &'f Node,
     database: DatabaseId,
@@ -115,11 +115,7 @@ pub(super) fn finish<'f>(
                     switch_catalog(node, database, version, 0, &unrestored(&pending, build)).await?;
                 }
                 Err(BackfillError::InvalidDocument(sentence)) => {
-                    let back = rolled_back(&pending, build);
-                    if back.pending.build.is_some() {
-                        compatibility::check_rebuilding_rollback(node).await?;
-                    }
-                    switch_catalog(node, database, version, 0, &back).await?;
+                    switch_catalog(node, database, version, 0, &rolled_back(&pending, build)).await?;
                     let applied = if build.is_continuation { "only its first statements were" } else { "nothing was" };
                     let reason = format!("The data does not fit the schema; {applied} applied. {sentence}");
                     invalid = Some(Error::Refused(reason));
@@ -222,7 +218,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     let kept = transition::entry_owners(previous);
     drop_collections.extend(pending.drop_collections.iter().filter(|id| !transition::stores(previous, **id)));
     drop_indexes.extend(pending.drop_indexes.iter().filter(|id| !kept.contains(*id)));
-    if build.dual_writes || compatibility::is_additive(previous, target) {
+    if build.dual_writes || transition::is_additive(previous, target) {
         let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: pending.runner };
         return CatalogSwitch { catalog: transition::rolled_back(previous, target), pending };
     }

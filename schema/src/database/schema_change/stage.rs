@@ -5,7 +5,7 @@
 
 use super::catalog_store::{Build, PendingChange};
 use super::runner::CatalogSwitch;
-use super::{Error, access, compatibility, transition};
+use super::{Error, access, transition};
 use crate::sdl::{Exemption, SchemaError};
 use crate::{Catalog, sdl};
 use vivarium_consensus::{Node, Transaction};
@@ -60,7 +60,6 @@ impl<'t> Stage<'t> {
         loop {
             access::check_applicable((node, database), transaction, &applied).await?;
             let Some(stage) = next else { return Ok(applied) };
-            compatibility::check_stages(node).await?;
             access::check_applicable((node, database), transaction, &stage.target).await?;
             (applied, next) = end(&stage.target, stage.later).map_err(Error::Schema)?;
         }

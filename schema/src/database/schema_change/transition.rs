@@ -220,3 +220,22 @@ pub(super) fn restoration(previous: &Catalog, target: &Catalog) -> Catalog {
     }
     catalog
 }
+
+/// Whether every write that is valid under `target` also maintains `previous`, so that a rollback has nothing to repair.
+pub(super) fn is_additive(previous: &Catalog, target: &Catalog) -> bool {
+    let keeps = |before: &[Field], after: &[Field]| {
+        before.iter().all(|old| after.iter().any(|new| new.id == old.id && has_same_type(old, new)))
+    };
+    previous.collections.iter().all(|old| target.collection(old.id).is_some_and(|new| keeps(&old.fields, &new.fields)))
+        && previous
+            .embedded
+            .iter()
+            .all(|old| target.embedded(old.id).is_some_and(|new| keeps(&old.fields, &new.fields)))
+        && dropped_indexes(previous, target).is_empty()
+        && tightened(target, previous).is_empty()
+}
+
+/// Compares two versions of one field. Only scalars can change their type and keep their field ID.
+fn has_same_type(old: &Field, new: &Field) -> bool {
+    !matches!(old.kind, FieldKind::Scalar(_)) || (old.kind, old.precision) == (new.kind, new.precision)
+}

@@ -1,6 +1,6 @@
 //! The request for a copy: refuses what cannot succeed, takes the name, and stores the job.
 
-use super::guard::{Contents, close, guard};
+use super::guard::{Contents, guard};
 use super::job::{Job, Stage, present_moment};
 use crate::auth::Scope;
 use crate::database::Moment;
@@ -9,8 +9,8 @@ use crate::database::schema_change::{copied, full_disk};
 use crate::database::transact::Attempt;
 use crate::databases::changes::live;
 use crate::databases::{Databases, Hosted};
-use crate::{ApiError, Catalog, Code, Session, TransactionError, feature_level};
-use vivarium_consensus::{DiskSpace, Error, FeatureLevel, Transaction};
+use crate::{ApiError, Catalog, Code, Session, TransactionError};
+use vivarium_consensus::{DiskSpace, Error, Transaction};
 use vivarium_storage::engine::Shard;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space, Version};
@@ -87,9 +87,7 @@ impl CopyRequest<'_> {
         bytes: u64,
     ) -> Result<(DatabaseId, DatabaseInfo), TransactionError> {
         attempt.require_admin(self.session, Scope::Cluster).await?;
-        let (node, transaction) = (attempt.database.node(), &mut *attempt.transaction);
-        let reason = "Older releases would serve a copy before it is whole.";
-        feature_level::require(node, transaction, FeatureLevel::EXACT_RESULTS, reason).await?;
+        let transaction = &mut *attempt.transaction;
         let source = live(&self.hosted.named(transaction, self.options.source)?, self.options.source)?;
         if !source.is_whole() {
             let message = format!("{} is still being copied: wait until it is whole.", source.name);
@@ -106,17 +104,14 @@ impl CopyRequest<'_> {
             source: source.name,
             ancestors,
             state: CopyState::Unfinished,
-            is_closed: false,
+            is_closed: self.options.is_closed,
             unencrypted_fields: Vec::new(),
             incidental_erasures: None,
         };
-        if self.options.is_closed {
-            close(node, transaction, &mut origin).await?;
-        }
         if !self.options.is_schema_only {
             let contents =
                 Contents { source: source.id, same_tenant: &[], catalog: &catalog, is_past: self.options.at.is_some() };
-            guard(node, transaction, &mut origin, contents).await?;
+            guard(transaction, &mut origin, contents).await?;
         }
         info.origin = Some(origin);
         info.save(transaction)?;

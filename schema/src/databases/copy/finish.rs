@@ -10,7 +10,7 @@ use crate::database::registry::CopyState;
 use crate::database::schema_change::copied;
 use crate::view::View;
 use crate::write::{Deferred, Origin, Sequences, Writer};
-use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, erasure, meta};
+use crate::{Catalog, Code, GlobalId, TransactionError, erasure, meta};
 use vivarium_consensus::{Error, RangeCursor};
 use vivarium_storage::engine::{ErasedIndexes, ErasedRecord};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -60,7 +60,7 @@ impl Copier<'_> {
             // The source may have got another schema while it was copied.
             let is_past = job.is_chosen || transaction.peek_catalog_version(job.source) > job.version;
             let contents = Contents { source: job.source, same_tenant: &job.same_tenant, catalog, is_past };
-            guard(self.node, &mut transaction, origin, contents).await?;
+            guard(&mut transaction, origin, contents).await?;
         }
         origin.state = CopyState::Whole(job.version);
         // A new tenant has nothing of its source to send a second time. A closed copy is no tenant yet.
@@ -93,10 +93,6 @@ impl Copier<'_> {
         let lost = || moment_lost("A record that was erased since its moment cannot be erased in that state.").into();
         let erased = erase_in_batches(&records, &|batch| Box::pin(self.erase(catalog, batch, &records))).await;
         match erased {
-            // A member that has just joined has not told its release yet.
-            Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => {
-                Err(ApiError::new(Code::Unavailable, failure.message).into())
-            }
             Err(TransactionError::Failed(failure)) if failure.code != Code::Unavailable => {
                 // Unless it is the copy that cannot go on.
                 drop(self.begin().await?);

@@ -5,8 +5,8 @@
 use crate::catalog::Field;
 use crate::database::registry::CopyOrigin;
 use crate::database::schema_change::copied;
-use crate::{Catalog, TransactionError, feature_level};
-use vivarium_consensus::{FeatureLevel, Node, Transaction};
+use crate::{Catalog, TransactionError};
+use vivarium_consensus::Transaction;
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::mutant;
 
@@ -25,7 +25,6 @@ pub(super) struct Contents<'a> {
 ///
 /// Equal rules are not enough to leave it open: it keeps the records, roles and accounts that its source later removes.
 pub(super) async fn guard(
-    node: &Node,
     transaction: &mut Transaction,
     origin: &mut CopyOrigin,
     contents: Contents<'_>,
@@ -40,20 +39,7 @@ pub(super) async fn guard(
         }
     }
 
-    if mutant("copy-stays-open") { Ok(()) } else { close(node, transaction, origin).await }
-}
-
-/// Makes a copy serve only admins and its own API keys.
-pub(super) async fn close(
-    node: &Node,
-    transaction: &mut Transaction,
-    origin: &mut CopyOrigin,
-) -> Result<(), TransactionError> {
-    if !origin.is_closed {
-        let reason = "This copy must be closed to users, and older releases would serve it to them.";
-        feature_level::require(node, transaction, FeatureLevel::FINER_ACCESS, reason).await?;
-        origin.is_closed = true;
-    }
+    origin.is_closed |= !mutant("copy-stays-open");
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 //! Invariant: such a copy holds no history, so the leader leaves its job to the node that gets the next step.
 
 use super::begin::{check_quota, check_room};
-use super::guard::{Contents, close, guard};
+use super::guard::{Contents, guard};
 use super::job::{Copier, Job, Stage, Upload, catalog_key, lasting_failure};
 use super::pace::Pace;
 use super::records::Batch;
@@ -135,7 +135,7 @@ impl UploadRequest {
             let message = "The backup is of a newer release than this node: upgrade the cluster first.";
             return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }
-        let level = FeatureLevel(self.level).max(FeatureLevel::EXACT_RESULTS);
+        let level = FeatureLevel(self.level);
         feature_level::require(node, transaction, level, "Older releases would misread this copy.").await?;
         let source = hosted.find(transaction, &self.source).await?;
         let mut quotas = source.as_ref().map_or(self.source_quotas, |source| source.quotas);
@@ -202,7 +202,6 @@ impl UploadRequest {
         source: Option<&DatabaseInfo>,
         same_tenant: &[DatabaseId],
     ) -> Result<CopyOrigin, TransactionError> {
-        let node = hosted.main.node();
         let mut origin = CopyOrigin {
             source: self.source.name.clone(),
             ancestors: Vec::new(),
@@ -217,9 +216,9 @@ impl UploadRequest {
         if let Some(source) = source {
             origin.ancestors.push(source.id);
             let contents = Contents { source: source.id, same_tenant, catalog: &self.catalog, is_past: true };
-            guard(node, transaction, &mut origin, contents).await?;
+            guard(transaction, &mut origin, contents).await?;
         } else {
-            close(node, transaction, &mut origin).await?;
+            origin.is_closed = true;
         }
         Ok(origin)
     }

@@ -127,31 +127,6 @@ fn length_counts_code_points_in_checks_rules_and_filters() {
 }
 
 #[test]
-fn only_what_older_releases_misread_needs_their_upgrade() {
-    let schema = |rest: &str| {
-        format!(
-            "type Part {{ text: String }} type T @collection {rest} id: ID! length: Int \
-             tags: [String!] parts: [Part!] data: JSON up: T }}"
-        )
-    };
-    for (rest, is_extended) in [
-        ("@check(expr: { length: { gt: 1 }, tags: { length: { gt: 1 } }, data: { eq: { length: 1 } } }) {", false),
-        (
-            r#"@condition(name: "a", where: { length: { gt: 1 } })
-               @access(to: READ, role: "a", where: { _is: "a" }) {"#,
-            false,
-        ),
-        ("{ a: Email @check(expr: { length: { gt: 1 } })", true),
-        ("@check(expr: { or: [{ parts: { every: { text: { length: { gt: 1 } } } } }] }) {", true),
-        (r#"{ a: String @access(to: READ, where: { up: { not: { a: { length: { gt: 1 } } } } })"#, true),
-        ("{ a: Int @deprecated", true),
-        ("{ a: Int } extend type T {", true),
-    ] {
-        assert_eq!(sdl::is_extended(&declare(&schema(rest))), is_extended, "{rest}");
-    }
-}
-
-#[test]
 fn two_dollars_in_a_default_are_one() {
     let app = App::open(
         r#"type Fee @collection { id: ID! a: String @default(value: "$$5") b: String @default(value: "$5")

@@ -128,22 +128,3 @@ fn an_import_gives_a_password_only_to_a_new_user_and_only_at_a_bounded_cost() {
         assert!(import(&without_passwords, &lines[..1], "REFUSE").await.refused[0].message.contains("method PASSWORD"));
     });
 }
-
-#[test]
-fn bcrypt_hashes_wait_for_a_member_that_could_not_compare_them() {
-    const HASH: &str = "$2a$04$IWzI0yJ6oxh1um7XkCDgyOzwUchJxjlU/VWf1C4ITRxKpKv.4YqC6";
-    run(async {
-        let mut cluster = crate::schema_change::cluster::Cluster::of(3).await;
-        let (node, _) = stop_member_below(&mut cluster, vivarium_consensus::FeatureLevel::PENDING_SIGN_UPS).await;
-        let databases = vivarium_schema::Databases::new(node, Default::default());
-        let database = databases.main();
-        apply(database, ALL_METHODS).await;
-
-        let rows = json!([{ "record": { "email": ANN, "$passwordHash": HASH } }, { "record": { "email": BOB } }]);
-        let batch = json!({ "collection": "User", "onConflict": "REFUSE", "rows": rows });
-        let written = Bulk::of(database).write(&serde_json::from_value(batch).unwrap()).await.unwrap();
-        assert!(written.created == 1 && written.refused[0].message.contains("bcrypt"));
-        let set = Users::of(database).set_password(&Session::admin(), BOB, &hash(HASH)).await;
-        assert_eq!(code(set), Code::PreconditionFailed);
-    });
-}

@@ -2,13 +2,10 @@
 
 pub use crate::fixtures::server::run;
 use crate::fixtures::server::{json, request};
-use crate::schema_change::cluster::Cluster;
 pub use crate::schema_change::cluster::{soon, until};
 use serde_json::Value;
 use std::time::Duration;
-use vivarium_consensus::{
-    CommitOptions, Consistency, Error, FeatureLevel, Node, NodeOptions, Transaction, restore_and_replay,
-};
+use vivarium_consensus::{CommitOptions, Consistency, Error, Node, NodeOptions, Transaction, restore_and_replay};
 use vivarium_schema::auth::{Expiry, Identity, NewKey, Scope, Secret, SignedIn, SignedUp, Token};
 use vivarium_schema::control::{Accounts, Keys};
 use vivarium_schema::database::{ApplyOptions, backup_filter};
@@ -204,20 +201,4 @@ pub async fn commits(transaction: Transaction) -> bool {
         Err(Error::Conflict) => false,
         Err(error) => panic!("{error}"),
     }
-}
-
-/// Stops a follower of three members, and records that it runs the level before `level`. Returns the leader, and the
-/// number of that follower.
-pub async fn stop_member_below(cluster: &mut Cluster, level: FeatureLevel) -> (Node, u64) {
-    let leader = cluster.leader().await;
-    let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
-    cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
-    let previous = level.0 - 1;
-    until(&format!("the stopped member counts as level {previous}"), || async {
-        let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
-        transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, previous]);
-        commits(transaction).await && node.members_below(level).await.unwrap() == [older]
-    })
-    .await;
-    (node, older)
 }

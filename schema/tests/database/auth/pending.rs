@@ -3,11 +3,10 @@
 use super::fixture::*;
 use super::ways::*;
 use serde_json::json;
-use vivarium_consensus::FeatureLevel;
 use vivarium_schema::auth::{Mail, MailKind, SignedUp, StoredPassword};
-use vivarium_schema::control::{Accounts, Users};
+use vivarium_schema::control::Users;
 use vivarium_schema::database::Quotas;
-use vivarium_schema::{Code, Databases, GlobalId, Session, TransactionError};
+use vivarium_schema::{Code, GlobalId, Session, TransactionError};
 use vivarium_storage::Space;
 
 const BOB: &str = "bob@example.com";
@@ -279,21 +278,6 @@ fn a_full_database_takes_neither_a_sign_up_nor_its_proof() {
         assert_eq!(code(host.accounts().sign_up(BOB, &hash("x"), None).await), Code::Forbidden);
         assert_eq!(code(verify(&host, &mail).await), Code::Forbidden);
         assert!(is_valid(&host, &mail).await);
-    });
-}
-
-#[test]
-fn pending_sign_ups_wait_for_a_member_that_would_ignore_them() {
-    run(async {
-        let mut cluster = crate::schema_change::cluster::Cluster::of(3).await;
-        let (node, _) = stop_member_below(&mut cluster, FeatureLevel::PENDING_SIGN_UPS).await;
-        let databases = Databases::new(node, Default::default());
-        apply(databases.main(), PENDING).await;
-        mutate(databases.main(), &format!(r#"createUser(data: {{ email: "{ANN}" }})"#)).await;
-        for login in [ANN, BOB] {
-            let refused = Accounts::of(databases.main()).sign_up(login, &hash("x"), None).await;
-            assert_eq!(code(refused), Code::PreconditionFailed);
-        }
     });
 }
 

@@ -1,10 +1,9 @@
-//! Copies across a restart, on shards, and beside an older release.
+//! Copies across a restart, and on shards.
 
 use super::*;
 use crate::schema_change::cluster::Cluster;
 use vivarium_consensus::shards::Replicas;
-use vivarium_consensus::{FeatureLevel, Node, NodeOptions};
-use vivarium_schema::Code;
+use vivarium_consensus::{Node, NodeOptions};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DataFolder, StoreOptions, WalOptions};
 
@@ -47,23 +46,4 @@ async fn two_nodes_that_each_lack_shards_can_both_work_on_a_copy() {
     assert_eq!(state(&one, "twin").await, CopyState::Unfinished);
     let (here, there) = tokio::join!(finish(&one, "twin"), finish(&two, "twin"));
     assert_eq!((here.id(), everything(&here).await), (there.id(), everything(one.main()).await));
-}
-
-#[tokio::test]
-async fn a_copy_waits_for_a_member_that_would_serve_it_too_early() {
-    let mut cluster = Cluster::of(3).await;
-    let (node, _) = stop_member_below(&mut cluster, FeatureLevel::EXACT_RESULTS).await;
-    assert_eq!(
-        code(start(&Databases::new(node, Default::default()), "twin", of("main")).await),
-        Code::PreconditionFailed
-    );
-}
-
-#[tokio::test]
-async fn a_closed_copy_waits_for_a_member_that_would_serve_it_to_users() {
-    let mut cluster = Cluster::of(3).await;
-    let (node, _) = stop_member_below(&mut cluster, FeatureLevel::FINER_ACCESS).await;
-    let databases = Databases::new(node, Default::default());
-    assert_eq!(code(start(&databases, "twin", of("main")).await), Code::PreconditionFailed);
-    start(&databases, "twin", CopyOptions { is_schema_only: true, ..of("main") }).await.unwrap();
 }

@@ -2,10 +2,9 @@
 
 use super::fixture::*;
 use super::jobs::{HOUR, await_empty, await_error, jobs, next};
-use crate::auth::fixture::{DAY, begin};
+use crate::auth::fixture::DAY;
 use serde_json::json;
 use std::time::Duration;
-use vivarium_consensus::FeatureLevel;
 use vivarium_schema::database::{DestinationLimits, JobAction, JobInfo, JobSelection, JobSet, JobState, Reply};
 use vivarium_storage::runtime;
 
@@ -159,19 +158,6 @@ fn a_slow_request_keeps_its_lease() {
         assert_eq!(jobs(db, JobState::Waiting).await[0].attempts, 1);
         delivery.finish(Ok(Reply::new(200, "late")));
         assert_eq!(logged_json(db).await[0]["body"], "late");
-    });
-}
-
-#[test]
-fn only_a_request_that_older_releases_would_misread_needs_their_upgrade() {
-    run(async {
-        let host = open().await;
-        let db = &host.main;
-        result(db, "tx.send('out', { query: { a: 1 }, form: { b: [{ c: null }] }, then: 'record' })").await;
-        answer(db, Ok(Reply::new(429, ""))).await.unwrap();
-        assert_eq!(begin(db).await.0.required_level().unwrap(), FeatureLevel::FUNCTIONS);
-        result(db, "tx.send('out', { headers: { 'Idempotency-Key': 'order-1' } })").await;
-        assert_eq!(begin(db).await.0.required_level().unwrap(), FeatureLevel::EXACT_RESULTS);
     });
 }
 

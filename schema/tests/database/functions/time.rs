@@ -3,9 +3,8 @@
 use super::fixture::*;
 use crate::live::fixture::subscribe;
 use jiff::Timestamp;
-use vivarium_consensus::{Consistency, FeatureLevel};
 use vivarium_schema::database::{JobInfo, JobState};
-use vivarium_storage::runtime::{self, Runtime};
+use vivarium_storage::runtime::Runtime;
 
 const SECOND: i64 = 1_000_000;
 const HOUR: i64 = 3_600 * SECOND;
@@ -35,11 +34,6 @@ async fn waiting(database: &Database) -> Vec<JobInfo> {
     database.jobs(&Session::admin(), JobState::Waiting, 100).await.unwrap()
 }
 
-async fn required_level(host: &Host) -> FeatureLevel {
-    let deadline = runtime::now() + std::time::Duration::from_secs(30);
-    host.node().begin(Consistency::Strong, deadline).await.unwrap().required_level().unwrap()
-}
-
 #[test]
 fn a_job_takes_a_delay_or_a_time() {
     run(async {
@@ -57,11 +51,8 @@ fn a_job_takes_a_delay_or_a_time() {
             ("'-PT5M'", 0),
         ];
         let times = [("new Date(0)", 0), ("{ at: '1999-01-01T00:00:00Z' }", 0)];
-        for (cases, level) in [(&delays[..], FeatureLevel::FUNCTIONS), (&times[..], FeatureLevel::EXACT_RESULTS)] {
-            let calls = cases.iter().map(|(when, delay)| format!("tx.later('echo', {delay}, {when});"));
-            result(db, &String::from_iter(calls)).await;
-            assert_eq!(required_level(&host).await, level);
-        }
+        let calls = delays.iter().chain(&times).map(|(when, delay)| format!("tx.later('echo', {delay}, {when});"));
+        result(db, &String::from_iter(calls)).await;
         let jobs = waiting(db).await;
         assert_eq!(jobs.len(), delays.len() + times.len());
         assert!(jobs.iter().all(|job| job.detail == (job.due_micros - job.created_micros).to_string()), "{jobs:?}");

@@ -2,11 +2,8 @@
 
 use super::fixture::*;
 use super::queries::RANK;
-use super::streams::{CHANGES, first_token};
-use crate::auth::fixture::stop_member_below;
+use super::streams::CHANGES;
 use crate::schema_change::cluster::Cluster;
-use vivarium_consensus::FeatureLevel;
-use vivarium_schema::Databases;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscriptions_outlast_an_election_and_end_on_a_node_that_is_cut_off() {
@@ -32,13 +29,4 @@ async fn subscriptions_outlast_an_election_and_end_on_a_node_that_is_cut_off() {
     other.node().close().await.unwrap();
     assert_eq!(query.end().await, (EndReason::Unavailable, Code::Unavailable));
     assert_eq!(follower.live_metrics().cut_offs, 1);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_has_no_origin_while_a_member_would_refuse_that() {
-    let mut cluster = Cluster::of(3).await;
-    let (node, _) = stop_member_below(&mut cluster, FeatureLevel::FINER_ACCESS).await;
-    let databases = Databases::new(node, Default::default());
-    apply(databases.main(), TASKS).await;
-    assert!(first_token(databases.main(), None).await.ends_with("-0000000000000000"));
 }

@@ -1,11 +1,10 @@
-//! At feature level 9 a transaction stores a catalog as a delta, and all readers find what they would in a whole one.
+//! A transaction stores a catalog as a delta, and all readers find what they would in a whole one.
 
 use super::cluster::soon;
 use crate::fixtures::planted_bugs::killed_by;
 use crate::live::fixture::{Database, Host, Session, Version, age_history, apply, ask, create, values};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_consensus::{CommitOptions, Consistency, FeatureLevel};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::DeltaLink;
 use vivarium_schema::database::verify;
@@ -15,7 +14,6 @@ use vivarium_schema::sdl::Compiler;
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{MetaKind, Space};
 
-/// It needs level 9.
 const ADDRESS: &str = "  address: String @column(type: \"inet\")\n";
 
 /// The first table has `more`.
@@ -88,25 +86,6 @@ async fn an_edit_of_a_small_schema_does_not_raise_the_level_for_a_delta() {
     assert_eq!(*json, serde_json::to_vec(&*edited).unwrap());
     edit(&host.main, &mut compiler, &with_field(&sdl, "T102", ADDRESS.trim())).await;
     assert!(link(&host).is_some());
-}
-
-#[tokio::test]
-async fn an_edit_of_a_large_schema_raises_the_level_unless_an_earlier_release_began_a_database() {
-    let sdl = tables(17, "");
-    for upgraded in [None, Some(0), Some(7)] {
-        let host = Host::open(&sdl).await;
-        let begin = || host.node().begin(Consistency::Strong, soon());
-        if let Some(after_main) = upgraded {
-            let database = host.main.id().0 + after_main;
-            let key = [&[MetaKind::SchemaHistory as u8][..], &database.to_be_bytes(), &[0, 0, 0, 1]].concat();
-            let mut transaction = begin().await.unwrap();
-            transaction.put(Space::Meta, key.into(), br#"{"applied_micros":1,"sdl":""}"#.to_vec());
-            transaction.commit(CommitOptions::default(), soon()).await.unwrap();
-        }
-        edit(&host.main, &mut Compiler::default(), &with_field(&sdl, "T101", "a: Int")).await;
-        let is_raised = begin().await.unwrap().required_level().unwrap() == FeatureLevel::EXACT_RESULTS;
-        assert_eq!([is_raised, link(&host).is_some()], [upgraded.is_none(); 2], "{upgraded:?}");
-    }
 }
 
 #[tokio::test]

@@ -5,8 +5,6 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vivarium_oracle::ranking::{Search, rank};
 use vivarium_oracle::text::Text;
-use vivarium_schema::catalog::Catalog;
-use vivarium_storage::engine::FeatureLevel;
 
 const ITEMS: &str = r#"
     type Item @collection @synonyms(words: ["sofa", "couch"]) @synonyms(words: ["t-shirt", "tee"]) {
@@ -199,16 +197,6 @@ async fn the_first_analyzer_stays_until_the_sdl_names_the_second() {
     }
     assert_eq!(db.catalog().await.unwrap().analyzer_warnings(), [""; 0]);
     assert_eq!(db.verify().await.unwrap().problems, [""; 0]);
-}
-
-#[test]
-fn older_members_get_the_first_analyzer_for_a_new_search() {
-    let mut catalog = sdl::declare(NOTES, None).unwrap();
-    assert!(!catalog.may_choose_analyzer(&catalog), "its index is built");
-    catalog.choose_first_analyzer(&Catalog::default());
-    assert_eq!(catalog.required_level().unwrap().level, FeatureLevel::SEARCH);
-    let stored = serde_json::to_string(&catalog).unwrap();
-    assert!(stored.contains("Words1") && !stored.contains("Words2") && !stored.contains("analyzer"), "{stored}");
 }
 
 #[test]

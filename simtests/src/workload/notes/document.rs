@@ -184,16 +184,3 @@ fn upsert_note(note: &Note) -> String {
     let create = format!("number: {number}, serial: {serial}, padding: \"{padding}\", {fields}");
     format!("upsertNote(by: {{ number: {number} }}, create: {{ {create} }}, update: {{ {fields} }})")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use vivarium_schema::sdl::declare;
-
-    /// A higher level would leave the runs with an older release nothing to upgrade.
-    #[test]
-    fn the_schema_needs_no_higher_level_than_its_leases() {
-        let level = |sdl: &str| declare(sdl, None).unwrap().required_level().unwrap().level;
-        assert_eq!(level(SCHEMA), level(r#"type A @collection @ttl(field: "at") { id: ID! at: DateTime! }"#));
-    }
-}

@@ -1,7 +1,4 @@
-//! An earlier release and this one in one cluster. `VIVARIUM_OLDER_RELEASE` names the older binary, which `make upgrade` builds.
-
-mod first_release;
-mod row_locks;
+//! The previous release and this one in one cluster. `VIVARIUM_OLDER_RELEASE` names the older binary, which `make upgrade` builds.
 
 use super::harness::cluster::{self, Cluster, Deployment, until};
 use super::harness::{BINARY, NOTES, run, succeed};
@@ -55,27 +52,6 @@ fn a_cluster_under_load_goes_up_and_back_node_by_node() {
             }
         }
     });
-}
-
-#[test]
-#[ignore = "needs an earlier release: make upgrade"]
-fn an_older_node_sees_none_of_many_links_that_a_newer_one_deleted() {
-    // More than a delete removes one by one when it may write a tombstone.
-    const LINKS: usize = 2_500;
-    let cluster = Cluster::bootstrap(Deployment { binary: older_release(), ..Deployment::new(NODES, NOTES) });
-    restart_with(&cluster, 2, BINARY);
-    let data = |node, document: &str| cluster.with(node, |server| server.data(document, json!({})));
-    data(2, r#"mutation { createTag(data: { slug: "all" }) { tag { id } } }"#);
-    let lines: Vec<_> = (0..LINKS)
-        .map(|number| json!({ "number": number, "text": "", "tags": [{ "slug": "all" }] }).to_string())
-        .collect();
-    succeed(&["import", &cluster.deployment.test_dir.write("Note.jsonl", &lines.join("\n")), "--url", &cluster.url(2)]);
-    let tags =
-        || data(3, "{ note(by: { number: 2000 }) { tags { totalCount } } }")["note"]["tags"]["totalCount"].take();
-    assert_eq!(tags(), 1);
-    data(2, r#"mutation { deleteTag(by: { slug: "all" }) { __typename } }"#);
-    assert_eq!(tags(), 0);
-    cluster.stop_and_check(&[1, 2, 3]);
 }
 
 #[test]
