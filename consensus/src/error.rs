@@ -139,7 +139,4 @@ pub enum LockFailure {
     /// It has [`crate::LOCKED_ROWS_MAX`] rows, or the leader has no room for more.
     #[error("too many rows are locked")]
     TooMany,
-    /// The leader runs a release without row locks.
-    #[error("the leader runs a release without row locks")]
-    OlderLeader,
 }

@@ -45,7 +45,7 @@ pub struct Connection {
     pub queued_bytes: usize,
     /// Total Raft messages dropped locally; Raft retransmits them.
     pub dropped_messages: u64,
-    /// The measured round trip; `None` before the first measurement, and to an earlier release.
+    /// The measured round trip; `None` before the first measurement.
     pub round_trip: Option<Duration>,
 }
 

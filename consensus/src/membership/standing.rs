@@ -19,7 +19,7 @@ const LEADER_TIME_MAX: Duration = Duration::from_secs(2);
 const QUESTION_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Checks with the member at an address that the node in `dir` was not removed, and does not predate a recovery.
-/// Returns false if the member cannot tell: it is unreachable, or runs an older release.
+/// Returns false if the member cannot be reached.
 ///
 /// # Errors
 /// `Refused`, with advice; data folder errors.

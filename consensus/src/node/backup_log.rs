@@ -5,6 +5,7 @@
 use super::Node;
 use crate::log_holds::LogHolder;
 use crate::membership::LoggedCommit;
+use crate::progress::RETRY_WITHOUT_LEADER;
 use crate::raft::{self, Payload};
 use crate::raft_loop::LogEnd;
 use crate::rpc::{Request, Response};
@@ -70,16 +71,15 @@ impl Node {
         }
     }
 
-    /// Asks the leader where its log ends, and writes nothing. `None` if it runs a release that does not tell.
+    /// Asks the leader where its log ends, and writes nothing.
     ///
     /// # Errors
     /// `Unavailable`, `DeadlineExceeded`, `Reopened`, `Stopped`.
-    pub fn log_end(&self, deadline: Instant) -> BoxFuture<'_, Result<Option<LogEnd>>> {
+    pub fn log_end(&self, deadline: Instant) -> BoxFuture<'_, Result<LogEnd>> {
         Box::pin(async move {
-            match self.running()?.leader.call_leader(&Request::LogEnd, deadline).await {
-                Ok(Response::LogEnd(end)) => Ok(Some(end)),
-                Ok(_) | Err(Error::Refused(_)) => Ok(None),
-                Err(error) => Err(error),
+            match self.running()?.leader.call_leader(&Request::LogEnd, deadline).await? {
+                Response::LogEnd(end) => Ok(end),
+                _ => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
             }
         })
     }
@@ -92,16 +92,15 @@ impl Node {
         }
     }
 
-    /// What the leader has set with [`Node::set_backup_status`]. Empty if it has set nothing, or runs an earlier release.
+    /// What the leader has set with [`Node::set_backup_status`]. Empty if it has set nothing.
     ///
     /// # Errors
     /// `Unavailable`, `DeadlineExceeded`, `Reopened`, `Stopped`.
     pub fn leaders_backup_status(&self, deadline: Instant) -> BoxFuture<'_, Result<Vec<u8>>> {
         Box::pin(async move {
-            match self.running()?.leader.call_leader(&Request::BackupStatus, deadline).await {
-                Ok(Response::Bytes(status)) => Ok(status),
-                Ok(_) | Err(Error::Refused(_)) => Ok(Vec::new()),
-                Err(error) => Err(error),
+            match self.running()?.leader.call_leader(&Request::BackupStatus, deadline).await? {
+                Response::Bytes(status) => Ok(status),
+                _ => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
             }
         })
     }

@@ -56,7 +56,7 @@ async fn report(health: Arc<DiskHealth>, address_book: Weak<AddressBook>) {
         let (request, deadline) = (Request::Disk(health.own()).encode(ALARM_INTERVAL), now() + ALARM_INTERVAL);
         let peers = transport.peers().into_iter().filter(|peer| peer.connected);
         let calls: Vec<_> = peers.map(|peer| transport.request(peer.node, request.clone(), deadline)).collect();
-        // A lost alarm is repeated, and one that is not withdrawn expires. Earlier releases refuse the request.
+        // A lost alarm is repeated, and one that is not withdrawn expires.
         join_all(calls).await;
     }
 }

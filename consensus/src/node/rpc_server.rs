@@ -98,7 +98,7 @@ impl InboundHandler for RpcServer {
                     // Raft's threads must not be left to close the store.
                     let leader = node.leader.clone();
                     drop(node);
-                    let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
+                    let contender = (queue_position == QueuePosition::Front).then_some(Contender::Remote(from));
                     let keyed = encoded.may_have_key();
                     let commit = CommitRequest {
                         snapshot,
@@ -111,7 +111,7 @@ impl InboundHandler for RpcServer {
                         lock_timeout: None,
                         reads_existence: false,
                     };
-                    leader.commit_forwarded(commit, queue_position, now() + wait.min(RESPONSE_TIME_MAX)).await
+                    leader.commit_forwarded(commit, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
                 (Ok(node), Ok((request @ Request::Locks(_), wait))) => {
                     let leader = node.leader.clone();

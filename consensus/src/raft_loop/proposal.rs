@@ -25,7 +25,7 @@ pub(crate) struct CommitRequest {
     pub claim: Option<LockClaim>,
     /// How long it may wait for a row that another holder has locked.
     pub lock_timeout: Option<Duration>,
-    /// Its read set has deletion marks, which leaders of earlier releases do not know.
+    /// Its read set has deletion marks.
     pub reads_existence: bool,
 }
 

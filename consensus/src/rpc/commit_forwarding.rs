@@ -80,9 +80,7 @@ impl LeaderClient {
         };
         *holder = None;
         match error {
-            Error::DeadlineExceeded | Error::Unavailable { .. } | Error::Lock(LockFailure::OlderLeader) => {
-                Err(Error::Conflict)
-            }
+            Error::DeadlineExceeded | Error::Unavailable { .. } => Err(Error::Conflict),
             Error::Lock(LockFailure::Lost) if commit.claim.is_none_or(|claim| claim.tenure.is_none()) => {
                 Err(Error::Conflict)
             }
@@ -118,12 +116,7 @@ impl LeaderClient {
     }
 
     /// Commits on behalf of another node, which orders its own operations in its own retry queues.
-    pub async fn commit_forwarded(
-        self: &Arc<Self>,
-        commit: CommitRequest,
-        queue_position: Option<QueuePosition>,
-        deadline: Instant,
-    ) -> Result<Response> {
+    pub async fn commit_forwarded(self: &Arc<Self>, commit: CommitRequest, deadline: Instant) -> Result<Response> {
         let contender = commit.contender;
         if self.wait_if_contended(&commit, deadline).await.is_err() {
             return Ok(self.turn_of(
@@ -143,21 +136,15 @@ impl LeaderClient {
                 Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
             }
             Err(CommitRejection::Failed(error)) => Err(error),
-            // A node of the first release would use up its few attempts at once.
-            Err(CommitRejection::Locked(commit, row)) if queue_position.is_none() => {
-                let _has_waited = Box::pin(self.wait_for_row(&commit, row, &mut None, deadline)).await;
-                Err(Error::Conflict)
-            }
             Err(CommitRejection::Locked(_, row)) => {
                 contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
                 let range = KeyRange { end: successor(&row), start: row };
                 let contended = Some(ContendedRange { space: Space::Document, range });
-                // Earlier releases take it for a conflict, and retry.
                 Ok(Response::Conflict { version: 0, contended, mode: AccessMode::Writes })
             }
             Err(CommitRejection::Conflict(conflict, mode)) => {
-                let error = self.await_retry(contender, conflict.clone(), mode, deadline).await;
-                if queue_position.is_some() { Ok(self.turn_of(contender, conflict, mode)) } else { Err(error) }
+                self.await_retry(contender, conflict.clone(), mode, deadline).await;
+                Ok(self.turn_of(contender, conflict, mode))
             }
         }
     }
@@ -216,7 +203,7 @@ impl LeaderClient {
         let mut lost = false;
         let takes_turns = commit.claim.is_none() || matches!(commit.contender, Some(Contender::Locking(_)));
         let is_first = takes_turns && commit.contender.is_some_and(|it| self.retry_queues.holds(it));
-        let mut queue_position = Some(if is_first { QueuePosition::Front } else { QueuePosition::NotQueued });
+        let queue_position = if is_first { QueuePosition::Front } else { QueuePosition::NotQueued };
         loop {
             let tried = match self.location() {
                 LeaderLocation::Local => match self.commit_locally(commit, ReplyAt::Apply, deadline).await {
@@ -236,8 +223,7 @@ impl LeaderClient {
                 LeaderLocation::Remote(leader) => {
                     let request = encode(&commit, queue_position, deadline.saturating_duration_since(now()));
                     // In the leader's retry queue, it could hold back the very commit that it waits for.
-                    let may_queue = queue_position == Some(QueuePosition::Front);
-                    let lane = if may_queue { Lane::Single } else { Request::lane(&request) };
+                    let lane = if is_first { Lane::Single } else { Request::lane(&request) };
                     self.call_remote_leader(leader, lane, request, deadline).await
                 }
                 LeaderLocation::Unknown => {
@@ -259,11 +245,6 @@ impl LeaderClient {
                     return Err(CommitRejection::Conflict(Conflict { version: Version(version), contended }, mode));
                 }
                 Ok(_) => return Err(CommitRejection::Failed(Error::UnknownOutcome)),
-                // A leader of an earlier release.
-                Err(CallError::NotExecuted(Error::Refused(_))) if queue_position.is_some() => {
-                    downgrade(&mut commit, &mut queue_position).map_err(|lost| CommitRejection::Failed(lost.into()))?;
-                    continue;
-                }
                 Err(CallError::OutcomeUnknown) if commit.keyed => {
                     sometimes("a commit whose answer was lost is sent again");
                     lost = true;
@@ -285,26 +266,13 @@ impl LeaderClient {
     }
 }
 
-fn encode(commit: &CommitRequest, queue_position: Option<QueuePosition>, wait: Duration) -> Vec<u8> {
+fn encode(commit: &CommitRequest, queue_position: QueuePosition, wait: Duration) -> Vec<u8> {
     let CommitRequest { snapshot, read_set, encoded, claim, reads_existence, .. } = commit;
-    match queue_position.filter(|_| claim.is_some() || *reads_existence) {
-        Some(position) => encode_claiming_commit(*snapshot, read_set, encoded, (position, *claim), wait),
-        None => encode_commit(*snapshot, read_set, encoded, queue_position, wait),
+    if claim.is_some() || *reads_existence {
+        encode_claiming_commit(*snapshot, read_set, encoded, (queue_position, *claim), wait)
+    } else {
+        encode_commit(*snapshot, read_set, encoded, queue_position, wait)
     }
-}
-
-/// Takes the newest part out of a commit that the leader cannot read.
-fn downgrade(
-    commit: &mut CommitRequest,
-    queue_position: &mut Option<QueuePosition>,
-) -> std::result::Result<(), LockFailure> {
-    match commit.claim.take() {
-        Some(claim) if claim.tenure.is_some() => return Err(LockFailure::Lost),
-        None if !commit.reads_existence => *queue_position = None,
-        _ if std::mem::take(&mut commit.reads_existence) => commit.read_set.replace_deletion_marks(),
-        _ => {}
-    }
-    Ok(())
 }
 
 /// Maps an error after a lost response. The earlier attempt may have committed, and a conflict may be with that

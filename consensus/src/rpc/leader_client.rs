@@ -249,8 +249,6 @@ impl LeaderClient {
         let wait = self.address_book.timeout_for(peer, wait);
         match self.call(peer, Request::FeatureLevel.encode(wait), now() + wait).await {
             Ok(Response::FeatureLevel(level)) => Some(FeatureLevel(level)),
-            // A release of level 0 refuses requests that it cannot decode.
-            Err(CallError::NotExecuted(Error::Refused(_))) => Some(FeatureLevel::BASELINE),
             Ok(_) | Err(_) => None,
         }
     }
@@ -259,13 +257,11 @@ impl LeaderClient {
     pub async fn probe_voters_max(&self, peer: u64) -> Option<usize> {
         match self.call(peer, Request::VotersMax.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
             Ok(Response::VotersMax(voters)) => Some(voters),
-            // A release without the setting.
-            Err(CallError::NotExecuted(Error::Refused(_))) => Some(crate::VOTERS_MAX),
             Ok(_) | Err(_) => None,
         }
     }
 
-    /// Requests the fingerprints of a peer's master keys; `None` if it does not respond, or runs an older release.
+    /// Requests the fingerprints of a peer's master keys; `None` if it does not respond.
     pub async fn probe_master_keys(&self, peer: u64) -> Option<Vec<Fingerprint>> {
         match self.call(peer, Request::MasterKeys.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
             Ok(Response::MasterKeys(fingerprints)) => Some(fingerprints),
@@ -279,7 +275,7 @@ impl LeaderClient {
         peers.iter().filter(|peer| peer.connected).filter_map(|peer| Some((peer.node, peer.round_trip?))).collect()
     }
 
-    /// Requests the [`LeaderClient::round_trips`] of a peer; `None` if it does not respond, or runs an older release.
+    /// Requests the [`LeaderClient::round_trips`] of a peer; `None` if it does not respond.
     pub async fn probe_round_trips(&self, peer: u64) -> Option<BTreeMap<u64, Duration>> {
         match self.call(peer, Request::RoundTrips.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
             Ok(Response::RoundTrips(round_trips)) => Some(round_trips),
@@ -287,7 +283,7 @@ impl LeaderClient {
         }
     }
 
-    /// Reads the wall clock of a peer; `None` if it does not respond within `wait`, or runs an older release.
+    /// Reads the wall clock of a peer; `None` if it does not respond within `wait`.
     pub async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
         let wait = self.address_book.timeout_for(peer, wait);
         match self.call(peer, Request::Clock.encode(wait), now() + wait).await {

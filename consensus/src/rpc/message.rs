@@ -21,7 +21,6 @@ const FORMAT: u8 = 1;
 /// A larger commit gains nothing from a batch, and decoding it would delay Raft's messages.
 const BATCHED_COMMIT_BYTES_MAX: usize = 16 << 10;
 /// The positions of variants in [`RequestKind`].
-const COMMIT: u8 = 0;
 const QUEUED_COMMIT: u8 = 8;
 const SHARDS: u8 = 12;
 const CLAIMING_COMMIT: u8 = 19;
@@ -29,14 +28,14 @@ const CLAIMING_COMMIT: u8 = 19;
 /// A request to a peer. A large payload follows the encoded header verbatim.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// Commit a transaction (leader only). `queue_position` is `None` from earlier releases.
+    /// Commit a transaction (leader only).
     Commit {
         snapshot: Version,
         read_set: ReadSet,
         encoded: EncodedCommit,
         /// The keys in `encoded`, extracted on decoding.
         written: Vec<(Space, Key)>,
-        queue_position: Option<QueuePosition>,
+        queue_position: QueuePosition,
         claim: Option<LockClaim>,
     },
     /// A request about row locks (leader only).
@@ -143,7 +142,8 @@ struct RequestHeader {
 
 #[derive(Serialize, Deserialize)]
 enum RequestKind {
-    Commit { snapshot: u64, read_set: ReadSet },
+    // Keeps the numbers of the others.
+    Retired,
     CloseVersion(u64),
     Join { join_id: [u8; 16], address: String },
     Remove(u64),
@@ -172,18 +172,14 @@ pub(crate) fn encode_commit(
     snapshot: Version,
     read_set: &ReadSet,
     encoded: &EncodedCommit,
-    queue_position: Option<QueuePosition>,
+    queue_position: QueuePosition,
     wait: Duration,
 ) -> Vec<u8> {
     let (snapshot, read_set) = (snapshot.0, read_set.clone());
-    let kind = match queue_position {
-        None => RequestKind::Commit { snapshot, read_set },
-        Some(queue_position) => RequestKind::QueuedCommit { snapshot, read_set, queue_position },
-    };
-    encode(kind, encoded.bytes(), wait)
+    encode(RequestKind::QueuedCommit { snapshot, read_set, queue_position }, encoded.bytes(), wait)
 }
 
-/// The bytes of a commit with a claim or with deletion marks. Releases that know neither refuse them.
+/// The bytes of a commit with a claim or with deletion marks.
 pub(crate) fn encode_claiming_commit(
     snapshot: Version,
     read_set: &ReadSet,
@@ -206,15 +202,8 @@ impl Request {
     /// Encodes it for the wire.
     pub fn encode(&self, wait: Duration) -> Vec<u8> {
         let (kind, tail): (RequestKind, &[u8]) = match self {
-            Request::Commit {
-                snapshot,
-                read_set,
-                encoded,
-                queue_position: Some(position),
-                claim: claim @ Some(_),
-                ..
-            } => {
-                return encode_claiming_commit(*snapshot, read_set, encoded, (*position, *claim), wait);
+            Request::Commit { snapshot, read_set, encoded, queue_position, claim: claim @ Some(_), .. } => {
+                return encode_claiming_commit(*snapshot, read_set, encoded, (*queue_position, *claim), wait);
             }
             Request::Locks(request) => (RequestKind::Locks(request.clone()), &[]),
             Request::Commit { snapshot, read_set, encoded, queue_position, .. } => {
@@ -250,9 +239,7 @@ impl Request {
     /// The lane of an encoded request, from its first bytes.
     pub fn lane(bytes: &[u8]) -> Lane {
         match postcard::take_from_bytes::<(u8, u64, u8)>(bytes) {
-            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT | CLAIMING_COMMIT), _))
-                if bytes.len() <= BATCHED_COMMIT_BYTES_MAX =>
-            {
+            Ok(((FORMAT, _, QUEUED_COMMIT | CLAIMING_COMMIT), _)) if bytes.len() <= BATCHED_COMMIT_BYTES_MAX => {
                 Lane::Commits
             }
             Ok(((FORMAT, _, SHARDS), request)) if ShardRequest::reads_few_keys(request) => Lane::Reads,
@@ -278,8 +265,7 @@ impl Request {
                 claim,
             })
         };
-        // Releases of level 0 send no level with a join, and ignore a trailing one.
-        let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
+        let level = || tail.first().copied().map(FeatureLevel).ok_or("a join without a feature level");
         let request = match head.kind {
             RequestKind::FeatureLevel => Request::FeatureLevel,
             RequestKind::Disk(state) => Request::Disk(state),
@@ -290,23 +276,25 @@ impl Request {
             RequestKind::RoundTrips => Request::RoundTrips,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
-            RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None, None)?,
+            RequestKind::Retired => return Err("a request that is no longer supported".to_owned()),
             RequestKind::QueuedCommit { snapshot, read_set, queue_position } => {
-                commit(snapshot, read_set, Some(queue_position), None)?
+                commit(snapshot, read_set, queue_position, None)?
             }
             RequestKind::ClaimingCommit { snapshot, read_set, queue_position, claim } => {
-                commit(snapshot, read_set, Some(queue_position), claim)?
+                commit(snapshot, read_set, queue_position, claim)?
             }
             RequestKind::Locks(request) => Request::Locks(request),
             RequestKind::CloseVersion(version) => Request::CloseVersion(Version(version)),
-            RequestKind::Join { join_id, address } => Request::Join { join_id, address, level },
+            RequestKind::Join { join_id, address } => Request::Join { join_id, address, level: level()? },
             RequestKind::Standing(node) => Request::Standing(node),
             RequestKind::Remove(node) => Request::Remove(node),
             RequestKind::Transfer(to) => Request::Transfer(to),
             RequestKind::Snapshot => Request::Snapshot(tail.to_vec()),
             RequestKind::Shards => Request::Shards(tail.to_vec()),
             RequestKind::Announce(address) => Request::Announce(address),
-            RequestKind::Replace { node, join_id, address } => Request::Replace { node, join_id, address, level },
+            RequestKind::Replace { node, join_id, address } => {
+                Request::Replace { node, join_id, address, level: level()? }
+            }
         };
         Ok((request, Duration::from_millis(head.millis)))
     }
@@ -414,8 +402,8 @@ mod tests {
         read_set.key(Space::Document, &key);
         read_set.range(Space::Index, KeyRange { start: [3].into(), end: [4].into() });
         let claim = LockClaim { holder: crate::conflict_check::HolderId { node: 2, number: 3 }, tenure: None };
-        let positions = [None, Some(QueuePosition::NotQueued), Some(QueuePosition::Front)];
-        for (queue_position, claim) in positions.map(|it| (it, None)).into_iter().chain([(positions[1], Some(claim))]) {
+        let positions = [QueuePosition::NotQueued, QueuePosition::Front];
+        for (queue_position, claim) in positions.map(|it| (it, None)).into_iter().chain([(positions[0], Some(claim))]) {
             let (read_set, encoded) = (read_set.clone(), encoded());
             let written = vec![(Space::Document, key.clone())];
             let sent = Request::Commit { snapshot: Version(7), read_set, encoded, written, queue_position, claim };
@@ -454,8 +442,6 @@ mod tests {
         let replace = Request::Replace { node: 3, join_id: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
         let expected = [&[1, 0, 7, 3][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
         assert_eq!(replace.encode(Duration::ZERO), expected);
-        let without_level = Request::decode(&expected[..expected.len() - 1]).unwrap().0;
-        assert!(matches!(without_level, Request::Replace { node: 3, level: FeatureLevel::BASELINE, .. }));
         assert_eq!(Request::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
         assert_eq!(Response::FeatureLevel(1).encode(), [1, 6, 1]);
         assert_eq!(Request::Shards(vec![8]).encode(Duration::ZERO), [1, 0, 12, 8]);
@@ -488,8 +474,7 @@ mod tests {
             ContendedRange { space: Space::Document, range: KeyRange { start: [7].into(), end: [7, 0].into() } };
         let conflict = Response::Conflict { version: 300, contended: Some(contended), mode: AccessMode::Writes };
         assert_eq!(conflict.encode(), [1, 5, 0xAC, 2, 1, 1, 1, 7, 2, 7, 0, 1]);
-        let bytes =
-            encode_commit(Version(5), &ReadSet::default(), &encoded(), Some(QueuePosition::Front), Duration::ZERO);
+        let bytes = encode_commit(Version(5), &ReadSet::default(), &encoded(), QueuePosition::Front, Duration::ZERO);
         assert_eq!(bytes[..12], [1, 0, 8, 5, 0, 0, 0, 0, 0, 0, 0, 0]);
         assert_eq!((bytes[12], &bytes[13..]), (1, encoded().bytes()));
     }

@@ -8,6 +8,7 @@ use super::message::{Request, Response};
 use crate::conflict_check::{
     Acquisition, Granted, HolderId, LeaderLocks, LockClaim, LockMode, LockPolicy, LockRequest, Tenure,
 };
+use crate::progress::RETRY_WITHOUT_LEADER;
 use crate::{Error, LockFailure, Result};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -110,7 +111,7 @@ impl LeaderClient {
         }
         match self.call_leader(&Request::Locks(request), deadline).await {
             Ok(Response::Locks(granted)) => Ok(granted),
-            Ok(_) | Err(Error::Refused(_)) => Err(LockFailure::OlderLeader.into()),
+            Ok(_) => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
             Err(error) => Err(error),
         }
     }

@@ -72,11 +72,6 @@ impl ShardClient {
         map.cover(shards, Reader { node: self.node, leader: self.progress.leader(), regions: &regions }, is_usable)
     }
 
-    /// True if `peer` knew [`ShardRequest::HintedRead`] when it last connected.
-    pub(super) fn takes_hints(&self, peer: u64) -> bool {
-        self.address_book.transport().is_some_and(|transport| transport.protocol(peer) >= 2)
-    }
-
     /// Makes reads prefer other replicas to `peer` for a while.
     pub(super) fn suspect(&self, peer: u64) {
         self.failed().insert(peer, now());

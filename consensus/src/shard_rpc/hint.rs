@@ -1,6 +1,6 @@
 //! Hints: what a reader will do with the rows, so that a replica can save it a round or bytes (docs/decisions/0065).
 //!
-//! Invariant: a hint never changes which rows are returned, so a replica of an earlier release can go without it.
+//! Invariant: a hint never changes which rows are returned.
 
 use super::read::{ReadResult, Row};
 use serde::{Deserialize, Serialize};

@@ -33,7 +33,7 @@ pub(crate) enum ShardRequest {
     Page { pin: u64, cursor: ExportCursor },
     /// Release a pin.
     Unpin(u64),
-    /// As `Read`. From peer protocol 2.
+    /// As `Read`, with a hint.
     HintedRead { shards: ShardSet, at: Version, read: ShardRead, hint: ReadHint },
     /// As `Read`, without the records that were erased after `at` and up to `erased`. From feature level 6.
     ErasingRead { shards: ShardSet, at: Version, read: ShardRead, hint: Option<ReadHint>, erased: Version },

@@ -67,7 +67,7 @@ impl Transaction {
                 return Ok(());
             }
             match self.acquire(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
-                Err(Error::Lock(LockFailure::TooMany | LockFailure::OlderLeader) | Error::Unavailable { .. }) => Ok(()),
+                Err(Error::Lock(LockFailure::TooMany) | Error::Unavailable { .. }) => Ok(()),
                 locked => locked.map(drop),
             }
         })

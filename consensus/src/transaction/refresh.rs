@@ -5,7 +5,7 @@
 
 use super::{Consistency, Transaction};
 use crate::conflict_check::{LockRequest, ReadSet, deletion_mark};
-use crate::{Error, LockFailure, Result};
+use crate::{Error, Result};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Space};
@@ -34,7 +34,7 @@ impl Transaction {
             read_set.forget(&[(Space::Meta, catalog_key(database))]);
             match self.validate_until(newer, read_set, deadline).await {
                 Err(Error::Conflict) if mutant("refresh-skips-validation") => {}
-                Err(Error::Conflict | Error::Lock(LockFailure::OlderLeader)) => {
+                Err(Error::Conflict) => {
                     self.locks.iter().for_each(|locks| locks.note_conflict());
                     return Err(Error::Conflict);
                 }
@@ -46,8 +46,7 @@ impl Transaction {
         })
     }
 
-    /// Whether a commit after its snapshot has written one of `reads`. That covers every acknowledged commit, unless the
-    /// leader runs a release that cannot tell.
+    /// Whether a commit after its snapshot has written one of `reads`. That covers every acknowledged commit.
     ///
     /// # Errors
     /// As [`crate::Node::begin`].
@@ -61,7 +60,7 @@ impl Transaction {
                 return Ok(false);
             }
             match self.validate_until(&newer, reads, deadline).await {
-                Ok(()) | Err(Error::Lock(LockFailure::OlderLeader)) => Ok(false),
+                Ok(()) => Ok(false),
                 Err(Error::Conflict) => Ok(true),
                 Err(error) => Err(error),
             }

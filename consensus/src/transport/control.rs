@@ -11,8 +11,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::runtime::{Instant, now, sleep};
 
-/// The first protocol with control connections.
-pub(super) const CONTROL_PROTOCOL: u16 = 3;
 /// The round trip is the least of so many, so that a busy moment does not count as distance.
 const SAMPLES_MAX: usize = 3;
 

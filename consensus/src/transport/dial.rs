@@ -1,7 +1,7 @@
 //! The outbound connection to one peer, maintained for as long as the peer is in the address book.
 
 use super::connection::{Duplex, Incoming, Outgoing, first, halves};
-use super::control::{self, CONTROL_PROTOCOL, Channel, Control};
+use super::control::{self, Channel, Control};
 use super::disconnect::{DisconnectReason, LogThrottle};
 use super::frame::{FRAME_BYTES_MAX, Frame};
 use super::handshake::{Credentials, Endpoint, identify, open};
@@ -154,15 +154,12 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
                 if throttle.is_due_at(peer.node, peer.address(), "connected") {
                     tracing::info!(peer = peer.node, address = peer.address(), "connected to a peer");
                 }
-                let control = (peer.queue.protocol() >= CONTROL_PROTOCOL)
-                    .then(|| spawn("peer control", control::maintain(local.clone(), peer.clone())));
+                let control = spawn("peer control", control::maintain(local.clone(), peer.clone()));
                 let disconnect = run_connection(&local, &peer, &mut incoming, &mut outgoing).await;
                 peer.queue.lost();
                 peer.set_connected(&local, false, Some(&disconnect));
-                if let Some(control) = control {
-                    control.end().await;
-                    peer.control.close();
-                }
+                control.end().await;
+                peer.control.close();
                 if let Some(refusal) = disconnect.goodbye(&local) {
                     outgoing.goodbye(&mut incoming, &Frame::Refusal(refusal).bytes()).await;
                 }
@@ -211,7 +208,7 @@ pub(super) fn backoff(failures: u32, random: u64) -> Duration {
 
 async fn dialled(local: &Credentials, peer: &Peer) -> Result<(Incoming, Outgoing), DisconnectReason> {
     let (mut incoming, mut outgoing) = connected(local, &peer.address()).await?;
-    peer.queue.set_protocol(open(local, peer.node, &mut incoming, &mut outgoing).await?);
+    open(local, peer.node, &mut incoming, &mut outgoing).await?;
     Ok((incoming, outgoing))
 }
 

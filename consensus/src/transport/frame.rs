@@ -7,7 +7,7 @@ use vivarium_storage::wal::GroupId;
 /// The first bytes from each side. The line break makes an HTTP server that is dialled by mistake respond immediately.
 pub(super) const MAGIC: [u8; 8] = *b"VIVPEER\n";
 /// The oldest and the newest protocol that this build speaks.
-pub(super) const PROTOCOLS: (u16, u16) = (1, 3);
+pub(super) const PROTOCOLS: (u16, u16) = (3, 3);
 /// The largest request or response body: a 32 MiB snapshot chunk plus its envelope.
 pub(super) const BODY_BYTES_MAX: usize = 33 << 20;
 /// The maximum size of a frame's kind and body: the largest body plus its request number, or as many bytes of messages.

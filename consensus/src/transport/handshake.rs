@@ -4,7 +4,7 @@
 //! nonce. It is valid once, in one direction, for these two nodes and this protocol.
 
 use super::connection::{Incoming, Outgoing};
-use super::control::{CONTROL_PROTOCOL, Channel};
+use super::control::Channel;
 use super::disconnect::{DisconnectReason, refusal};
 use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, RefusalReason};
 use super::tls::Tls;
@@ -20,6 +20,9 @@ use vivarium_storage::runtime::{Runtime, mutant, sometimes, timeout};
 
 /// How long the whole handshake may take, between nodes that may be on two continents.
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
+/// The `protocol_min` of a hello tells the two connections apart, as release 0.5.0 expects.
+const DATA_PROTOCOL_MIN: u16 = 1;
+const CONTROL_PROTOCOL_MIN: u16 = 3;
 
 /// This node's identity and the means to prove it.
 pub(super) struct Credentials {
@@ -98,10 +101,9 @@ impl Credentials {
 
     /// The hello for node `to`.
     fn hello(&self, to: u64) -> Hello {
-        let (protocol_min, protocol_max) = PROTOCOLS;
         Hello {
-            protocol_min,
-            protocol_max,
+            protocol_min: DATA_PROTOCOL_MIN,
+            protocol_max: PROTOCOLS.1,
             cluster: self.cluster,
             epoch: self.epoch,
             from: self.node,
@@ -148,14 +150,19 @@ impl Credentials {
             );
             return Err(DisconnectReason::Refusing(refusal(RefusalReason::WrongSecret, self), text));
         }
-        if !(hello.protocol_min..=hello.protocol_max).contains(&challenge.protocol) {
+        if challenge.protocol < PROTOCOLS.0 {
+            let Challenge { node, protocol, .. } = challenge;
+            let text = format!("node {node} speaks only the peer protocol {protocol} or older: upgrade node {node}");
+            return Err(DisconnectReason::Refusing(refusal(RefusalReason::ProtocolTooOld, self), text));
+        }
+        if challenge.protocol > hello.protocol_max {
             return Err(DisconnectReason::UnexpectedFrame("a protocol that was not offered"));
         }
         Ok(self.proof(Side::Dialer, hello, challenge))
     }
 }
 
-/// Performs the dialer's handshake with node `to`, or with any node if `to` is 0. Returns the protocol.
+/// Performs the dialer's handshake with node `to`, or with any node if `to` is 0.
 ///
 /// # Errors
 /// Either side refused. A local refusal is sent to the peer first.
@@ -164,12 +171,11 @@ pub(super) async fn open(
     to: u64,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<u16, DisconnectReason> {
-    greet(local, local.hello(to), incoming, outgoing).await.map(|challenge| challenge.protocol)
+) -> Result<(), DisconnectReason> {
+    greet(local, local.hello(to), incoming, outgoing).await.map(drop)
 }
 
-/// As [`open`], for a control connection. Its hello offers no protocol without such connections, so an earlier release
-/// refuses it, and does not take it for a newer data connection.
+/// As [`open`], for a control connection.
 ///
 /// # Errors
 /// As [`open`].
@@ -179,7 +185,7 @@ pub(super) async fn open_control(
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
 ) -> Result<(), DisconnectReason> {
-    greet(local, Hello { protocol_min: CONTROL_PROTOCOL, ..local.hello(to) }, incoming, outgoing).await.map(drop)
+    greet(local, Hello { protocol_min: CONTROL_PROTOCOL_MIN, ..local.hello(to) }, incoming, outgoing).await.map(drop)
 }
 
 /// Performs a handshake as a non-member, to learn which node is listening.
@@ -271,7 +277,7 @@ async fn acceptor_handshake(
         return Err(RefusalReason::WrongSecret.refusing(&hello, local));
     }
     outgoing.write(&Frame::Welcome.bytes()).await?;
-    Ok((hello.from, if hello.protocol_min == CONTROL_PROTOCOL { Channel::Control } else { Channel::Data }))
+    Ok((hello.from, if hello.protocol_min == CONTROL_PROTOCOL_MIN { Channel::Control } else { Channel::Data }))
 }
 
 /// The response to an HTTP client that connects to the peer port.
@@ -344,6 +350,16 @@ mod tests {
     }
 
     #[test]
+    fn the_dialer_refuses_an_acceptor_of_an_older_protocol() {
+        let (one, two) = (identity(1, 9), identity(2, 9));
+        let hello = one.hello(2);
+        let mut challenge = Challenge { protocol: 2, ..two.challenge(&hello).unwrap() };
+        challenge.proof = two.proof(Side::Acceptor, &hello, &challenge);
+        let refusal = one.respond(&hello, &challenge).unwrap_err().to_string();
+        assert_eq!(refusal, "node 2 speaks only the peer protocol 2 or older: upgrade node 2");
+    }
+
+    #[test]
     fn a_refused_hello_yields_advice_on_both_sides() {
         let local = identity(2, 9);
         let hello = identity(1, 9).hello(2);
@@ -366,10 +382,10 @@ mod tests {
              `vivarium cluster remove 3`"
         );
         let (here, there) = refused(Hello { protocol_min: 4, protocol_max: 5, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 4 to 5, this node 1 to 3: upgrade this node");
-        assert_eq!(there, "node 2 speaks the peer protocols 1 to 3, this node 1 to 3: upgrade node 2");
-        let (here, _) = refused(Hello { protocol_min: 0, protocol_max: 0, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 3: upgrade node 1");
+        assert_eq!(here, "node 1 speaks the peer protocols 4 to 5, this node 3 to 3: upgrade this node");
+        assert_eq!(there, "node 2 speaks the peer protocols 3 to 3, this node 3 to 3: upgrade node 2");
+        let (here, _) = refused(Hello { protocol_max: 2, ..hello.clone() });
+        assert_eq!(here, "node 1 speaks the peer protocols 1 to 2, this node 3 to 3: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
         let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
                     with an empty one";
@@ -382,7 +398,6 @@ mod tests {
         assert_eq!(here, format!("this node {before}, {after}: stop this node, {anew}"));
         assert_eq!(there, format!("node 2 {before}: stop node 2, {anew}"));
         assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 3);
-        assert_eq!(local.challenge(&Hello { protocol_max: 1, ..hello.clone() }).unwrap().protocol, 1);
         assert_eq!(local.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
     }
 }

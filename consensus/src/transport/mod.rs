@@ -169,7 +169,7 @@ pub(crate) struct PeerStatus {
     pub queued_bytes: usize,
     /// Total Raft messages dropped locally.
     pub dropped_messages: u64,
-    /// As last measured; `None` before that, and to a peer below protocol 3.
+    /// As last measured; `None` before that.
     pub round_trip: Option<Duration>,
 }
 
@@ -322,11 +322,6 @@ impl Transport {
     /// True if there is a connection to `node`.
     pub fn is_connected(&self, node: u64) -> bool {
         self.peers().iter().any(|peer| peer.connected && peer.node == node)
-    }
-
-    /// The protocol of the latest connection to `node`; 0 before the first.
-    pub fn protocol(&self, node: u64) -> u16 {
-        self.inner.peers.get(node).map_or(0, |peer| peer.queue.protocol())
     }
 
     /// The shortest timeout that suits the distance to `node`; zero while that is unknown.

@@ -18,9 +18,9 @@ const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const WAITING_MAX: usize = 1024;
 /// The maximum bytes of queued requests.
 const WAITING_BYTES_MAX: usize = 128 << 20;
-/// Requests in flight on one connection. A peer of protocol 1 closes a connection that exceeds this.
+/// Requests in flight on one connection.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
-/// From protocol 2, [`Lane::Commits`] has so many more: 25,000 commits a second that take 10 ms each.
+/// [`Lane::Commits`] has so many more: 25,000 commits a second that take 10 ms each.
 pub(super) const COMMITS_IN_FLIGHT_MAX: usize = 256;
 /// Bytes of requests in flight on one connection; one alone may be larger.
 const IN_FLIGHT_BYTES_MAX: usize = 64 << 20;
@@ -43,8 +43,6 @@ struct State {
     message_bytes: usize,
     dropped: u64,
     lanes: [LaneQueue; Lane::ALL.len()],
-    /// That of the latest connection.
-    protocol: u16,
     waiting_bytes: usize,
     written: BTreeMap<u64, (Lane, usize, Responder)>,
     written_bytes: usize,
@@ -133,7 +131,6 @@ impl State {
     fn has_room(&self, lane: Lane) -> bool {
         let commits = self.lanes[Lane::Commits as usize].in_flight;
         let has_slot = match lane {
-            _ if self.protocol < 2 => self.written.len() < IN_FLIGHT_MAX,
             Lane::Commits => commits < COMMITS_IN_FLIGHT_MAX,
             Lane::Single | Lane::Reads => self.written.len() - commits < IN_FLIGHT_MAX,
         };
@@ -164,15 +161,6 @@ impl SendQueue {
     fn locked(&self) -> MutexGuard<'_, State> {
         // Poisoning is harmless: no update leaves the state inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Adopts the limits of a new connection's protocol.
-    pub fn set_protocol(&self, protocol: u16) {
-        self.locked().protocol = protocol;
-    }
-
-    pub fn protocol(&self) -> u16 {
-        self.locked().protocol
     }
 
     /// Queues a Raft message, or drops it if the queue is full.

@@ -162,9 +162,7 @@ impl Interactive {
         let waits = policy == LockPolicy::Wait;
         match error {
             Error::Lock(LockFailure::TooMany) if waits && self.ends_with_statement => {}
-            // Nobody has a lock that it could skip.
-            Error::Lock(LockFailure::OlderLeader) if self.ends_with_statement => {}
-            Error::Lock(LockFailure::TooMany | LockFailure::OlderLeader) if waits => {
+            Error::Lock(LockFailure::TooMany) if waits => {
                 self.transaction.validate_without_writes();
             }
             error => return Err(error),

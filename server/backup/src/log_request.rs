@@ -7,7 +7,7 @@ use super::frame::{self, Frame, FrameHeader};
 use super::{BackupRefusal, snapshot};
 use serde::Deserialize;
 use std::time::Duration;
-use vivarium_consensus::{LogEnd, LogGap, LogHolder, Node};
+use vivarium_consensus::{LogGap, LogHolder, Node};
 use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{self, CLOCK_TOLERANCE_MICROS, mutant, offload};
@@ -17,8 +17,6 @@ use vivarium_storage::{DatabaseId, Snapshot, Version};
 const READ_TIME: Duration = Duration::from_millis(10);
 /// How long a frame waits for the leader's time. Without it, the frame reaches only to its last commit.
 const LOG_END_TIME_MAX: Duration = Duration::from_secs(1);
-/// How long a database is idle before a leader of an earlier release is asked for an empty commit.
-const IDLE_MICROS_MAX: u64 = 5_000_000;
 
 /// The query string of `/admin/backup/log`.
 #[derive(Deserialize)]
@@ -77,10 +75,10 @@ impl LogRequest {
             return Err(BackupRefusal::OtherSource);
         }
         let asked_at = Version(node.runtime().now_micros());
-        let log_end = log_end(node, asked_at).await.unwrap_or_else(|error| {
+        let log_end = node.log_end(runtime::now() + LOG_END_TIME_MAX).await.inspect_err(|error| {
             tracing::debug!(%error, "a frame of a continuous backup reaches only to its last commit");
-            None
         });
+        let log_end = log_end.ok();
         let (snapshot, node) = (snapshot(node).await?, node.clone());
         let after = Position { index: self.index, term: self.term, version: Version(self.version) };
         let holder = LogHolder { database: only, id: self.holder };
@@ -135,17 +133,6 @@ fn mark_clock_steps(
         }
     }
     Ok(())
-}
-
-/// The end of the leader's log. A leader of an earlier release does not tell it; there an occasional empty commit
-/// advances the backup of an idle database.
-async fn log_end(node: &Node, now: Version) -> vivarium_consensus::Result<Option<LogEnd>> {
-    let deadline = runtime::now() + LOG_END_TIME_MAX;
-    let end = node.log_end(deadline).await?;
-    if end.is_none() {
-        node.close_version(Version(now.0.saturating_sub(IDLE_MICROS_MAX)), deadline).await?;
-    }
-    Ok(end)
 }
 
 #[cfg(test)]

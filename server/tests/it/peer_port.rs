@@ -63,11 +63,11 @@ fn foreign_traffic_at_the_peer_port_is_refused_and_writes_continue() {
     load.during(2, || {
         load.resumes(5);
         // Protocol versions that are too old, and too new.
-        assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(0, 0)].concat())), PROTOCOL_TOO_OLD);
-        heard("node 9 speaks the peer protocols 0 to 0, this node 1 to 3: upgrade node 9");
+        assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(1, 2)].concat())), PROTOCOL_TOO_OLD);
+        heard("node 9 speaks the peer protocols 1 to 2, this node 3 to 3: upgrade node 9");
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(7, 8)].concat())), PROTOCOL_TOO_NEW);
-        assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(1, 1)].concat())), OTHER_CLUSTER);
-        let mut flipped = hello(1, 1);
+        assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(1, 3)].concat())), OTHER_CLUSTER);
+        let mut flipped = hello(1, 3);
         *flipped.last_mut().unwrap() ^= 1;
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &flipped].concat())), GARBLED);
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &[0xFF; 64]].concat())), GARBLED);

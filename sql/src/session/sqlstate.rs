@@ -53,10 +53,6 @@ fn of_lock(failure: LockFailure) -> Error {
                 "A transaction locks at most {LOCKED_ROWS_MAX} rows, and fewer while others lock many."
             ))
             .with_hint("Lock fewer rows in each transaction, with LIMIT."),
-        LockFailure::OlderLeader => {
-            Error::unsupported("NOWAIT or SKIP LOCKED in a block, while the leader runs an older release,")
-                .with_hint("Make an upgraded node the leader, with `vivarium cluster transfer-leader`.")
-        }
     }
 }
 

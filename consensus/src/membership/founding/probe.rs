@@ -46,8 +46,6 @@ pub(super) enum ProbeResult {
     State(SeedState),
     /// A member that cannot admit a node now.
     Leaderless,
-    /// A member whose release does not support the probe.
-    Outdated,
     /// No node with the token responded, for this reason.
     Silent(String),
 }
@@ -67,7 +65,6 @@ pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> ProbeResult {
             Err(error) => ProbeResult::Silent(format!("its response cannot be decoded: {error}")),
         },
         Ok(_) => ProbeResult::Silent("it sent an unexpected response".to_owned()),
-        Err(Error::Refused(_)) => ProbeResult::Outdated,
         Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => ProbeResult::Leaderless,
         Err(Error::Peer { reason, .. }) => ProbeResult::Silent(reason),
         Err(Error::UnknownOutcome) => ProbeResult::Silent("its response was lost".to_owned()),

@@ -6,8 +6,6 @@ use vivarium_storage::runtime::{mutant, sometimes};
 
 const LEADERLESS: &str = "is a member, and has no leader yet. If that lasts because a majority of the volumes is lost, \
     stop all nodes and run `vivarium cluster recover` on those that remain";
-const OUTDATED: &str = "is a member of an older release, which cannot admit a node this way: upgrade it, or run \
-    `vivarium cluster join`";
 const DIALLED: &str = "is new, but a member of an existing cluster dials it: --join must list every node";
 const ALONE: &str = "--join lists only this node. It takes two to found a cluster, or a lost volume would become an empty \
     database; for a cluster of one, run `vivarium cluster init` and serve without the token";
@@ -41,7 +39,6 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[ProbeResult], own: u64)
             ProbeResult::State(SeedState::Joining { .. }) => obstacles.push(format!("{seed} is joining a cluster")),
             ProbeResult::State(SeedState::Dialled) => obstacles.push(format!("{seed} {DIALLED}")),
             ProbeResult::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
-            ProbeResult::Outdated => obstacles.push(format!("{seed} {OUTDATED}")),
             // A planted bug: silence counts as new.
             ProbeResult::Silent(_) if mutant("silent-seed-counts-as-new") => incarnations.push(0),
             ProbeResult::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
@@ -50,7 +47,7 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[ProbeResult], own: u64)
     if !members.is_empty() {
         return FoundingVerdict::Join(members);
     }
-    if answers.iter().any(|answer| matches!(answer, ProbeResult::Leaderless | ProbeResult::Outdated)) {
+    if answers.iter().any(|answer| matches!(answer, ProbeResult::Leaderless)) {
         // The member that dials is probably that one, so the list is not at fault.
         obstacles.retain(|obstacle| !obstacle.ends_with(DIALLED));
     }
@@ -100,7 +97,6 @@ mod tests {
         let cases = [
             (ProbeResult::Silent("refused".into()), "c:1 does not answer: refused"),
             (ProbeResult::Leaderless, "c:1 is a member, and has no leader"),
-            (ProbeResult::Outdated, "c:1 is a member of an older release"),
             (ProbeResult::State(SeedState::Joining { incarnation: 3 }), "c:1 is joining"),
             (ProbeResult::State(SeedState::Dialled), "c:1 is new, but a member"),
             (
@@ -121,7 +117,7 @@ mod tests {
 
     #[test]
     fn one_member_with_a_leader_is_enough_to_join() {
-        let answers = [ProbeResult::Outdated, ProbeResult::State(SeedState::Member { holder: None }), new(3)];
+        let answers = [ProbeResult::Leaderless, ProbeResult::State(SeedState::Member { holder: None }), new(3)];
         assert_eq!(decide(&seeds(), &answers, 3), FoundingVerdict::Join(vec!["b:1"]));
     }
 }

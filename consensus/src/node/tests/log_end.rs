@@ -3,7 +3,7 @@
 use super::*;
 
 async fn complete_through(node: &Node) -> Version {
-    let end = node.log_end(soon()).await.unwrap().unwrap();
+    let end = node.log_end(soon()).await.unwrap();
     node.begin(Consistency::Strong, soon()).await.unwrap();
     end.complete_through(node.store().unwrap().position())
 }

@@ -37,8 +37,6 @@ pub(super) struct Assignment {
 /// Whether a follower keeps up.
 #[derive(Default)]
 struct Pace {
-    /// False for an earlier release.
-    knows_feeds: bool,
     /// The commit index of `behind_ticks` ago, which it has yet to acknowledge.
     awaited: u64,
     behind_ticks: usize,
@@ -87,9 +85,6 @@ impl Group {
         if term != self.term() || self.role() != Role::Leader {
             return;
         }
-        if let Some(pace) = self.feeds.assignment.paces.get_mut(&from) {
-            pace.knows_feeds = response.log_term == term || mutant("earlier-release-is-fed");
-        }
         if response.index > 0 {
             let (msg_type, index) = (MessageType::MsgAppendResponse, response.index.min(self.committed_index()));
             self.receive(Message(eraftpb::Message { msg_type, from, to, term, index, ..Default::default() }));
@@ -121,7 +116,7 @@ impl Group {
                     assignment.fallbacks += 1;
                 }
             }
-            if follower.active && pace.knows_feeds && pace.trial_ticks == 0 {
+            if follower.active && pace.trial_ticks == 0 {
                 let is_voter = follower.voter && !(is_fed && mutant("promoted-learner-stays-fed"));
                 candidates.push(Candidate { node, is_voter, region: peer.region });
             }

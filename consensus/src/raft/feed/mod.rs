@@ -18,7 +18,7 @@ use raft::eraftpb::MessageType;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-// raft-rs accepts these two types from no peer. So a node that has gone back to an earlier release drops them.
+// raft-rs accepts these two types from no peer, so they are free for feeds.
 /// Asks a source for the entries after `index`.
 pub(super) const PAGE_REQUEST: MessageType = MessageType::MsgSnapStatus;
 /// Its answer, with the fields of an append.

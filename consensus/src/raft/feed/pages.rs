@@ -42,6 +42,7 @@ impl Group {
             log.committed.min(if mutant("page-acknowledged-before-fsync") { u64::MAX } else { log.persisted });
         for response in &mut self.raw.raft.msgs[earlier..] {
             if response.msg_type == MessageType::MsgHeartbeatResponse {
+                // A leader of release 0.5.0 feeds only followers that name the term.
                 (response.log_term, response.index) = (term, if is_fed { durable } else { 0 });
             }
         }

@@ -1,8 +1,8 @@
 //! Learners that get the log from other followers, and what that saves the leader.
 
-use super::super::feed::{PAGE, PAGE_REQUEST};
+use super::super::feed::PAGE;
 use super::*;
-use ::raft::eraftpb::{ConfState, MessageType};
+use ::raft::eraftpb::ConfState;
 use protobuf::Message as _;
 
 /// Node 1 leads, nodes 2 and 3 vote too, and the others have been learners for long enough to be fed.
@@ -200,22 +200,6 @@ fn a_leader_that_returns_begins_with_appends() {
 }
 
 #[test]
-fn an_earlier_release_is_neither_fed_nor_a_source() {
-    let mut cluster = fed(4);
-    for (earlier, expected) in [(2, None), (3, Some(2)), (4, None)] {
-        cluster.tap = Box::new(move |message| {
-            if (message.from, message.msg_type) == (earlier, MessageType::MsgHeartbeatResponse) {
-                (message.log_term, message.index) = (0, 0);
-            }
-            true
-        });
-        ticks(&mut cluster, 4);
-        assert_eq!(source(&cluster, 4), expected, "{earlier}");
-    }
-    assert!([PAGE, PAGE_REQUEST].into_iter().all(::raft::raw_node::is_local_msg), "it drops them");
-}
-
-#[test]
 #[cfg(all(not(madsim), debug_assertions))]
 #[ignore = "make planted"]
 fn planted_bugs_are_detected() {
@@ -227,7 +211,6 @@ fn planted_bugs_are_detected() {
         ("log-purged-under-a-feed", "a_source_and_its_leader_purge_only_after_a_stalled_feed_has_ended"),
         ("promoted-learner-stays-fed", "a_promoted_learner_gets_appends"),
         ("feed-outlives-its-leader", "a_leader_that_returns_begins_with_appends"),
-        ("earlier-release-is-fed", "an_earlier_release_is_neither_fed_nor_a_source"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("raft::tests::feeds::{test}"));
     }

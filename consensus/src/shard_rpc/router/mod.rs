@@ -253,7 +253,7 @@ impl Routing<'_> {
     /// Waits for the response of a replica for as long as it shows that it can answer.
     async fn ask(&self, call: &Call) -> Outcome {
         let (shards, at, read) = (call.shards, self.at, call.read.clone());
-        let request = match self.hint.filter(|_| self.local.client.takes_hints(call.node)) {
+        let request = match self.hint {
             hint if self.erased > at => {
                 ShardRequest::ErasingRead { shards, at, read, hint: hint.cloned(), erased: self.erased }
             }

@@ -52,14 +52,10 @@ async fn a_lost_batch_is_unknown_and_not_sent_again() {
 }
 
 #[tokio::test]
-async fn commits_have_slots_of_their_own_from_protocol_2() {
+async fn commits_have_slots_of_their_own() {
     let queue = SendQueue::new();
-    for (protocol, expected) in [(2, IN_FLIGHT_MAX + COMMITS_IN_FLIGHT_MAX), (1, IN_FLIGHT_MAX)] {
-        queue.set_protocol(protocol);
-        let _pending = Lane::ALL.map(|lane| push(&queue, lane, 300));
-        assert_eq!(write(&queue, now()).len(), expected);
-        queue.lost();
-    }
+    let _pending = Lane::ALL.map(|lane| push(&queue, lane, 300));
+    assert_eq!(write(&queue, now()).len(), IN_FLIGHT_MAX + COMMITS_IN_FLIGHT_MAX);
 }
 
 #[tokio::test]
