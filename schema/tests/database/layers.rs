@@ -40,9 +40,6 @@ const CONSENSUS: &[&str] = &[
     "clocks disk_health encoding",
 ];
 
-/// The deprecated names, which forward to the modules above.
-const EXEMPT: &str = "database/renamed.rs";
-
 struct Layers {
     /// The row of each module.
     rows: BTreeMap<String, usize>,
@@ -133,7 +130,6 @@ fn no_import_goes_up() {
     for (name, rows) in [("schema", SCHEMA), ("consensus", CONSENSUS)] {
         let mut sources = sources(name);
         let layers = Layers::new(rows, &sources.remove("lib.rs").unwrap());
-        sources.remove(EXEMPT);
         assert!(sources.len() > layers.rows.len());
         let violations = Vec::from_iter(sources.iter().flat_map(|(file, text)| layers.violations(file, text)));
         assert_eq!(violations, [""; 0], "in {name}");

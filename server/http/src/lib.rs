@@ -34,7 +34,3 @@ pub use running::{Description, Protocol, RunningOperations, SessionDescription, 
 pub use sentence::sentence;
 pub use state::AppState;
 pub use vivarium_schema::auth::check_password_hash;
-
-/// The earlier name of [`OutsideServices`].
-#[deprecated = "use `OutsideServices`"]
-pub type Providers = OutsideServices;

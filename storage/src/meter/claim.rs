@@ -363,12 +363,6 @@ pub async fn wait_unless_blocking<F: Future + Unpin>(mut wait: F) -> Option<F::O
     Some(wait.await)
 }
 
-/// Whether so much is more than the current request may take. False outside a [`Claim::scope`].
-#[deprecated = "use `TransactionClaim::exceeds_limit`, which also applies outside a scope"]
-pub fn exceeds_limit(bytes: usize) -> bool {
-    bytes > UNCOUNTED_BYTES && bytes_max().is_some_and(|bytes_max| bytes > bytes_max)
-}
-
 /// Whether the current task runs within a [`Claim::scope`].
 pub fn is_in_scope() -> bool {
     CLAIM.try_with(|_| ()).is_ok()

@@ -12,8 +12,6 @@ mod transaction_claim;
 
 pub use allocations::weigh;
 pub use body_claim::{BodyClaim, BodyOwner, Sender};
-#[expect(deprecated, reason = "programs of earlier releases still compile")]
-pub use claim::exceeds_limit;
 pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, hold, wait_unless_blocking};
 pub use claim::{abandon_commit, begin_commit, has_claimed, hold_allocations, is_in_scope};
 pub use process::watch_process;

@@ -67,16 +67,4 @@ impl OutsideServices {
         let mailer = Mailer::new(settings, Arc::clone(&auth), Arc::clone(&functions));
         Ok(OutsideServices { auth, mailer, functions })
     }
-
-    /// The names and patterns of the databases that have a provider.
-    #[deprecated = "use `AuthServices::has_providers`"]
-    pub fn databases_with_providers(&self) -> Vec<String> {
-        self.auth.keys().into_iter().filter(|key| self.auth.has_providers(key)).collect()
-    }
-
-    /// The names and patterns of the databases that have a site for passkeys.
-    #[deprecated = "use `AuthServices::has_passkeys`"]
-    pub fn databases_with_passkeys(&self) -> Vec<String> {
-        self.auth.keys().into_iter().filter(|key| self.auth.has_passkeys(key)).collect()
-    }
 }

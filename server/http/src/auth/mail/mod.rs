@@ -58,12 +58,6 @@ impl Mailer {
         self.prints
     }
 
-    /// The names and patterns of the databases whose tokens reach somebody without a function; `None` for all.
-    #[deprecated = "use `AuthServices::has_mail_hook` and `Mailer::prints_tokens`"]
-    pub fn served_databases(&self) -> Option<Vec<String>> {
-        (!self.prints).then(|| self.auth.keys().into_iter().filter(|key| self.auth.has_mail_hook(key)).collect())
-    }
-
     /// Whether a database has `mail_notices`.
     pub fn sends_notices(&self, name: &str) -> bool {
         !self.auth.of(name).omits_notices
