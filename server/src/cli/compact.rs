@@ -3,7 +3,6 @@
 use super::encryption::{CLEAR_HISTORY, ClearHistory};
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::client::without_unknown_fields;
 use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
 use indicatif::HumanBytes;
@@ -39,7 +38,6 @@ struct Compaction {
     log_bytes_after: String,
     complete: bool,
     last_erasure: Option<String>,
-    #[serde(default)]
     remnants: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clear_history: Vec<ClearHistory>,
@@ -54,10 +52,8 @@ impl Compact {
         let advice = "The compaction may still be running. It is safe to run the command again.";
         let client = self.server.client()?;
         let field = if self.scrub { "compact(scrub: true)" } else { "compact" };
-        let new_fields = [CLEAR_HISTORY, "lastErasure", "remnants"];
-        let mutation = format!("mutation {{ {field} {{ {SIZES} {} }} }}", new_fields.join(" "));
-        let Answer { compact } =
-            without_unknown_fields(&mutation, &new_fields, |mutation| client.change(mutation, &json!({}), advice))?;
+        let mutation = format!("mutation {{ {field} {{ {SIZES} {CLEAR_HISTORY} lastErasure remnants }} }}");
+        let Answer { compact } = client.change(&mutation, &json!({}), advice)?;
         if self.json { output::json(&compact) } else { output::data(&compact.describe()) }?;
         compact.clear_history.iter().for_each(ClearHistory::warn);
         if !compact.remnants.is_empty() {

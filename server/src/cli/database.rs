@@ -1,10 +1,10 @@
 //! `vivarium database`: create, list, open, drop and undrop databases, and set their quotas.
 
-use super::database_copy::{COPY_FIELD, CopyArgs, CopyInfo, GUARD_FIELDS};
+use super::database_copy::{COPY_FIELD, CopyArgs, CopyInfo};
 use super::quantity::{self, Limit};
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::client::{Client, without_unknown_fields};
+use crate::client::Client;
 use crate::terminal::{CliError, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
@@ -13,8 +13,6 @@ use serde_json::{Map, Value, json};
 
 const FIELDS: &str =
     "name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost sessions }";
-/// The field that the servers of earlier releases lack.
-const NEW_FIELD: &str = "sessions";
 
 /// Manage the databases of a cluster.
 #[derive(Subcommand)]
@@ -163,15 +161,8 @@ impl Database {
 
 impl List {
     fn run(self, pattern: Option<&str>) -> Result<(), CliError> {
-        let (client, fields) = (self.client()?, format!("{FIELDS} {COPY_FIELD}"));
-        let send = |fields: &str| select(&client, fields, json!({ "matching": pattern }));
-        let databases: Vec<DatabaseInfo> = match without_unknown_fields(&fields, &[GUARD_FIELDS], send) {
-            // The servers of earlier releases have no pages.
-            Err(error) if pattern.is_none() && error.message.contains("databasePage") => {
-                client.admin_query(&format!("{{ databases {{ {fields} }} }}"), &[NEW_FIELD, COPY_FIELD])?
-            }
-            selected => selected?,
-        };
+        let fields = format!("{FIELDS} {COPY_FIELD}");
+        let databases: Vec<DatabaseInfo> = select(&self.client()?, &fields, json!({ "matching": pattern }))?;
         if self.json { output::json(&databases) } else { output::data(&render(databases)) }
     }
 
@@ -205,7 +196,7 @@ impl Selection {
         let mutation =
             format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
         let variables = json!({ "name": self.name, "quotas": quotas });
-        let database: DatabaseInfo = self.options.client()?.admin_field_without(&mutation, &variables, &[NEW_FIELD])?;
+        let database: DatabaseInfo = self.options.client()?.admin_field(&mutation, &variables)?;
         // No hint applies to an unfinished copy, whose drop deletes it.
         let is_kept = database.dropped_micros.is_none() || database.purge_micros.is_some();
         self.print(database, hint.filter(|_| is_kept))

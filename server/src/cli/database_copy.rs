@@ -2,7 +2,7 @@
 
 use super::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use super::schema::instant;
-use crate::client::{Client, without_unknown_fields};
+use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use indicatif::HumanBytes;
@@ -12,11 +12,9 @@ use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
 use vivarium_backup::recovery_point::{self, Target};
 
-/// The servers of earlier releases lack it.
+/// The selection for a [`CopyInfo`].
 pub const COPY_FIELD: &str =
     "copy { source state version failure unencryptedFields closed progress { copiedBytes totalBytes } }";
-/// The part of [`COPY_FIELD`] that the servers of 0.3.0 lack.
-pub const GUARD_FIELDS: &str = "unencryptedFields closed";
 const GOES_ON: &str = "The copy may go on: `vivarium database list` shows it.";
 /// The pause between two queries grows from this, so that a short copy is not waited for long.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
@@ -97,8 +95,7 @@ impl CopyArgs {
              copyDatabase(name: $name, from: $from, quotas: $quotas{closed}) {{ {fields} {COPY_FIELD} }} }}"
         );
         let variables = json!({ "name": name, "from": from, "quotas": quotas });
-        let mut begun: Value =
-            without_unknown_fields(&mutation, &[GUARD_FIELDS], |text| client.change(text, &variables, GOES_ON))?;
+        let mut begun: Value = client.change(&mutation, &variables, GOES_ON)?;
         let mut database = begun["copyDatabase"].take();
         let mut hint =
             format!("`vivarium database list` shows its progress, and `vivarium database drop {name}` cancels it.");
@@ -131,7 +128,7 @@ fn wait(client: &Client, begun: &Value, fields: &str) -> Result<Value, CliError>
         #[expect(clippy::disallowed_methods, reason = "this command has no other work")]
         std::thread::sleep((began.elapsed() / 10).clamp(POLL_INTERVAL_MIN, POLL_INTERVAL));
         let variables = json!({ "name": begun["name"] });
-        let database: Value = match client.admin_field_without(&query, &variables, &[GUARD_FIELDS]) {
+        let database: Value = match client.admin_field(&query, &variables) {
             Ok(database) => database,
             Err(_) if heard.elapsed() < IDLE_TIMEOUT => continue,
             Err(error) => return Err(CliError { message: format!("{} {GOES_ON}", error.message), ..error }),
@@ -211,18 +208,9 @@ pub fn warn_of_copies_with_user(client: &Client, user: &str) {
 }
 
 fn list_copies(client: &Client, user: Option<&str>) -> Vec<CopyName> {
-    let all = || client.admin_query("{ copies { name dropped unfinished } }", &[]);
-    let with_user = "query ($user: String!) { copies(user: $user) { name dropped unfinished } }";
-    // Release 0.3.0 cannot select them by a user.
-    let listed = match user {
-        Some(user) => client.admin_field(with_user, &json!({ "user": user })).or_else(|_| all()),
-        None => all(),
-    };
-    listed.unwrap_or_else(|error: CliError| {
-        // An earlier release has no copies.
-        if !error.message.contains("\"copies\"") {
-            output::print_info(&format!("Warning: the copies of this database cannot be listed. {}", error.message));
-        }
+    let query = "query ($user: String) { copies(user: $user) { name dropped unfinished } }";
+    client.admin_field(query, &json!({ "user": user })).unwrap_or_else(|error| {
+        output::print_info(&format!("Warning: the copies of this database cannot be listed. {}", error.message));
         Vec::new()
     })
 }

@@ -157,7 +157,7 @@ impl ClearHistory {
 
 impl Status {
     fn fetch(client: &Client) -> Result<Status, CliError> {
-        client.admin_query(&format!("{{ encryption {{ {FIELDS} {CLEAR_HISTORY} }} }}"), &[CLEAR_HISTORY])
+        client.admin_query(&format!("{{ encryption {{ {FIELDS} {CLEAR_HISTORY} }} }}"))
     }
 
     fn describe(&self) -> String {

@@ -31,7 +31,6 @@ pub enum Expiry {
 #[serde(rename_all = "camelCase")]
 struct Status {
     clock_jump: Option<ClockJump>,
-    #[serde(default)]
     clocks_disagree: bool,
     has_backlog: bool,
     deleted: String,
@@ -52,7 +51,7 @@ impl Expiry {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Expiry::Status { server, json } => {
-                let status: Status = server.client()?.admin_query(STATUS, &["clocksDisagree"])?;
+                let status: Status = server.client()?.admin_query(STATUS)?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Expiry::ConfirmClock(targets) => targets.switch_and_report("confirmClock", &|client, has_changes| {

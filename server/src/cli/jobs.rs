@@ -149,7 +149,7 @@ impl Jobs {
             }
             Action::List { report, failed, limit } => {
                 let variables = json!({ "failed": failed, "first": limit });
-                let jobs: Vec<Job> = report.server.client()?.admin_field_without(LIST, &variables, &["key"])?;
+                let jobs: Vec<Job> = report.server.client()?.admin_field(LIST, &variables)?;
                 output::mention_limit(jobs.len(), limit.into());
                 if report.json {
                     return output::json(&jobs);
@@ -210,11 +210,9 @@ pub(super) fn obstacle(client: &Client) -> Result<Option<&'static str>, CliError
 }
 
 impl Selection {
-    /// Sends only the arguments in use, since earlier releases have only `ids`.
     fn send(&self, field: &str, flag: Option<&str>) -> Result<u32, CliError> {
         let flag = flag.map(|flag| format!("{flag}: true")).unwrap_or_default();
-        let (variable, argument) = if self.name.is_some() { ("$name: String", "name: $name") } else { ("", "") };
-        let mutation = format!("mutation ($ids: [ID!] {variable}) {{ {field}(ids: $ids {flag} {argument}) }}");
+        let mutation = format!("mutation ($ids: [ID!], $name: String) {{ {field}(ids: $ids, name: $name {flag}) }}");
         let ids = Some(&self.ids).filter(|ids| !ids.is_empty());
         self.server.client()?.admin_field(&mutation, &json!({ "ids": ids, "name": self.name }))
     }
@@ -222,7 +220,7 @@ impl Selection {
 
 impl Status {
     fn fetch(client: &Client) -> Result<Status, CliError> {
-        client.admin_query(STATUS, &["clocksDisagree"])
+        client.admin_query(STATUS)
     }
 
     fn state(&self) -> &'static str {

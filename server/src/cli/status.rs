@@ -37,8 +37,6 @@ struct BackupResponse {
 const BACKUP: &str =
     "{ backup { backupTarget: target restorableFrom restorableUntil newestSnapshot backupHasGap: hasGap
   backupFailing: failingSteps backupProblem: problem } }";
-/// What release 0.3.0 has of it.
-const EARLIER_BACKUP: &str = "{ backup { backupTarget: target restorableUntil backupProblem: problem } }";
 const STATUS: &str = "{ status { release cluster node role term leader voters learners lastIndex committedIndex
   appliedIndex version logBytes storeBytes documents stopped } }";
 
@@ -62,9 +60,7 @@ impl Status {
             Err(failure) => (Value::Null, Some(failure)),
         };
         response.status.insert("schemaVersion".to_owned(), version);
-        // A server of an earlier release has no such field.
-        let backup = client.admin(BACKUP, &json!({})).or_else(|_| client.admin(EARLIER_BACKUP, &json!({})));
-        if let Ok(BackupResponse { backup: Some(backup) }) = backup {
+        if let Ok(BackupResponse { backup: Some(backup) }) = client.admin(BACKUP, &json!({})) {
             response.status.extend(backup);
         }
         if self.json {

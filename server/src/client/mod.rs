@@ -103,30 +103,6 @@ struct AdminError {
     extensions: serde_json::Value,
 }
 
-/// Sends an operation, and sends it again without each of its new fields that an earlier release does not know. Those
-/// are given as the operation has them, with their selections.
-///
-/// # Errors
-/// Any other error of `send`.
-pub fn without_unknown_fields<T>(
-    operation: &str,
-    new_fields: &[&str],
-    send: impl Fn(&str) -> Result<T, CliError>,
-) -> Result<T, CliError> {
-    let mut operation = operation.to_owned();
-    loop {
-        let error = match send(&operation) {
-            Err(error) => error,
-            answer => return answer,
-        };
-        let is_unknown = |field: &str| field.split(' ').next().is_some_and(|name| error.message.contains(name));
-        let Some(unknown) = new_fields.iter().find(|field| operation.contains(**field) && is_unknown(field)) else {
-            return Err(error);
-        };
-        operation = operation.replace(*unknown, "");
-    }
-}
-
 impl Client {
     /// Creates an anonymous client. A trailing `/graphql` in the URL is accepted.
     ///
@@ -222,25 +198,12 @@ impl Client {
         fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
 
-    /// As [`Client::admin_field`], for a query with new fields: see [`without_unknown_fields`].
+    /// As [`Client::admin_field`], without variables.
     ///
     /// # Errors
     /// As [`Client::admin`].
-    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_fields: &[&str]) -> Result<T, CliError> {
-        self.admin_field_without(query, &serde_json::Map::new(), new_fields)
-    }
-
-    /// As [`Client::admin_query`], with variables. A mutation that names an unknown field has done nothing.
-    ///
-    /// # Errors
-    /// As [`Client::admin`].
-    pub fn admin_field_without<T: DeserializeOwned>(
-        &self,
-        query: &str,
-        variables: &impl Serialize,
-        new_fields: &[&str],
-    ) -> Result<T, CliError> {
-        without_unknown_fields(query, new_fields, |query| self.admin_field(query, variables))
+    pub fn admin_query<T: DeserializeOwned>(&self, query: &str) -> Result<T, CliError> {
+        self.admin_field(query, &serde_json::Map::new())
     }
 
     /// As [`Client::admin`], without a timeout, and with advice for a connection that breaks before the response.

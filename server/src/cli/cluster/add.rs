@@ -46,7 +46,6 @@ struct Cluster {
     id: String,
     leader: Option<String>,
     peer_tls: bool,
-    #[serde(default = "crate::cli::cluster::fixed_voters_max")]
     voters_max: usize,
     members: Vec<Member>,
 }
@@ -78,7 +77,7 @@ impl Add {
     pub fn run(self) -> Result<(), CliError> {
         self.zone.as_deref().map_or(Ok(()), check_zone)?;
         self.region.as_deref().map_or(Ok(()), check_region)?;
-        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, &["votersMax"])?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER)?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server does not listen for other nodes. Restart it with --cluster-listen HOST:PORT and try again.";

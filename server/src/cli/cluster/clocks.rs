@@ -2,9 +2,6 @@
 
 use vivarium_storage::runtime::CLOCK_TOLERANCE_MICROS;
 
-/// The fields of the cluster and its members that earlier releases lack.
-pub(super) const NEW_FIELDS: &[&str] = &["votersMax", "diskAlarms", "clockOffsetSeconds", "source"];
-
 /// A sentence about a node whose clock is far from the cluster's time.
 pub(super) fn wrong_clock(node: &str, offset_seconds: Option<f64>) -> Option<String> {
     let offset = offset_seconds.filter(|seconds| seconds.abs() * 1e6 > CLOCK_TOLERANCE_MICROS as f64)?;

@@ -18,7 +18,7 @@ use crate::serve::folder_failure;
 use crate::terminal::{CliError, Exit, sentence};
 use clap::Subcommand;
 use std::path::Path;
-use vivarium_consensus::{Error, VOTERS_MAX};
+use vivarium_consensus::Error;
 
 /// Create, inspect and change a cluster.
 #[derive(Subcommand)]
@@ -85,9 +85,4 @@ pub fn failure(dir: &Path, error: &Error) -> CliError {
         ),
         error => folder_failure(dir, error),
     }
-}
-
-/// The most voters of a release that has no setting for them.
-fn fixed_voters_max() -> usize {
-    VOTERS_MAX
 }

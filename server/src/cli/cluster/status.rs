@@ -1,6 +1,6 @@
 //! `vivarium cluster status`.
 
-use super::clocks::{NEW_FIELDS, wrong_clock};
+use super::clocks::wrong_clock;
 use crate::cli::server_args::ServerArgs;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
@@ -23,7 +23,7 @@ struct Cluster {
     node: String,
     leader: Option<String>,
     term: String,
-    #[serde(default = "crate::cli::cluster::fixed_voters_max", rename = "votersMax")]
+    #[serde(rename = "votersMax")]
     voters_max: usize,
     members: Vec<Member>,
 }
@@ -40,9 +40,7 @@ struct Member {
     lag: Option<String>,
     reachable: Option<bool>,
     unreachable_since: Option<String>,
-    #[serde(default)]
     disk_alarms: Vec<String>,
-    #[serde(default)]
     clock_offset_seconds: Option<f64>,
     source: Option<String>,
 }
@@ -56,7 +54,7 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, NEW_FIELDS)?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER)?;
         if self.json {
             return output::json(&cluster);
         }

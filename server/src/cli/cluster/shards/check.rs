@@ -15,13 +15,11 @@ use vivarium_storage::runtime::mutant;
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The control plane's `Cluster`. An earlier release does not look at keys or regions.
+/// The control plane's `Cluster`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Risks {
-    #[serde(default)]
     nodes_missing_keys: Vec<String>,
-    #[serde(default)]
     region_warnings: Vec<String>,
 }
 
@@ -49,8 +47,7 @@ impl Check {
             std::thread::sleep(POLL_INTERVAL);
             check.layout = Layout::fetch(client)?;
         }
-        let Risks { nodes_missing_keys, region_warnings } =
-            client.admin_query(RISKS, &["nodesMissingKeys", "regionWarnings"])?;
+        let Risks { nodes_missing_keys, region_warnings } = client.admin_query(RISKS)?;
         Ok(Check { nodes_missing_keys, region_warnings, ..check })
     }
 

@@ -11,7 +11,7 @@ const CLUSTER: &str = "{ cluster { leader votersMax members { node part reachabl
 #[derive(Deserialize)]
 pub(super) struct Membership {
     pub leader: Option<String>,
-    #[serde(default = "crate::cli::cluster::fixed_voters_max", rename = "votersMax")]
+    #[serde(rename = "votersMax")]
     pub voters_max: usize,
     pub members: Vec<Member>,
 }
@@ -21,16 +21,16 @@ pub(super) struct Member {
     pub node: String,
     pub part: String,
     pub reachable: Option<bool>,
-    #[serde(default, rename = "diskAlarms")]
+    #[serde(rename = "diskAlarms")]
     pub disk_alarms: Vec<String>,
-    #[serde(default, rename = "clockOffsetSeconds")]
+    #[serde(rename = "clockOffsetSeconds")]
     pub clock_offset_seconds: Option<f64>,
 }
 
 impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
-        client.admin_query(CLUSTER, crate::cli::cluster::clocks::NEW_FIELDS)
+        client.admin_query(CLUSTER)
     }
 
     /// Whether too few voters are reachable to elect a leader, or to remove a node.
