@@ -67,8 +67,7 @@ impl Cursor {
             return Err(invalid("This is not a cursor of this server: use one returned with a page."));
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
-        let is_ranked = number(1) != order.hash();
-        if is_ranked && !order.is_ranked_hash(number(1)) {
+        if number(1) != order.hash() {
             return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
         }
         let (signature, mut position) = match bytes[HEADER_BYTES..].split_first_chunk() {
@@ -80,11 +79,7 @@ impl Cursor {
             return Err(invalid("The cursor is damaged: start again from the first page."));
         };
         let carried = position.split_off(length);
-        let position = if is_ranked || !order.has_ranks() {
-            Some(position)
-        } else {
-            order.with_enums_as(&position, EnumKeys::Ranks)
-        };
+        let position = if order.has_ranks() { order.with_enums_as(&position, EnumKeys::Ranks) } else { Some(position) };
         let position = position.ok_or_else(|| {
             invalid("The cursor is at an enum value that was removed: start again from the first page.")
         })?;

@@ -156,13 +156,7 @@ impl Order {
 
     /// Identifies the order, so that cursors of another one are rejected. Most reads have no cursor, and never ask.
     pub(crate) fn hash(&self) -> u64 {
-        *self.hash.get_or_init(|| hash(self.collection, &self.keys, self.ids, EnumKeys::Numbers))
-    }
-
-    /// Whether this is the hash of a cursor that earlier releases wrote with the positions of enum values in it.
-    pub(crate) fn is_ranked_hash(&self, given: u64) -> bool {
-        let hash = |enums| hash(self.collection, &self.keys, self.ids, enums);
-        self.has_ranks() && self.hash() == hash(EnumKeys::Numbers) && given == hash(EnumKeys::Ranks)
+        *self.hash.get_or_init(|| hash(self.collection, &self.keys, self.ids))
     }
 
     /// Whether its sort keys differ from its cursors.
@@ -411,7 +405,7 @@ pub(crate) fn shuffled(seed: i64, id: DocumentId) -> i64 {
 }
 
 /// The same on every node and after every restart: cursors outlive both.
-fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: EnumKeys) -> u64 {
+fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction) -> u64 {
     let mut hasher = Sha256::new();
     hasher.update(collection.0.to_be_bytes());
     hasher.update([u8::from(ids == Direction::Descending)]);
@@ -451,8 +445,6 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: Enum
             }
         }
         hasher.update([u8::from(key.direction == Direction::Descending), u8::from(key.natural_nulls)]);
-        let reordered = key.reordered.iter().filter(|_| enums == EnumKeys::Ranks);
-        reordered.flat_map(|each| &each.0).for_each(|number| hasher.update(number.to_be_bytes()));
     }
     let digest = hasher.finalize();
     u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))

@@ -1,4 +1,4 @@
-//! The faults that a plan can name. The serde names are the format of saved plans; aliases read older ones.
+//! The faults that a plan can name. The serde names are the format of saved plans.
 
 use crate::simfs::faults::{Files, IoFault};
 use crate::simfs::image::Policy;
@@ -17,7 +17,6 @@ pub enum Fault {
     /// Nodes crash without warning.
     Crash {
         /// What is affected.
-        #[serde(alias = "who")]
         target: Target,
         /// Which unsynced changes survive, if the power fails too. If only the process dies, all do.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -28,28 +27,23 @@ pub enum Fault {
     /// Nodes are closed cleanly and come back.
     Close {
         /// What is affected.
-        #[serde(alias = "who")]
         target: Target,
     },
     /// Processes are paused, as under SIGSTOP, and later resumed.
     Pause {
         /// What is affected.
-        #[serde(alias = "who")]
         target: Target,
     },
     /// Clients do not reach nodes.
-    #[serde(alias = "gap")]
     ClientPartition {
         /// Which clients, by number.
         clients: Vec<u64>,
         /// Which nodes.
-        #[serde(alias = "who")]
         target: Target,
         /// Requests are lost; otherwise they are executed and their responses are lost.
         requests: bool,
     },
     /// A file call of a node fails. The node is then killed, as an operator would, and started again.
-    #[serde(alias = "fault")]
     Io {
         /// The affected node.
         node: u64,
@@ -119,7 +113,6 @@ pub enum Fault {
     /// Wall clocks run too fast or too slowly.
     Drift {
         /// The affected nodes.
-        #[serde(alias = "who")]
         target: Target,
         /// Microseconds that they gain in a second.
         drift_ppm: i64,
@@ -127,7 +120,6 @@ pub enum Fault {
     /// Wall clocks jump.
     Clock {
         /// The affected nodes.
-        #[serde(alias = "who")]
         target: Target,
         /// How far they are off from now on.
         skew_micros: i64,
@@ -150,7 +142,6 @@ pub enum Fault {
     /// An operator removes a member.
     Remove {
         /// The first of these that is a member.
-        #[serde(alias = "who")]
         target: Target,
         /// Its machine keeps running until it learns of the removal; otherwise it is powered off first.
         runs_on: bool,
@@ -158,7 +149,6 @@ pub enum Fault {
     /// A member loses its disk. Its machine joins again, and its old node is removed.
     Replace {
         /// The first of these that is a member.
-        #[serde(alias = "who")]
         target: Target,
     },
     /// An operator transfers leadership.
@@ -244,7 +234,6 @@ pub enum NodeFault {
         after_changes: u64,
     },
     /// A file call fails. Then the process is killed, as an operator would, and started again.
-    #[serde(alias = "fault")]
     Io {
         /// What is affected.
         fault: IoFault,

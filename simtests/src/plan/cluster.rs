@@ -31,10 +31,10 @@ pub struct Cluster {
     #[serde(default, skip_serializing_if = "is_default")]
     pub calls: Calls,
     /// What stays broken when all else is healed.
-    #[serde(default, skip_serializing_if = "Option::is_none", alias = "core")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broken_minority: Option<BrokenMinority>,
     /// The majority is lost permanently.
-    #[serde(default, skip_serializing_if = "Option::is_none", alias = "lost")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_majority: Option<LostMajority>,
     /// The nodes found the cluster by themselves, and the run tests only that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,7 +43,7 @@ pub struct Cluster {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharding: Option<Sharding>,
     /// The faults, in order.
-    #[serde(default, skip_serializing_if = "is_default", alias = "disturbances")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub faults: Vec<ScheduledFault>,
     /// Faults that are injected one at a time after the cluster has healed.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -117,10 +117,8 @@ pub struct LostMajority {
     /// The first of these that is a member survives.
     pub survivor: Target,
     /// The nodes that return, by number. They must be fewer than the old majority; any excess at the end stays away.
-    #[serde(alias = "exiles")]
     pub stale_nodes: Vec<u64>,
     /// How long they run at most. Then their disks are wiped, and they join like the others.
-    #[serde(alias = "exile_ms")]
     pub stale_ms: u64,
     /// The survivor loses power at the recovery's n-th disk change, and the recovery is restarted; 0 for never.
     pub after_changes: u64,
@@ -137,7 +135,6 @@ pub struct ScheduledFault {
     /// Virtual milliseconds that a partition lasts, or that nodes stay down.
     pub lasts_ms: u64,
     /// What happens.
-    #[serde(alias = "what")]
     pub fault: Fault,
 }
 

@@ -222,7 +222,6 @@ pub struct ScheduledNodeFault {
     /// Virtual milliseconds after the node came back from the last one.
     pub wait_ms: u64,
     /// What happens.
-    #[serde(alias = "trouble")]
     pub fault: NodeFault,
 }
 
@@ -230,7 +229,6 @@ pub struct ScheduledNodeFault {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Images {
     /// The number of positions, spread over the whole recording.
-    #[serde(alias = "places")]
     pub count: u64,
 }
 
@@ -258,7 +256,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_default")]
     pub sites: Vec<String>,
     /// Checkers whose violations are noted and ignored; `all` stands for all of them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", alias = "blind")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub muted: Vec<String>,
     /// The versions in responses are discarded, so only black-box checkers apply.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -275,7 +273,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Cluster>,
     /// The faults of a single node, in order.
-    #[serde(default, skip_serializing_if = "is_default", alias = "incidents")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub node_faults: Vec<ScheduledNodeFault>,
     /// What operators do beside the clients, in order.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -75,8 +75,8 @@ impl<'a> Continuity<'a> {
             return Err(ending(cause, self.token).into());
         }
         let lineage = transaction.lineage()?;
-        // The tokens of earlier releases have no origin. Those from before a restore or a recovery have a former one.
-        if origin == 0 || origin == self.origin_of(lineage) || self.token < lineage.since {
+        // The tokens from before a restore or a recovery have a former origin.
+        if origin == self.origin_of(lineage) || self.token < lineage.since {
             return Ok(());
         }
         Err(ending("The token was issued by another cluster or database", transaction.version()).into())

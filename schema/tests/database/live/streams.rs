@@ -90,9 +90,6 @@ async fn a_token_resumes_only_in_the_history_that_has_issued_it() {
     let old = first_token(main, None).await;
     refuses(other, &old, "a").await;
     refuses(&stranger.main, &old, "a").await;
-    // The token of an earlier release resumes, and the next one has an origin.
-    let earlier = format!("{}-0000000000000000", &old[..16]);
-    assert_eq!(first_token(main, Some(&earlier)).await[16..], old[16..]);
 
     create(main, "Task", "a", "rank: 1").await;
     let copy = host.restored(None).await;

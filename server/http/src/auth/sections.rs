@@ -132,18 +132,13 @@ impl AuthServices {
 impl AuthSection {
     /// The error is a message fragment.
     fn load(key: &str, settings: &ServiceSettings) -> Result<AuthSection, String> {
-        let mut issuers = Vec::from_iter(settings.issuer.iter().chain(&settings.issuers));
+        let issuers = Vec::from_iter(settings.issuer.iter().chain(&settings.issuers));
         if name_pattern::is_pattern(key) {
-            // Earlier releases start with such an issuer, and never use it. So it does not stop the start.
-            let opens_all =
-                |issuer: &mut &IssuerSettings| issuer.audience.iter().any(|audience| !audience.contains(PLACEHOLDER));
-            for ignored in issuers.extract_if(.., opens_all) {
-                tracing::warn!(
-                    table = AuthServices::section(key),
-                    issuer = ignored.issuer,
-                    "the issuer is ignored: under a pattern each `audience` must have {PLACEHOLDER}, or one token would \
-                     open all its databases"
-                );
+            if issuers.iter().flat_map(|issuer| issuer.audience.iter()).any(|audience| !audience.contains(PLACEHOLDER))
+            {
+                return Err(format!(
+                    "each audience of an issuer must have {PLACEHOLDER}, or one token would open all databases of the pattern"
+                ));
             }
             if settings.mail_hook.as_ref().is_some_and(|url| url.contains(PLACEHOLDER)) {
                 return Err(format!("mail_hook cannot have {PLACEHOLDER}; the body of each call names the database"));

@@ -1,6 +1,6 @@
 //! Settings that open the server to other machines and origins, and the conditions for doing so.
 
-use super::patterns::{is_host, is_origin, resembles_origin};
+use super::patterns::{is_host, is_origin};
 use super::{HttpSettings, Settings, SettingsError};
 use crate::http::path_prefix;
 use serde::Deserialize;
@@ -76,7 +76,7 @@ impl ExposureFlags {
         if http.tls.certificate.is_some() != http.tls.key.is_some() {
             return Err(SettingsError::invalid("TLS for clients needs two files: --tls-certificate and --tls-key."));
         }
-        if let Some(origin) = http.origins.iter().find(|origin| !is_origin(origin) && !resembles_origin(origin)) {
+        if let Some(origin) = http.origins.iter().find(|origin| !is_origin(origin)) {
             let message = format!(
                 "\"{origin}\" in http.origins is not an origin as browsers send it. Write it without a path or a \
                  default port, as in https://app.example, https://*.app.example or http://localhost:5173."
@@ -89,7 +89,7 @@ impl ExposureFlags {
 }
 
 impl HttpSettings {
-    /// One warning for each entry of `hosts` and `origins` that matches no request.
+    /// One warning for each entry of `hosts` that matches no request.
     pub fn ignored_entries(&self) -> Vec<String> {
         let hosts = self.hosts.iter().filter(|host| !is_host(host)).map(|host| {
             format!(
@@ -97,13 +97,7 @@ impl HttpSettings {
                  a path, as in db.example, db.example:8443, *.example.org or fd00::1"
             )
         });
-        let origins = self.origins.iter().filter(|origin| !is_origin(origin)).map(|origin| {
-            format!(
-                "\"{origin}\" in http.origins (--origin) matches no request: write it as browsers send it, as in \
-                 https://app.example, https://*.app.example or http://localhost:5173"
-            )
-        });
-        hosts.chain(origins).collect()
+        hosts.collect()
     }
 }
 

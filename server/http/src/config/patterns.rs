@@ -21,16 +21,6 @@ pub(super) fn is_origin(entry: &str) -> bool {
     is_name(scheme) && !scheme.contains('*') && fits_name && fits_port && !is_default
 }
 
-/// Whether an entry of `http.origins` has a scheme, and no path, wildcard or default port. Earlier releases started with it.
-pub(super) fn resembles_origin(entry: &str) -> bool {
-    let is_plain =
-        |part: &str| !part.is_empty() && part.chars().all(|it| it.is_ascii_alphanumeric() || "-_.:[]".contains(it));
-    entry.split_once("://").is_some_and(|(scheme, authority)| {
-        let is_default = matches!((scheme, split_port(authority).1), ("http", Some("80")) | ("https", Some("443")));
-        is_plain(scheme) && is_plain(authority) && !is_default
-    })
-}
-
 /// Whether an entry of `http.hosts` allows the host and port of a request. An entry without a port allows all.
 pub(crate) fn matches_host(entry: &str, authority: &str) -> bool {
     if mutant("hosts-are-compared-as-text") {

@@ -132,21 +132,15 @@ impl Operation {
         let duration_ms = elapsed.as_micros() as f64 / 1e3;
         let message = if protocol == Protocol::Sql { "slow SQL statement" } else { "slow request" };
         let mutation = self.request().map(Request::is_mutation);
-        let (code, error_code) = match failure {
-            None => (None, None),
-            Some(Failure::Code(code)) => (Some(code), Some(code_name(code))),
-            Some(Failure::Sql(code)) => (None, Some(code.as_str().to_owned())),
-            Some(Failure::Unanswered) => (None, Some("UNANSWERED".to_owned())),
-        };
-        // These two are as earlier releases wrote them, which programs read.
-        let code = (protocol != Protocol::Sql).then_some(tracing::field::debug(code));
-        let connection = (protocol == Protocol::Sql).then_some(request_id.as_str());
+        let error_code = failure.map(|failure| match failure {
+            Failure::Code(code) => code_name(code),
+            Failure::Sql(code) => code.as_str().to_owned(),
+            Failure::Unanswered => "UNANSWERED".to_owned(),
+        });
         // As strings, these are quoted and escaped: a client's text cannot pass for another field.
         tracing::warn!(
             duration_ms,
-            code,
             mutation,
-            connection,
             protocol = protocol.name(),
             operation = name.as_str(),
             database = database.as_str(),

@@ -97,11 +97,9 @@ fn the_admin_key_file_is_private_and_replaces_a_lost_key() {
 }
 
 #[test]
-fn a_host_or_an_origin_that_matches_nothing_is_a_warning() {
-    let app =
-        App::start("[http]\nhosts = [\"db.example\", \"https://db.example\"]\norigins = [\"https://.app.example\"]");
+fn a_host_that_matches_nothing_is_a_warning() {
+    let app = App::start("[http]\nhosts = [\"db.example\", \"https://db.example\"]");
     app.await_log("https://db.example\" in http.hosts");
-    app.await_log("https://.app.example\" in http.origins");
 }
 
 #[test]
@@ -110,6 +108,7 @@ fn unsafe_or_incomplete_settings_are_refused() {
     let junk = dir.write("junk", "junk");
     for (config, advice) in [
         ("http.origins = [\"https://app.example/\"]".to_owned(), "without a path"),
+        ("http.origins = [\"https://.app.example\"]".to_owned(), "in http.origins is not an origin"),
         (format!("http.tls.key = {junk:?}"), "two files"),
         (format!("http.tls = {{ key = {junk:?}, certificate = {junk:?} }}"), "no PEM certificate"),
         (format!("auth.admin_key_file = {junk:?}"), "holds no API key"),

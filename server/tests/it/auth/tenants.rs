@@ -60,12 +60,8 @@ fn a_jwt_opens_one_tenant_and_a_reload_is_whole() {
     assert_eq!(["api/t-a", "api/t-b", "api/main", "api/{database}"].map(opened_by), ["t-a", "t-b", "", ""]);
 
     // This audience would open every tenant.
-    app.dir.write("vivarium.toml", &format!("{UNLIMITED}{}", issuer("t-*", "api")));
-    app.signal("HUP");
-    assert!(app.await_log("the issuer is ignored").contains("must have {database}"));
-    assert!(app.await_log("vivarium::reload").contains("reloaded [functions], [auth]"));
-    assert_eq!(["api", "api/t-a"].map(opened_by), ["", ""]);
-    reload(&app, &pattern);
+    let line = reload(&app, &issuer("t-*", "api"));
+    assert!(line.contains("nothing was reloaded") && line.contains("must have {database}"), "{line}");
 
     let line = reload(&app, "[functions.destinations.bad]\nurl = \"ftp://localhost\"");
     assert!(line.contains("nothing was reloaded"), "{line}");

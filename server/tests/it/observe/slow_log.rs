@@ -28,7 +28,6 @@ fn a_line_names_its_operation_and_no_value() {
     server.call("/graphql", Some(key), &id, Some(&json!({ "query": query, "variables": { "t": "hunter2" } })));
     let line = slow_line(&server);
     assert_eq!(fields(&line, named), "graphql | Report | main | cluster-key:root | ticket-4711 | -");
-    assert_eq!(line["code"], "None");
     assert!(fields(&line, "text").ends_with("} b: notes(where: { text: { eq: \"\" } }) { totalCount } }"), "{line}");
 
     server.call("/rest/notes?text=hunter2", Some(key), &id, None);
@@ -47,7 +46,7 @@ fn a_line_names_its_operation_and_no_value() {
     session.extended(&[statement("SELECT $1::text", &[b"hunter2"])]);
     let line = slow_line(&server);
     assert_eq!(fields(&line, "text"), "SELECT $1::text");
-    assert!(line["connection"].is_string() && line["connection"] == line["request_id"], "{line}");
+    assert!(line["request_id"].is_string(), "{line}");
 
     let metrics = server.get("/metrics", Some(key));
     assert!(metrics.text().contains("vivarium_database_operations_total{database=\"main\"} 6"), "{}", metrics.text());
@@ -68,7 +67,7 @@ fn a_clients_text_forges_nothing() {
     let name = format!("x\" caller=\"root\nWARN vivk_{} {}", "A1".repeat(20), "y".repeat(100_000));
     server.post("/graphql", None, &json!({ "query": format!("{{ {} }}", "a ".repeat(2000)), "operationName": name }));
     let line = server.await_log("slow request");
-    assert!(line.contains(" code=Some(") && line.contains(") mutation=false "), "{line}");
+    assert!(line.contains(" error_code=\"") && line.contains(" mutation=false "), "{line}");
     assert!(line.contains(r#" operation="x\" caller=\"root\nWARN [redacted] yyy"#), "{line}");
     assert!(line.contains(r#"..." database="main" caller="anonymous""#) && line.len() < 3000, "{line}");
     assert!(server.stop().0.success());
