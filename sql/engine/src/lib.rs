@@ -23,9 +23,11 @@ mod types;
 mod value;
 
 pub use batch::{BatchOrder, ColumnBatch, ColumnBatches, ColumnValues, Unit};
-pub use bind::{Binder, check_collation, is_default, local_name, row_fields};
+pub use bind::{Binder, check_collation, common_type, is_default, local_name, row_fields};
 pub use error::{Error, Object, Result};
-pub use function::{different_dimensions, is_distance, is_postgresql_function, quote_identifier, translate_pattern};
+pub use function::{
+    different_dimensions, is_distance, is_postgresql_function, quote_identifier, scalar_signature, translate_pattern,
+};
 pub use jiff::tz::TimeZone;
 pub use nearest::{Ascent, Demand, Distance, Nearest, Surplus, Threshold};
 pub use parse::size::reserve_to_parse;

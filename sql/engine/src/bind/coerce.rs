@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Returns the type to which all `types` convert implicitly; `text` if all are unknown.
-pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
+pub fn common_type(types: &[Type]) -> Option<Type> {
     let converts = |from, to| coercion(from, to) == Some(Coercion::Implicit);
     let known = types.iter().copied().filter(|ty| *ty != Type::Unknown);
     let widest = known.reduce(|best, ty| if converts(best, ty) && !converts(ty, best) { ty } else { best });

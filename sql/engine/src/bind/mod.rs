@@ -15,7 +15,7 @@ mod select;
 mod window;
 mod write;
 
-pub(crate) use coerce::common_type;
+pub use coerce::common_type;
 pub use expr::check_collation;
 pub use name::local_name;
 pub use operator::row_fields;

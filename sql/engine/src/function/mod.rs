@@ -25,6 +25,7 @@ pub(crate) use aggregate::{Accumulator, Fold};
 pub(crate) use lacking::is_of_extension;
 pub use lacking::is_postgresql_function;
 pub(crate) use overload::resolve;
+pub use overload::scalar_signature;
 pub(crate) use pattern::{Patterns, like_literals};
 pub use pattern_syntax::translate_pattern;
 pub use spatial::{different_dimensions, is_distance};

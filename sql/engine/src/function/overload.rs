@@ -59,13 +59,11 @@ pub static OVERLOADS: LazyLock<BTreeMap<&'static str, Vec<Overload>>> = LazyLock
 
 /// Returns the overload that matches these argument types.
 pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Result<Arc<Callee>> {
-    let is_operator = !name.starts_with(|c: char| c.is_alphabetic() || c == '_');
+    let is_operator = is_operator(name);
     let hosted: Vec<Overload> =
         if is_operator { Vec::new() } else { source.functions(name).into_iter().map(Overload::from).collect() };
     let candidates = hosted.iter().chain(OVERLOADS.get(name).into_iter().flatten());
-    let fitting = candidates.filter_map(|overload| Some((overload, overload.instantiate(name, types)?)));
-    // On a tie, the first wins.
-    let best = fitting.min_by_key(|(overload, _)| std::cmp::Reverse(overload.score(types, is_operator)));
+    let best = best_overload(candidates, name, types);
     let untyped = is_operator && types.iter().all(|ty| *ty == Type::Unknown);
     let names: Vec<String> = types.iter().map(Type::to_string).collect();
     let call = match &names[..] {
@@ -94,6 +92,33 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Re
         None => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
             .with_hint("Cast the arguments, or see the SQL reference for the functions that Vivarium has.")),
     }
+}
+
+/// Returns the types of the parameters and of the result of the built-in scalar function that matches these argument
+/// types. A parameter that takes any type has that of its argument.
+pub fn scalar_signature(name: &str, types: &[Type]) -> Option<(Vec<Type>, Type)> {
+    let (overload, callee) = best_overload(OVERLOADS.get(name)?.iter(), name, types)?;
+    if !matches!(callee.body, Body::Strict(_) | Body::Lax(_) | Body::Volatile(_)) {
+        return None;
+    }
+
+    let pairs = overload.pairs(types).zip(&callee.types);
+    let parameters = pairs.map(|((pattern, given), ty)| if pattern == Pattern::Any { given } else { *ty });
+    Some((parameters.collect(), callee.result))
+}
+
+fn best_overload<'o>(
+    candidates: impl Iterator<Item = &'o Overload>,
+    name: &str,
+    types: &[Type],
+) -> Option<(&'o Overload, Callee)> {
+    let fitting = candidates.filter_map(|overload| Some((overload, overload.instantiate(name, types)?)));
+    // On a tie, the first wins.
+    fitting.min_by_key(|(overload, _)| std::cmp::Reverse(overload.score(types, is_operator(name))))
+}
+
+fn is_operator(name: &str) -> bool {
+    !name.starts_with(|c: char| c.is_alphabetic() || c == '_')
 }
 
 impl Overload {

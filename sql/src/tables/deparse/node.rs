@@ -47,7 +47,7 @@ impl Node {
         match &self.form {
             Form::Column(name) => name.clone(),
             Form::Call(opening) if opening.starts_with("TRIM") => "btrim".to_owned(),
-            Form::Call(opening) => opening.trim_end_matches('(').to_lowercase(),
+            Form::Call(opening) => opening.trim_matches(['"', '(']).to_lowercase(),
             Form::Cast(_) => self.operands[0].label(),
             _ => "expr".to_owned(),
         }
@@ -116,7 +116,13 @@ impl Printer<'_> {
 
     /// A constant has its type after it, unless it would be read back as that type anyway.
     fn constant(&self, text: Option<&str>, ty: Type, modifier: i32) -> String {
-        let Some(text) = text else { return format!("NULL::{}", self.type_name(ty, modifier)) };
+        let Some(text) = text else {
+            return if ty == Type::Unknown {
+                "NULL".to_owned()
+            } else {
+                format!("NULL::{}", self.type_name(ty, modifier))
+            };
+        };
         let is_unsigned = text.starts_with(|first: char| first.is_ascii_digit());
         match ty {
             Type::Bool => text.starts_with('t').to_string(),

@@ -4,7 +4,9 @@ use super::node::{Form, Node};
 use sqlparser::ast::{
     self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, InTarget, UnaryOperator,
 };
-use vivarium_sql_engine::{Column, NO_MODIFIER, Type, Utc, Value, identifier, object_name};
+use vivarium_sql_engine::{
+    self as engine, Column, NO_MODIFIER, Type, Utc, Value, identifier, object_name, quote_identifier, scalar_signature,
+};
 
 /// Bounds the recursion here and in the printer.
 const DEPTH_MAX: usize = 64;
@@ -47,7 +49,7 @@ impl<'a> Resolver<'a> {
             Expr::Cast { expr, data_type, .. } => cast(self.node(expr)?, data_type),
             Expr::Array(array) => {
                 let items = self.nodes(&array.elem)?;
-                array_of(common_type(&items), items)
+                array_of(common_type(&items)?, items)
             }
             Expr::UnaryOp { op: UnaryOperator::Minus, expr } => {
                 let operand = self.node(expr)?;
@@ -163,7 +165,7 @@ impl<'a> Resolver<'a> {
         if items.len() == 1 {
             return operator(value, test.0, items.pop()?);
         }
-        let ty = common_type(&[std::slice::from_ref(&value), &items].concat());
+        let ty = common_type(&[std::slice::from_ref(&value), &items].concat())?;
         quantified(value, test, array_of(ty, items)?)
     }
 
@@ -189,10 +191,14 @@ impl<'a> Resolver<'a> {
             _ => None,
         });
         let arguments: Vec<Node> = arguments.collect::<Option<_>>()?;
-        self.is_mutable |= arguments.is_empty();
         let (parameters, ty) = signature(&name, &arguments)?;
+        let is_construct = ["coalesce", "greatest", "least"].contains(&name.as_str());
+        let ignores_time_zone = is_construct || ["timezone", "num_nulls", "num_nonnulls"].contains(&name.as_str());
+        let reads_time_zone = parameters.contains(&Type::TimestampTz) && !ignores_time_zone;
+        self.is_mutable |= arguments.is_empty() || reads_time_zone;
+
         let arguments = arguments.into_iter().zip(parameters).map(|(argument, ty)| coerce(argument, ty)).collect();
-        let name = if ["coalesce", "greatest", "least"].contains(&name.as_str()) { name.to_uppercase() } else { name };
+        let name = if is_construct { name.to_uppercase() } else { quote_identifier(&name) };
         Some(Node::new(Form::Call(name + "("), ty, arguments))
     }
 }
@@ -201,29 +207,14 @@ impl<'a> Resolver<'a> {
 fn signature(name: &str, arguments: &[Node]) -> Option<(Vec<Type>, Type)> {
     use Type::*;
     let given = Vec::from_iter(arguments.iter().map(|argument| argument.ty));
-    let texts = || given.iter().all(|ty| is_text(*ty)).then(|| vec![Text; given.len()]);
-    Some(match (name, &given[..]) {
-        ("now" | "transaction_timestamp" | "statement_timestamp" | "clock_timestamp", []) => (given, TimestampTz),
-        ("gen_random_uuid" | "uuid_generate_v4", []) => (given, Uuid),
-        ("timezone", [zone, time]) if is_text(*zone) => (vec![Text, *time], in_zone(*time)?),
-        ("random", []) => (given, Float8),
-        ("lower" | "upper" | "md5" | "reverse", [_]) | ("btrim" | "ltrim" | "rtrim", [_] | [_, _]) => (texts()?, Text),
-        ("replace", [_, _, _]) => (texts()?, Text),
-        ("length" | "char_length" | "character_length" | "octet_length", [Bpchar | Bytea]) => (given, Int4),
-        ("length" | "char_length" | "character_length" | "octet_length", [_]) => (texts()?, Int4),
-        ("substr", [text, Int4] | [text, Int4, Int4]) if is_text(*text) => ([&[Text][..], &given[1..]].concat(), Text),
-        ("abs", [number]) if NUMBERS.contains(number) => (vec![*number], *number),
-        ("round", [Int2 | Int4 | Int8 | Numeric, Int4]) => (vec![Numeric, Int4], Numeric),
-        ("round", [Numeric]) => (given, Numeric),
-        ("round", [number]) if NUMBERS.contains(number) => (vec![Float8], Float8),
-        ("jsonb_typeof", [Jsonb]) => (given, Text),
-        ("cardinality", [array]) if array.element().is_some() => (given, Int4),
-        ("num_nonnulls" | "num_nulls", [_, ..]) => (given, Int4),
-        ("coalesce" | "greatest" | "least", [_, ..]) => {
-            (vec![common_type(arguments); given.len()], common_type(arguments))
-        }
-        _ => return None,
-    })
+    match (name, &given[..]) {
+        // The session has these, and not the engine.
+        ("statement_timestamp" | "clock_timestamp", []) => Some((given, TimestampTz)),
+        // The engine casts the argument to text, which PostgreSQL does not.
+        ("length" | "char_length" | "character_length", [Bpchar]) => Some((given, Int4)),
+        ("coalesce", [_, ..]) => common_type(arguments).map(|ty| (vec![ty; given.len()], ty)),
+        _ => scalar_signature(name, &given),
+    }
 }
 
 /// The type of `AT TIME ZONE`.
@@ -311,10 +302,8 @@ fn reads_column(node: &Node) -> bool {
     matches!(node.form, Form::Column(_)) || node.operands.iter().any(reads_column)
 }
 
-/// The first known type, or the widest number.
-fn common_type(nodes: &[Node]) -> Type {
-    let known = nodes.iter().map(|node| node.ty).filter(|ty| *ty != Type::Unknown);
-    known.reduce(|best, ty| if rank(ty) > rank(best) { ty } else { best }).unwrap_or(Type::Text)
+fn common_type(nodes: &[Node]) -> Option<Type> {
+    engine::common_type(&Vec::from_iter(nodes.iter().map(|node| node.ty)))
 }
 
 fn array_of(element: Type, items: Vec<Node>) -> Option<Node> {
