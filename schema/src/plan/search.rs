@@ -39,7 +39,11 @@ impl Binder<'_> {
     /// `INVALID_CURSOR` if a cursor carries statistics that the search cannot have.
     pub(super) fn placed(&self, search: Search, slot: &ListSlot, window: &Window) -> Result<Search, ApiError> {
         let cursor = window.after.as_ref().or(window.before.as_ref());
-        let Some(mut search) = search.continued(cursor.map_or(&[][..], |cursor| &cursor.carried)) else {
+        let placed = match cursor {
+            Some(cursor) => search.continued(&cursor.carried),
+            None => Some(search),
+        };
+        let Some(mut search) = placed else {
             let message = "The cursor does not fit the search: start again from the first page.";
             let argument = if window.after.is_some() { "after" } else { "before" };
             return Err(ApiError::new(Code::InvalidCursor, message).with("inputPath", vec![argument]));

@@ -115,7 +115,7 @@ impl Catalog {
         let is_old = |each: &&Collection| each.analyzer() == Some(Analyzer::Words1) && !each.names_analyzer();
         let warning = |collection: &Collection| {
             format!(
-                "The search of {} has the words and the ranking of an earlier release. To rebuild its indexes online, \
+                "The search of {} splits words as an earlier release did. To rebuild its indexes online, \
                  give one of its @search the argument analyzer: 2.",
                 collection.name
             )

@@ -195,6 +195,7 @@ fn compile_parsed(
     }
     report.stop_on_errors()?;
     recent::check(&catalog, &shapes, &numbers, &mut report);
+    search::check_first_analyzer(&shapes, &numbers, previous, &mut report);
     Ok(Compiled { catalog, recent: report.into_recent() })
 }
 

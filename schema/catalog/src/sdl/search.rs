@@ -1,10 +1,12 @@
 //! Declared indexes over the parts of a text. They have no mappings to SQL.
 
 use super::directive::DirectiveUse;
+use super::ids::Ids;
 use super::index::{Element, IndexDeclaration, Model, resolve};
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
 use super::spatial::is_geo;
+use crate::Catalog;
 use crate::catalog::{Collection, ElementKind, Scalar, Searchable};
 use crate::search::{Analyzer, Language, Spelling};
 
@@ -151,6 +153,33 @@ pub(super) fn analyzer(shapes: &Shapes<'_>, object: ObjectAt, previous: Option<&
     let own = || shapes.objects[object].fields.iter().filter_map(|field| field.uses.one("search"));
     let kept = || own().next().and(previous?.analyzer());
     own().find_map(named_analyzer).or_else(kept).unwrap_or(Analyzer::Words2)
+}
+
+/// The first analyzer only serves the indexes that were built with it.
+pub(super) fn check_first_analyzer(
+    shapes: &Shapes<'_>,
+    ids: &Ids,
+    previous: Option<&Catalog>,
+    report: &mut Report<'_>,
+) {
+    for (object, shape) in shapes.objects.iter().enumerate().filter(|(_, shape)| shape.collection.is_some()) {
+        let known = previous.and_then(|previous| previous.collection(ids.collection(object)));
+        if known.and_then(Collection::analyzer) == Some(Analyzer::Words1) {
+            continue;
+        }
+
+        for (at, field) in shape.fields.iter().enumerate() {
+            if let Some(each) = field.uses.one("search").filter(|each| named_analyzer(*each) == Some(Analyzer::Words1))
+            {
+                let name = shapes.coordinate((object, at));
+                let message = format!(
+                    "No new index can have the first analyzer: remove analyzer: 1 from the @search of {name}. A collection \
+                     that has it already keeps it."
+                );
+                report.add_recent(each.place("analyzer"), "search-analyzer", name, message);
+            }
+        }
+    }
 }
 
 fn named_analyzer(each: DirectiveUse<'_>) -> Option<Analyzer> {

@@ -153,9 +153,9 @@ impl Search {
         self.query.exceeded_limit()
     }
 
-    /// Whether a [`TypoScope::Wider`] would apply: it may take words for typos, and not as the first analyzer does.
+    /// Whether a [`TypoScope::Wider`] would apply: it may take words for typos.
     pub fn looks_for_typos_widely(&self) -> bool {
-        self.corrects_typos && self.first_page.is_none() && !self.query.analyzer.is_first()
+        self.corrects_typos && self.first_page.is_none()
     }
 
     /// That of its fields.

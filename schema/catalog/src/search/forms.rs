@@ -81,11 +81,10 @@ impl WordRange {
 
 impl Forms {
     pub(super) fn of(term: &Term, analyzer: Analyzer, language: Option<Language>) -> Forms {
-        let is_same = term.is_literal || analyzer.is_first();
         let stems = |word: &Spelling| Stems::of(word, analyzer, language.filter(|_| !term.is_literal)?);
         Forms {
             word: term.word.folded.clone(),
-            completions: term.is_prefix.then_some(if is_same { Likeness::Same } else { Likeness::Similar }),
+            completions: term.is_prefix.then_some(if term.is_literal { Likeness::Same } else { Likeness::Similar }),
             aliases: term.aliases.clone(),
             stems: stems(&term.word),
             compound: term.compound.as_deref().and_then(stems).map(Box::new),

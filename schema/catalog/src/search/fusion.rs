@@ -103,7 +103,7 @@ impl Search {
             }
         }
         *hits = scores.into_iter().collect();
-        Ok(if self.analyzer().is_first() { Vec::new() } else { ranks.to_bytes() })
+        Ok(ranks.to_bytes())
     }
 }
 

@@ -317,7 +317,7 @@ impl Query {
             return self.terms.len() - 1;
         };
         let known = &mut self.terms[at];
-        known.repeats += u16::from(!self.analyzer.is_first());
+        known.repeats += 1;
         known.is_part &= term.is_part;
         known.is_stop_word &= term.is_stop_word;
         known.compound = known.compound.take().or(term.compound);

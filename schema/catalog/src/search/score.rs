@@ -60,10 +60,10 @@ impl Search {
             let Posting { term, likeness, .. } = all[0];
             let best = &all[..all.partition_point(|posting| posting.likeness == likeness)];
             let frequency: f64 = best.chunk_by(|one, next| one.field == next.field).map(of_field).sum();
-            let is_whole = likeness == Likeness::Same || self.query.analyzer.is_first();
+            let is_whole = likeness == Likeness::Same;
             let weight = f64::from(self.query.terms[term].repeats) * if is_whole { 1.0 } else { SIMILAR_SHARE };
             let score = statistics.rarities[term] * 2.2 * frequency / (frequency + 1.2) * weight;
-            if statistics.edits[term] == 0 || likeness == Likeness::Corrected || self.query.analyzer.is_first() {
+            if statistics.edits[term] == 0 || likeness == Likeness::Corrected {
                 return score;
             }
             // A record with the word as it was typed gains more than any correction can score.

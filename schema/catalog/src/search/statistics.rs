@@ -26,12 +26,8 @@ pub struct Statistics {
 }
 
 impl Search {
-    /// What its cursors carry after their sort key. Members of older releases may serve the first analyzer, and would
-    /// refuse more than a sort key.
+    /// What its cursors carry after their sort key.
     pub fn carried(&self, statistics: &Statistics) -> Vec<u8> {
-        if self.query.analyzer.is_first() {
-            return Vec::new();
-        }
         let mut bytes = statistics.edits.clone();
         bytes.extend(statistics.rarities.iter().chain(&statistics.mean_lengths).flat_map(|it| it.to_be_bytes()));
         if let Some((id, score)) = statistics.last_reordered {
@@ -42,16 +38,13 @@ impl Search {
 
     /// The same search for a later page, given what a cursor carries; `None` if that does not fit it.
     pub fn continued(mut self, mut carried: &[u8]) -> Option<Search> {
-        if carried.is_empty() {
-            return Some(self);
-        }
         if self.near.is_some() {
             self.first_ranks = Some(Ranks::read(&mut carried, self.fusion.depth)?);
         }
         let (edits, mut rest) = carried.split_at_checked(self.terms())?;
         let corrected = || self.query.terms.iter().zip(edits).filter(|(_, edits)| **edits > 0);
         let corrected_max = if self.corrects_typos { CORRECTIONS_MAX } else { 0 };
-        let exist = corrected().all(|(term, edits)| Variants::exist(term, self.query.analyzer, *edits));
+        let exist = corrected().all(|(term, edits)| Variants::exist(term, *edits));
         let (rarities, mean_lengths) = (numbers(&mut rest, self.terms())?, numbers(&mut rest, self.names)?);
         let mut last_reordered = None;
         if !rest.is_empty() {

@@ -2,7 +2,6 @@
 
 use super::forms::WordRange;
 use super::query::Term;
-use super::words::Analyzer;
 
 /// A shorter word has too many neighbours that mean something else. One for each number of edits.
 const LETTERS_MIN: [usize; 2] = [4, 8];
@@ -31,17 +30,18 @@ pub(super) struct Variants {
 
 impl Variants {
     /// Whether a term may be so many edits from a word. One that is short or has a digit may not.
-    pub(super) fn exist(term: &Term, analyzer: Analyzer, edits: u8) -> bool {
-        let (word, edits_max) = (&term.word.folded, if analyzer.is_first() { 1 } else { 2 });
-        (1..=edits_max).contains(&edits)
+    pub(super) fn exist(term: &Term, edits: u8) -> bool {
+        let word = &term.word.folded;
+        (1..=2).contains(&edits)
             && word.chars().count() >= LETTERS_MIN[usize::from(edits) - 1]
             && !(term.is_literal || term.is_stop_word || word.chars().any(char::is_numeric))
     }
 
     /// `None` unless they [exist](Variants::exist).
-    pub(super) fn of(term: &Term, analyzer: Analyzer, edits: u8) -> Option<Variants> {
-        let (word, is_prefix) = (&term.word.folded, term.is_prefix && !analyzer.is_first());
-        Variants::exist(term, analyzer, edits).then(|| {
+    pub(super) fn of(term: &Term, edits: u8) -> Option<Variants> {
+        let word = &term.word.folded;
+        let is_prefix = term.is_prefix;
+        Variants::exist(term, edits).then(|| {
             let near = neighbours(word).into_iter().map(|word| WordRange { word, is_prefix });
             let start = WordRange::prefix(String::from_iter(word.chars().take(RIGHT_LETTERS)));
             let far = (edits == 2).then(|| (start, word.chars().collect()));
@@ -114,7 +114,7 @@ mod tests {
 
     fn variants(word: &str, is_prefix: bool, edits: u8) -> Option<Variants> {
         let term = Term::new(&Spelling { folded: word.to_owned(), written: None }, false);
-        Variants::of(&Term { is_prefix, ..term }, Analyzer::Words2, edits)
+        Variants::of(&Term { is_prefix, ..term }, edits)
     }
 
     #[test]

@@ -57,7 +57,7 @@ impl Search {
         let is_typo = |term: &usize| {
             !is_settled[*term]
                 && vocabulary.edits(*term) + 1 == edits
-                && Variants::exist(&self.query.terms[*term], self.query.analyzer, edits)
+                && Variants::exist(&self.query.terms[*term], edits)
         };
         (0..self.terms()).filter(is_typo).collect()
     }
@@ -67,9 +67,7 @@ impl Search {
         if !self.looks_for_typos_widely() || vocabulary.corrections_left() == 0 {
             return Vec::new();
         }
-        let may_be_typo = |term: &usize| {
-            vocabulary.edits(*term) == 0 && Variants::exist(&self.query.terms[*term], self.query.analyzer, 1)
-        };
+        let may_be_typo = |term: &usize| vocabulary.edits(*term) == 0 && Variants::exist(&self.query.terms[*term], 1);
         (0..self.terms()).filter(may_be_typo).collect()
     }
 
@@ -94,7 +92,7 @@ impl Search {
     }
 
     fn correct(&self, vocabulary: &mut Vocabulary, term: usize, edits: u8) {
-        vocabulary.variants[term] = Variants::of(&self.query.terms[term], self.query.analyzer, edits);
+        vocabulary.variants[term] = Variants::of(&self.query.terms[term], edits);
     }
 }
 

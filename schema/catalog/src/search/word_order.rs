@@ -30,7 +30,7 @@ impl Search {
         statistics: &mut Statistics,
     ) -> Result<Vec<Vec<DocumentId>>, ApiError> {
         let count: usize = hits.iter().map(|own| own.len()).sum();
-        if self.query.analyzer.is_first() || self.query.sequence.len() < 2 || count == 0 {
+        if self.query.sequence.len() < 2 || count == 0 {
             return Ok(vec![Vec::new(); hits.len()]);
         }
         let last = match statistics.last_reordered.filter(|_| !mutant("later-page-reorders-its-own-best")) {

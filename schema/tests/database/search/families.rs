@@ -62,7 +62,7 @@ async fn it_takes_boosts_orders_and_an_empty_text_and_refuses_what_does_not_comp
     assert_eq!(values(&list(empty).await), "Tag Film Book");
     assert_error(&list("orderBy: { score_: DESC }").await, "BAD_USER_INPUT", "Only a list with a search");
     assert_error(&list(&boosted.replace("sold", "score")).await, "BAD_USER_INPUT", "Book has no field");
-    apply(db, &MEDIA.replace("plot: String @search", "plot: String @search(analyzer: 1)")).await;
+    apply_first_analyzer(db, &MEDIA.replace("plot: String @search", "plot: String @search(analyzer: 1)")).await;
     assert_error(&list(boosted).await, "BAD_USER_INPUT", "Film has an older analyzer");
     assert_eq!(values(&list(r#"search: { text: "wave", fields: ["plot"] }"#).await), "Film");
 }

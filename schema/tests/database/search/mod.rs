@@ -13,12 +13,19 @@ mod vector_cache;
 mod vectors;
 
 use crate::live::fixture::*;
+use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::sdl;
 
 const NOTES: &str = r#"
     type Note @collection @history(retain: "P1D") @ttl(field: "ends") {
       id: ID! name: String! @unique rank: Int ends: DateTime text: String @search(language: "en")
     }"#;
+
+/// Applies a schema with `analyzer: 1`, as an earlier release could.
+async fn apply_first_analyzer(database: &Database, schema: &str) {
+    let options = ApplyOptions { force: true, exemption: sdl::Exemption::All, ..ApplyOptions::default() };
+    database.apply_schema(schema, options).await.unwrap();
+}
 
 async fn note(database: &Database, name: &str, text: &str) -> Version {
     create(database, "Note", name, &format!("text: {text:?}")).await

@@ -185,11 +185,13 @@ async fn a_forged_cursor_is_refused_before_it_costs_more() {
 async fn the_first_analyzer_stays_until_the_sdl_names_the_second() {
     let schema =
         |arguments: &str| format!("type Item @collection {{ id: ID! name: String! @search{arguments} shelf: Int }}");
-    let Host { main: db, .. } = &items(&schema("(analyzer: 1)"), &["Windows™", "dog bites man", "man bites dog"]).await;
+    let Host { main: db, .. } = &items(&schema(""), &["Windows™", "dog bites man", "man bites dog"]).await;
+    apply_first_analyzer(db, &schema("(analyzer: 1)")).await;
+    apply(db, &schema("(analyzer: 1)").replace("shelf: Int", "shelf: Int about: String")).await;
     apply(db, &schema("").replace("shelf: Int", "shelf: Int about: String @search")).await;
     assert!(db.catalog().await.unwrap().analyzer_warnings()[0].contains("analyzer: 2"));
     assert_eq!(ranking(db, r#"text: "windows""#).await, "");
-    assert!(ranking(db, r#"text: "man bites dog""#).await.contains(" = "));
+    assert_eq!(ranking(db, r#"text: "man bites dog""#).await, "man bites dog > dog bites man");
     for arguments in ["(analyzer: 2)", ""] {
         apply(db, &schema(arguments).replace("shelf: Int", "shelf: Int about: String @search")).await;
         assert_eq!(ranking(db, r#"text: "windows""#).await, "Windows™");
@@ -201,6 +203,7 @@ async fn the_first_analyzer_stays_until_the_sdl_names_the_second() {
 
 #[test]
 fn mistakes_are_refused() {
+    assert_refused("", "a: String @search(analyzer: 1)", "search-analyzer");
     assert_refused("", "a: String @search(analyzer: 3)", "search-analyzer");
     assert_refused("", "a: String @search(analyzer: 1) b: String @search(analyzer: 2)", "search-analyzer");
     assert_refused(r#"@synonyms(words: ["sofa", "couch"])"#, "a: String", "synonyms");
