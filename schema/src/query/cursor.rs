@@ -68,7 +68,7 @@ impl Cursor {
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
         if number(1) != order.hash() {
-            return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
+            return Err(invalid("The cursor belongs to another orderBy or search: start again from the first page."));
         }
         let (signature, mut position) = match bytes[HEADER_BYTES..].split_first_chunk() {
             Some((signature, position)) if header[0] == SIGNED_FORMAT => (Some(*signature), position.to_vec()),
