@@ -53,7 +53,9 @@ pub use databases::{
 pub use percent_encode::{percent_decode, percent_encode};
 pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
-pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
+pub use vivarium_catalog::{
+    ApiError, Catalog, Code, CoercedScalar, ErrorKind, GlobalId, Input, PathItem, did_you_mean, value_at,
+};
 pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, javascript, scalar, sdl, search, spelling};
 pub use vivarium_catalog::{counted, sample, untrusted_json};
 pub use vivarium_storage::hex;

@@ -198,8 +198,7 @@ pub(crate) fn key_value(
         return Ok(None);
     }
     if *input == Input::Null {
-        let message = format!("{owner}.{name} is needed here: null names no record.");
-        return Err(path.fail(Code::BadUserInput, message));
+        return Err(path.bad_value(owner, name, " is needed here: null names no record."));
     }
     let value = match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
@@ -209,13 +208,13 @@ pub(crate) fn key_value(
                 // Earlier releases have stored a `real` or a `time` as it was given.
                 _ => value,
             })
-            .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
+            .map_err(|message| path.bad_value(owner, name, &format!(": {message}"))),
         FieldKind::Enum(id) => enum_value(catalog, id, input, path),
         FieldKind::ToOne { target, .. } => {
             let target = catalog.collection(target).expect("a relation leads to a collection");
             global_id(target, input, path).map(Value::Uuid)
         }
-        _ => Err(path.fail(Code::BadUserInput, format!("{owner}.{name} is not a key."))),
+        _ => Err(path.bad_value(owner, name, " is not a key.")),
     };
     value.map(Some)
 }

@@ -48,6 +48,8 @@ export interface ResponseError {
     code: ErrorCode;
     retryable: boolean;
     requestId: string;
+    /** Tells some errors from the others of their code. Unlike a message, it never changes. */
+    kind?: string;
     /** The fields of a violated constraint. */
     fields?: string[];
     /** The path of the invalid value, starting at the argument. */

@@ -297,7 +297,7 @@ async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise
 }
 
 function refusesVersion({ errors }: Answer): boolean {
-  return errors?.[0]?.extensions.code === 'BAD_USER_INPUT' && errors[0].message.startsWith('Prefer-Version');
+  return errors?.[0]?.extensions.kind === 'INVALID_VERSION';
 }
 
 /** On other routes, 401 also stands for a wrong password or signature. */

@@ -204,8 +204,8 @@ export class Sender {
 /** The server's state is the cause, so giving up this write would only lose the next one too. */
 function meetsLaterWrites(error: Error): boolean {
   if (!(error instanceof VivariumError)) return false;
-  // Paused jobs stop only actions. Nothing but the message tells that from an outage.
-  if (error.message.startsWith('Actions do not run')) return false;
+  // Paused jobs stop only actions.
+  if (error.errors[0].extensions.kind === 'ACTIONS_PAUSED') return false;
   return ['DISK_FULL', 'RATE_LIMITED', 'UNAVAILABLE'].includes(error.code);
 }
 

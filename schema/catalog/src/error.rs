@@ -36,6 +36,67 @@ pub enum Code {
     InternalServerError,
 }
 
+/// `extensions.kind`: tells an error from the others of its code. Code that reacts to one error checks its kind, never
+/// its message. An error has a kind only if such code exists, and a released name never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// A write gives a required field no value.
+    RequiredValue,
+    /// A variable does not fit its type. The members `variable` and `problem` are the two parts of the message.
+    InvalidVariable,
+    /// An operand from a variable would make the filter of a write match every record.
+    MatchesEverything,
+    /// `Prefer-Version` is not the version of a commit.
+    InvalidVersion,
+    /// A key or a session token is not valid.
+    InvalidToken,
+    /// The caller may not read the record that a mutation has written.
+    HiddenPayload,
+    /// The caller may not read the record that a function returns.
+    HiddenResult,
+    /// A merge would change a part of a value that the caller may not read.
+    HiddenMerge,
+    /// The database's jobs are paused, which stops its actions too.
+    ActionsPaused,
+    /// The operation has reached its own timeout.
+    OperationTimeout,
+}
+
+impl ErrorKind {
+    /// The member of `extensions` that has the kind.
+    pub const MEMBER: &str = "kind";
+
+    /// The value of that member.
+    pub fn name(self) -> &'static str {
+        match self {
+            ErrorKind::RequiredValue => "REQUIRED_VALUE",
+            ErrorKind::InvalidVariable => "INVALID_VARIABLE",
+            ErrorKind::MatchesEverything => "MATCHES_EVERYTHING",
+            ErrorKind::InvalidVersion => "INVALID_VERSION",
+            ErrorKind::InvalidToken => "INVALID_TOKEN",
+            ErrorKind::HiddenPayload => "HIDDEN_PAYLOAD",
+            ErrorKind::HiddenResult => "HIDDEN_RESULT",
+            ErrorKind::HiddenMerge => "HIDDEN_MERGE",
+            ErrorKind::ActionsPaused => "ACTIONS_PAUSED",
+            ErrorKind::OperationTimeout => "OPERATION_TIMEOUT",
+        }
+    }
+
+    /// Whether this is the kind of an error whose [`ErrorKind::MEMBER`] has this value.
+    pub fn matches(self, member: Option<&serde_json::Value>) -> bool {
+        member.and_then(serde_json::Value::as_str) == Some(self.name())
+    }
+}
+
+/// A field of a collection or of an embedded type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Coordinate {
+    /// The name of the type.
+    pub owner: String,
+    /// The name of the field.
+    pub field: String,
+}
+
 /// A step of a response path or an input path.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
@@ -59,6 +120,8 @@ pub struct ApiError {
     pub path: Vec<PathItem>,
     /// Further members of `extensions`: `inputPath`, `constraint`, `fields`, `cost`, `limit`, ...
     pub extra: Vec<(&'static str, serde_json::Value)>,
+    /// The field that cannot take the given value. It is not sent to clients.
+    pub coordinate: Option<Box<Coordinate>>,
     /// Further errors, reported in the same response.
     pub next: Option<Box<ApiError>>,
 }
@@ -75,12 +138,35 @@ impl ApiError {
             locations: Vec::new(),
             path: Vec::new(),
             extra: Vec::new(),
+            coordinate: None,
             next: None,
         }
     }
+
     /// Adds a member of `extensions`.
     pub fn with(mut self, name: &'static str, value: impl Into<serde_json::Value>) -> ApiError {
         self.extra.push((name, value.into()));
+        self
+    }
+
+    /// A member of `extensions`.
+    pub fn member(&self, name: &str) -> Option<&serde_json::Value> {
+        self.extra.iter().find(|(each, _)| *each == name).map(|(_, value)| value)
+    }
+
+    /// Sets `extensions.kind`.
+    pub fn of_kind(self, kind: ErrorKind) -> ApiError {
+        self.with(ErrorKind::MEMBER, kind.name())
+    }
+
+    /// Whether the error has this kind.
+    pub fn is(&self, kind: ErrorKind) -> bool {
+        kind.matches(self.member(ErrorKind::MEMBER))
+    }
+
+    /// Records which field of which type cannot take the given value.
+    pub fn of_coordinate(mut self, owner: &str, field: &str) -> ApiError {
+        self.coordinate = Some(Box::new(Coordinate { owner: owner.to_owned(), field: field.to_owned() }));
         self
     }
 

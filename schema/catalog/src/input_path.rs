@@ -51,6 +51,11 @@ impl<'a> InputPath<'a> {
         self.blame(ApiError::new(code, message))
     }
 
+    /// `BAD_USER_INPUT` at this path, for a value that a field cannot take. The message is `Owner.field`, then `rest`.
+    pub fn bad_value(&self, owner: &str, field: &str, rest: &str) -> ApiError {
+        self.fail(Code::BadUserInput, format!("{owner}.{field}{rest}")).of_coordinate(owner, field)
+    }
+
     /// Adds this path to an error.
     pub fn blame(&self, failure: ApiError) -> ApiError {
         let path = serde_json::to_value(self.items()).expect("names and numbers are JSON");

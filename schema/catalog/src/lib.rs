@@ -29,7 +29,7 @@ pub mod suggest;
 
 pub use catalog::Catalog;
 pub use counted::counted;
-pub use error::{ApiError, Code, PathItem};
+pub use error::{ApiError, Code, ErrorKind, PathItem};
 pub use field_path::value_at;
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};

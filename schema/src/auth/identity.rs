@@ -1,7 +1,7 @@
 //! The outcome of authentication: an identity with its privileges, or a refusal.
 
 use crate::access::{MONITOR, Principal};
-use crate::{ApiError, Code, GlobalId, TransactionError};
+use crate::{ApiError, Code, ErrorKind, GlobalId, TransactionError};
 use std::sync::Arc;
 use vivarium_storage::Version;
 
@@ -94,7 +94,7 @@ impl From<Refusal> for TransactionError {
 
 /// The error for every invalid token, regardless of the cause.
 pub fn invalid_token() -> ApiError {
-    ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.")
+    ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.").of_kind(ErrorKind::InvalidToken)
 }
 
 /// The error for a flow, a code, an ID token or a signature that is not valid. Its message is the reason, which is for

@@ -12,7 +12,7 @@ use crate::filter::Filter;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, untrusted_json};
+use crate::{ApiError, Code, ErrorKind, GlobalId, Input, PathItem, TransactionError, untrusted_json};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -220,11 +220,7 @@ impl Database {
         );
         let (prepared, _) = caller.api.prepare(self, &self.inner.limits, &query, None).map_err(chained)?;
         let variables = json!({ "data": data }).to_string();
-        // The client has sent no variable.
-        let reworded = |failure: ApiError| {
-            let message = failure.message.replacen(&format!("The variable $data.{} ", field.name), "The login ", 1);
-            ApiError { message: message.replacen("The variable $", "The member ", 1), ..failure }
-        };
+        let reworded = |failure| of_sign_up(failure, &field.name);
         let variables = Variables::coerce(
             &caller.api.generated().schema,
             &prepared.operation,
@@ -245,4 +241,17 @@ impl Database {
         let now_micros = i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX);
         Writer { view, runtime, sequences: &self.inner.lasting.sequences, now_micros, deferred, origin }
     }
+}
+
+/// Words the error of a variable for a sign-up, whose client has sent a login and `data` instead.
+fn of_sign_up(mut failure: ApiError, login_field: &str) -> ApiError {
+    let text = |name: &str| failure.member(name).and_then(serde_json::Value::as_str);
+    let (Some(member), Some(problem)) = (text("variable"), text("problem")) else { return failure };
+    let message = match member.strip_prefix("data.") {
+        Some(name) if name == login_field => format!("The login {problem}"),
+        _ => format!("The member {member} {problem}"),
+    };
+
+    failure.extra.retain(|(name, _)| ![ErrorKind::MEMBER, "variable", "problem"].contains(name));
+    ApiError { message, ..failure }
 }

@@ -7,7 +7,7 @@ use super::weights::Weights;
 use crate::plan::call::CallPlan;
 use crate::plan::tree::{ChildPlan, RecordField};
 use crate::view::Record;
-use crate::{ApiError, Code, GlobalId, TransactionError};
+use crate::{ApiError, Code, ErrorKind, GlobalId, TransactionError};
 use vivarium_storage::ValueRef;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::BoxFuture;
@@ -53,7 +53,8 @@ impl Resolver<'_> {
         let (view, collection) = (&self.reader.view, record.collection);
         let name = view.collection(collection).name.as_str();
         let failure = match view.hides(collection) {
-            true => ApiError::new(Code::Forbidden, format!("You may not read the {name} that {} returns.", plan.name)),
+            true => ApiError::new(Code::Forbidden, format!("You may not read the {name} that {} returns.", plan.name))
+                .of_kind(ErrorKind::HiddenResult),
             false => {
                 let id = GlobalId { collection, document };
                 ApiError::new(Code::NotFound, format!("{} returns the {name} {id}, which does not exist.", plan.name))

@@ -16,7 +16,7 @@ use crate::query::read::sort::SortKeys;
 use crate::record_key::RecordKey;
 use crate::view::{Record, UNCOMMITTED, View};
 use crate::write::{Deferred, Origin, Sequences, Writer};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, scalar};
+use crate::{ApiError, Code, ErrorKind, GlobalId, Input, PathItem, TransactionError, scalar};
 use serde_json::Value;
 use std::borrow::Cow;
 use vivarium_storage::runtime::{Instant, Runtime, mutant};
@@ -385,7 +385,8 @@ impl Resolver<'_> {
             let name = self.reader.view.collection(collection).name.as_str();
             let message =
                 format!("You may not read this {name} as written, so nothing was written: select commit instead.");
-            return Err(ApiError::new(Code::Forbidden, message).with("type", name).into());
+            let failure = ApiError::new(Code::Forbidden, message).with("type", name);
+            return Err(failure.of_kind(ErrorKind::HiddenPayload).into());
         }
         Ok(records)
     }

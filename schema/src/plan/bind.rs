@@ -180,13 +180,7 @@ impl Binder<'_> {
         search: Option<Search>,
         predicate: Option<Filter>,
     ) -> Result<Select, ApiError> {
-        let window =
-            paging::window(slot, &order, self.limits, self.variables).map_err(|failure| match failure.code {
-                Code::InvalidCursor if search.is_some() => {
-                    ApiError { message: failure.message.replace("orderBy", "search or orderBy"), ..failure }
-                }
-                _ => failure,
-            })?;
+        let window = paging::window(slot, &order, self.limits, self.variables)?;
         let search = search.map(|search| self.placed(search, slot, &window).map(Arc::new)).transpose()?;
         let ListSlot { collection, via, outputs, .. } = *slot;
         Ok(Select { collection, via, predicate, search, order, window, outputs, aggregates: Vec::new() })

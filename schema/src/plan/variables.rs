@@ -5,7 +5,7 @@ use crate::catalog::{Scalar, is_create_input};
 use crate::error::ApiErrorCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate, untrusted_json};
+use crate::{ApiError, Code, ErrorKind, GlobalId, Input, PathItem, scalar, surrogate, untrusted_json};
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
@@ -388,10 +388,10 @@ impl Coercion<'_> {
     }
 
     fn failure(&self, what: impl std::fmt::Display) -> ApiError {
-        let mut place = String::from("$");
+        let mut place = String::new();
         for item in &self.path {
             match item {
-                PathItem::Name(name) if place.len() == 1 => place.push_str(name),
+                PathItem::Name(name) if place.is_empty() => place.push_str(name),
                 PathItem::Name(name) => {
                     place.push('.');
                     place.push_str(name);
@@ -402,8 +402,11 @@ impl Coercion<'_> {
         let what = what.to_string();
         let stop = if what.ends_with(['.', '?']) { "" } else { "." };
         let path = serde_json::to_value(&self.path).expect("names and numbers are JSON");
-        let failure = ApiError::new(Code::BadUserInput, format!("The variable {place} {what}{stop}"));
-        let failure = failure.with("inputPath", path);
+        let failure = ApiError::new(Code::BadUserInput, format!("The variable ${place} {what}{stop}"))
+            .with("inputPath", path)
+            .of_kind(ErrorKind::InvalidVariable)
+            .with("variable", place)
+            .with("problem", what + stop);
         let field = self.path.iter().skip(1).rev().find_map(|item| match item {
             PathItem::Name(name) => Some(name.as_str()),
             PathItem::Index(_) => None,

@@ -36,7 +36,7 @@ impl Arithmetic {
             let message = format!("{} takes a number, not null: leave the field out.", self.argument());
             return Err(path.fail(Code::BadUserInput, message));
         }
-        let named = |message| path.fail(Code::BadUserInput, format!("{}.{}: {message}", collection.name, field.name));
+        let named = |message| path.bad_value(&collection.name, &field.name, &format!(": {message}"));
         scalar::coerce(scalar, None, input).map_err(named)
     }
 

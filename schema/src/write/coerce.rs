@@ -15,7 +15,7 @@ use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 
 use crate::suggest::did_you_mean;
-use crate::{ApiError, Code, Input, PathItem, scalar, spelling};
+use crate::{ApiError, Code, ErrorKind, Input, PathItem, scalar, spelling};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
 
@@ -210,8 +210,7 @@ impl<'a> Coercer<'a> {
     ) -> Result<(), ApiError> {
         let is_given = field.is_written() || self.origin == Origin::Copy && field.computed.is_none();
         if !is_given {
-            let message = format!("{}.{} is set by the server: leave it out.", collection.name, field.name);
-            return Err(path.fail(Code::BadUserInput, message));
+            return Err(path.bad_value(&collection.name, &field.name, " is set by the server: leave it out."));
         }
         draft.given.extend(self.caller.map(|_| field.id));
         let is_compared = self.is_compared(field, input);
@@ -237,9 +236,7 @@ impl<'a> Coercer<'a> {
                 draft.changes.push(relation::change(*self, field, is_new, input, path)?);
             }
             FieldKind::Embedded(_) if field.is_file() && *input != Input::Null => {
-                let fail = |sentence: String| {
-                    path.fail(Code::BadUserInput, format!("{}.{}: {sentence}", collection.name, field.name))
-                };
+                let fail = |sentence: String| path.bad_value(&collection.name, &field.name, &format!(": {sentence}"));
                 let mut upload = Upload::parse(input).map_err(fail)?;
                 if self.origin == Origin::Application && !self.is_for_function {
                     upload.refine_type();
@@ -316,25 +313,21 @@ impl<'a> Coercer<'a> {
             Some(Default::Now) => Ok(now(field, self.now_micros)),
             Some(Default::Later(micros)) => Ok(now(field, self.now_micros.saturating_add(*micros))),
             Some(Default::Sql) => {
-                let message =
-                    format!("{owner}.{} has a default that only SQL can evaluate: give it a value.", field.name);
-                Err(path.fail(Code::BadUserInput, message))
+                Err(path.bad_value(owner, &field.name, " has a default that only SQL can evaluate: give it a value."))
             }
             Some(Default::Uuid) => Ok(field.random_uuid(self.runtime)),
             Some(Default::Value(default)) => self.value(owner, field, default, path, references),
             Some(Default::Caller(parameter)) => match self.caller_default(field) {
                 Some(value) => self.value(owner, field, value, path, references),
                 None if field.required => {
-                    let message = format!(
-                        "{owner}.{} is required, and this caller has no {parameter} to fill it with.",
-                        field.name
-                    );
-                    Err(path.fail(Code::BadUserInput, message))
+                    let rest = format!(" is required, and this caller has no {parameter} to fill it with.");
+                    Err(path.bad_value(owner, &field.name, &rest).of_kind(ErrorKind::RequiredValue))
                 }
                 None => Ok(Value::Null),
             },
             None if field.required && field.is_stored() => {
-                Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required: give it a value.", field.name)))
+                let failure = path.bad_value(owner, &field.name, " is required: give it a value.");
+                Err(failure.of_kind(ErrorKind::RequiredValue))
             }
             None | Some(Default::Key(_)) => Ok(Value::Null),
         }
@@ -360,8 +353,7 @@ impl<'a> Coercer<'a> {
             Input::List(items) => {
                 let mut item = |(at, item): (usize, &Input)| match item {
                     Input::Null if list.element_required => {
-                        let message = format!("{owner}.{} does not accept null elements.", field.name);
-                        Err(path.at(at).fail(Code::BadUserInput, message))
+                        Err(path.at(at).bad_value(owner, &field.name, " does not accept null elements."))
                     }
                     Input::Null => Ok(Value::Null),
                     item => self.one(owner, field, item, &path.at(at), references),
@@ -388,18 +380,15 @@ impl<'a> Coercer<'a> {
             FieldKind::Scalar(Scalar::Id)
                 if self.origin == Origin::Application && record_key::is_missing_user(self.catalog, input) =>
             {
-                let message = format!(
-                    "{owner}.{}: this caller is no user, so it has no $user.id. In the variables of a function that text \
-                     names no caller at all: pass tx.user.id.",
-                    field.name
-                );
-                Err(path.fail(Code::BadUserInput, message))
+                let rest = ": this caller is no user, so it has no $user.id. In the variables of a function that text \
+                            names no caller at all: pass tx.user.id.";
+                Err(path.bad_value(owner, &field.name, rest))
             }
             FieldKind::Scalar(scalar) => {
-                let fail = |code, message: String| path.fail(code, format!("{owner}.{}: {message}", field.name));
-                let value = field.coerce(scalar, input).map_err(|message| fail(Code::BadUserInput, message))?;
+                let invalid = |message| path.bad_value(owner, &field.name, &format!(": {message}"));
+                let value = field.coerce(scalar, input).map_err(invalid)?;
                 field.fit(value).map_err(|message| {
-                    let failure = fail(Code::CheckViolation, message);
+                    let failure = path.fail(Code::CheckViolation, format!("{owner}.{}: {message}", field.name));
                     failure.with("constraint", format!("{owner}.{}", field.name))
                 })
             }
@@ -484,7 +473,8 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
 
 pub(super) fn null(owner: &str, field: &Field, path: &InputPath<'_>) -> Result<Value, ApiError> {
     if field.required {
-        return Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required and cannot be null.", field.name)));
+        let failure = path.bad_value(owner, &field.name, " is required and cannot be null.");
+        return Err(failure.of_kind(ErrorKind::RequiredValue));
     }
     Ok(Value::Null)
 }

@@ -8,7 +8,7 @@ use super::hidden::Hidden;
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
 use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
-use crate::{ApiError, Code, Input, PathItem, scalar};
+use crate::{ApiError, Code, ErrorKind, Input, PathItem, scalar};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::meter;
@@ -323,8 +323,7 @@ impl Changes {
             let field = field_of(*id);
             let result = operation.apply(field, before.field(*id).to_value(), by).map_err(|reason| {
                 let path = [PathItem::Name(operation.argument().into()), PathItem::Name(field.name.clone())];
-                let message = format!("{}.{}: {reason}", collection.name, field.name);
-                InputPath::Root(&path).fail(Code::BadUserInput, message)
+                InputPath::Root(&path).bad_value(&collection.name, &field.name, &format!(": {reason}"))
             })?;
             fields.set(*id, result);
         }
@@ -350,7 +349,8 @@ impl Changes {
             let is_partial = matches!(merge, Merge::Members { .. } | Merge::Json(Value::Map(_)));
             if is_partial && hidden.is_unreadable(field) && !mutant("merge-reaches-hidden-value") {
                 let message = collection.merge_refusal(field) + " Replace the whole value.";
-                return Err(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()));
+                let failure = path.fail(Code::Forbidden, message).with("type", collection.name.as_str());
+                return Err(failure.of_kind(ErrorKind::HiddenMerge));
             }
             let merged = hidden.carry_over(field, &stored, merge.applied(stored.clone())?, Some(input));
             fields.set(*id, merged.map_err(|failure| path.blame(failure).of_field(&field.name))?);
@@ -409,7 +409,7 @@ impl Merge {
             }
             FieldKind::Scalar(Scalar::Json) if field.list.is_none() => {
                 let patch = scalar::coerce(Scalar::Json, None, input);
-                let named = |message| path.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name));
+                let named = |message| path.bad_value(owner, &field.name, &format!(": {message}"));
                 patch.map(Merge::Json).map_err(named)
             }
             FieldKind::Embedded(id) if field.list.is_none() => {

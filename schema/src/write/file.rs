@@ -113,9 +113,9 @@ impl WorkingSet<'_> {
                         ..new
                     }),
                     Err(sentence) => {
-                        let message = format!("{}.{}: {sentence}", collection.name, field.name);
-                        self.deferred
-                            .refuse(InputPath::Root(path).fail(Code::BadUserInput, message).of_field(&field.name));
+                        let rest = format!(": {sentence}");
+                        let failure = InputPath::Root(path).bad_value(&collection.name, &field.name, &rest);
+                        self.deferred.refuse(failure.of_field(&field.name));
                         old
                     }
                 },

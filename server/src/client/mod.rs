@@ -24,7 +24,7 @@ use tokio_rustls::rustls;
 use ureq::RequestBuilder;
 use ureq::config::IpFamily;
 use vivarium_http::{admin_key, https, keep_alive};
-use vivarium_schema::auth::invalid_token;
+use vivarium_schema::ErrorKind;
 use vivarium_storage::runtime::mutant;
 
 /// The connect timeout.
@@ -362,9 +362,10 @@ impl Client {
 
     fn refused(&self, AdminError { message, extensions }: &AdminError) -> CliError {
         let code = extensions["code"].as_str();
+        let is_invalid_token = ErrorKind::InvalidToken.matches(extensions.get(ErrorKind::MEMBER));
         let error = match code.and_then(|code| self.advice(code)) {
             // The server's message tells users of apps to sign in, which does not apply to a key.
-            Some(advice) if *message == invalid_token().message => CliError::new(Exit::Refused, advice),
+            Some(advice) if is_invalid_token => CliError::new(Exit::Refused, advice),
             Some(advice) => CliError::new(Exit::Refused, format!("{message}\n{advice}")),
             None => CliError::new(Exit::Refused, message),
         };

@@ -2,7 +2,7 @@
 
 use vivarium_consensus::{Error as NodeError, LOCKED_ROWS_MAX, LockFailure};
 use vivarium_schema::database::Error as SchemaError;
-use vivarium_schema::{ApiError, Code, TransactionError};
+use vivarium_schema::{ApiError, Code, ErrorKind, TransactionError};
 use vivarium_sql_engine::{Error, SqlState};
 
 pub(crate) fn of_abort(abort: TransactionError) -> Error {
@@ -82,8 +82,7 @@ pub(crate) fn of_failure(failure: ApiError) -> Error {
             };
         }
         Code::FunctionFailed => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
-        // The writer has one code for all bad input, and uses this wording only for a missing value.
-        Code::BadUserInput if failure.message.contains(" is required") => SqlState::NOT_NULL_VIOLATION,
+        Code::BadUserInput if failure.is(ErrorKind::RequiredValue) => SqlState::NOT_NULL_VIOLATION,
         Code::BadUserInput => SqlState::INVALID_TEXT_REPRESENTATION,
         Code::Unauthenticated => SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
         Code::Forbidden if has("quota") => SqlState::DISK_FULL,

@@ -12,7 +12,7 @@ import httpx
 
 from ._call import Call
 from ._session import Session
-from .errors import BadUserInputError, NetworkError, OutcomeUnknownError, ResponseError
+from .errors import NetworkError, OutcomeUnknownError, ResponseError
 
 Failure = ResponseError | NetworkError
 
@@ -139,7 +139,7 @@ def broken(node: str, cause: httpx.RequestError) -> NetworkError:
 
 
 def _refuses_version(error: Failure) -> bool:
-    return isinstance(error, BadUserInputError) and str(error).startswith("Prefer-Version")
+    return isinstance(error, ResponseError) and error.details.get("kind") == "INVALID_VERSION"
 
 
 def _is_retryable(error: Failure) -> bool:

@@ -20,7 +20,7 @@ impl Execution<'_> {
     pub(super) fn cause(&self, failures: &[ApiError]) -> Option<Value> {
         let is_violation = |failure: &&ApiError| match failure.code {
             Code::UniqueViolation | Code::CheckViolation | Code::ReferenceViolation => true,
-            Code::BadUserInput => self.constraint(failure).is_some(),
+            Code::BadUserInput => constraint(failure).is_some(),
             _ => false,
         };
         let code = failures.iter().find(is_violation)?.code;
@@ -36,7 +36,7 @@ impl Execution<'_> {
 
     /// The fields of a violated constraint that the caller may learn; `None` if it may learn none.
     fn shown_fields<'f>(&self, failure: &'f ApiError) -> Option<Vec<&'f str>> {
-        let Constraint { owner, names } = self.constraint(failure)?;
+        let Constraint { owner, names } = constraint(failure)?;
         let Some(policy) = self.caller.policy().filter(|_| !mutant("cause-names-hidden-fields")) else {
             return Some(names);
         };
@@ -53,20 +53,17 @@ impl Execution<'_> {
         }
         Some(names.into_iter().filter(is_shown).collect())
     }
+}
 
-    /// The constraint that an error names. An error for a value that its field cannot hold, such as one beyond
-    /// `@precision`, has no member `constraint`: its message begins with the coordinate of the field.
-    fn constraint<'f>(&self, failure: &'f ApiError) -> Option<Constraint<'f>> {
-        let member = |name: &str| failure.extra.iter().find(|(each, _)| *each == name).map(|(_, value)| value);
-        if let Some(constraint) = member("constraint") {
-            let paths = member("fields")?.as_array()?.iter().filter_map(Value::as_str);
-            let names = Vec::from_iter(paths.filter_map(|path| path.split('.').next()));
-            return Some(Constraint { owner: constraint.as_str()?.split('.').next()?, names });
-        }
-        let (owner, name) = failure.message.split([':', ' ']).next()?.split_once('.')?;
-        let catalog = &self.caller.schema.catalog;
-        let of_embedded = || catalog.embedded.iter().find(|each| each.name == owner)?.field_named(name);
-        let field = catalog.collection_named(owner).map_or_else(of_embedded, |each| each.field_named(name));
-        field.map(|_| Constraint { owner, names: vec![name] })
+/// The constraint that an error names. For a value that its field cannot hold, such as one beyond `@precision`, that is
+/// the field itself.
+fn constraint(failure: &ApiError) -> Option<Constraint<'_>> {
+    if let Some(constraint) = failure.member("constraint") {
+        let paths = failure.member("fields")?.as_array()?.iter().filter_map(Value::as_str);
+        let names = Vec::from_iter(paths.filter_map(|path| path.split('.').next()));
+        return Some(Constraint { owner: constraint.as_str()?.split('.').next()?, names });
     }
+
+    let coordinate = failure.coordinate.as_deref()?;
+    Some(Constraint { owner: &coordinate.owner, names: vec![coordinate.field.as_str()] })
 }

@@ -307,7 +307,7 @@ impl State {
     fn grow(&mut self, heap_bytes: usize) -> Result<(), ApiError> {
         let limit = self.heap_bytes_max;
         if heap_bytes > limit.max(HEAP_STEP_BYTES) {
-            return Err(exceeded(
+            return Err(self.meter.exceeded(
                 &format!("needs more than {limit} bytes of memory (limits.function_heap_bytes_max)"),
                 limit,
             ));

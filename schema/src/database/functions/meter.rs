@@ -10,6 +10,7 @@ use std::time::Duration;
 const JOBS_MAX: usize = 1_000;
 /// A loop must not flood the log.
 const LINES_MAX: usize = 100;
+const FUNCTION: &str = "The function";
 /// So many bytes of changes add one percent to the limits, as one change does.
 const CHANGE_BYTES: usize = 10 << 10;
 
@@ -21,6 +22,8 @@ pub(in crate::database) struct Meter {
     operations_max: usize,
     /// Whether lines are kept for the response.
     has_console: bool,
+    /// What the error of a limit calls the code that runs.
+    subject: &'static str,
     used: Mutex<Used>,
 }
 
@@ -51,8 +54,19 @@ impl Meter {
             time_max: Duration::from_millis(limits.function_time_ms),
             operations_max: limits.function_operations_max,
             has_console,
+            subject: FUNCTION,
             used: Mutex::default(),
         }
+    }
+
+    /// For the check of a module, which runs only its top-level code.
+    pub(super) fn for_top_level(limits: &Limits) -> Meter {
+        Meter { subject: "The top-level code", ..Meter::new(limits, false) }
+    }
+
+    /// As [`exceeded`], for a limit that top-level code can reach too.
+    pub(super) fn exceeded(&self, what: &str, limit: impl Into<serde_json::Value>) -> ApiError {
+        limit_error(self.subject, what, limit.into())
     }
 
     /// The lines for the response.
@@ -72,7 +86,8 @@ impl Meter {
             return Ok(());
         }
         let turns = u64::from(limit) * 10_000;
-        Err(exceeded(&format!("makes more than {turns} calls or loop turns (limits.function_interrupts_max)"), limit))
+        let what = format!("makes more than {turns} calls or loop turns (limits.function_interrupts_max)");
+        Err(self.exceeded(&what, limit))
     }
 
     /// For the next step. One step never gets more than the setting, because a built-in keeps its core for that long.
@@ -88,7 +103,7 @@ impl Meter {
 
     pub(super) fn out_of_time(&self) -> ApiError {
         let limit = u64::try_from(self.time_max.as_millis()).unwrap_or(u64::MAX);
-        exceeded(&format!("computes for more than {limit} ms (limits.function_time_ms)"), limit)
+        self.exceeded(&format!("computes for more than {limit} ms (limits.function_time_ms)"), limit)
     }
 
     pub(super) fn operations(&self) -> usize {
@@ -135,5 +150,9 @@ impl Meter {
 
 /// The error of a limit. `what` continues "The function".
 pub(super) fn exceeded(what: &str, limit: impl Into<serde_json::Value>) -> ApiError {
-    ApiError::new(Code::QueryTooComplex, format!("The function {what}.")).with("limit", limit)
+    limit_error(FUNCTION, what, limit.into())
+}
+
+fn limit_error(subject: &str, what: &str, limit: serde_json::Value) -> ApiError {
+    ApiError::new(Code::QueryTooComplex, format!("{subject} {what}.")).with("limit", limit)
 }

@@ -48,7 +48,7 @@ impl ModuleSource {
         let digest = hex(&hash([name.as_bytes(), text.as_bytes()].into_iter()));
         let claim = Claim::for_check(&digest);
         let exports = async move {
-            let mut engine = Engine::admit(claim, Arc::new(Meter::new(limits, false)), deadline).await?;
+            let mut engine = Engine::admit(claim, Arc::new(Meter::for_top_level(limits)), deadline).await?;
             engine.step(move |host| vivarium_script::Module::compile(&source.0, &source.1, host)?.exports(host)).await
         };
         match exports.await {
@@ -60,9 +60,7 @@ impl ModuleSource {
                 let message = format!("{}.{advice}", thrown.message.trim_end_matches('.'));
                 Err(error(message, own_place(&thrown, &text).unwrap_or((1, 1))))
             }
-            Err(abort) => {
-                Err(error(abort.into_failure().message.replace("The function", "The top-level code"), (1, 1)))
-            }
+            Err(abort) => Err(error(abort.into_failure().message, (1, 1))),
         }
     }
 

@@ -10,7 +10,7 @@ use crate::commit::OpenTransaction;
 use crate::database::Database;
 use crate::database::authorize::CHANGES_MAX;
 use crate::database::past::begin_as_of;
-use crate::{ApiError, Code, Session, TransactionError, commit};
+use crate::{ApiError, Code, ErrorKind, Session, TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
@@ -222,4 +222,5 @@ fn unknown_version(version: Version) -> ApiError {
         Code::BadUserInput,
         format!("Prefer-Version is {version}, which no commit has: send the Vivarium-Version of a response."),
     )
+    .of_kind(ErrorKind::InvalidVersion)
 }

@@ -2,7 +2,7 @@
 
 use super::{Request, Response};
 use crate::execute::{Placeholder, ResponseData};
-use crate::{ApiError, Code, ResumeToken, TransactionError, scalar};
+use crate::{ApiError, Code, ErrorKind, ResumeToken, TransactionError, scalar};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use vivarium_consensus::Error;
@@ -12,8 +12,6 @@ use vivarium_storage::{Error as StorageError, Version, runtime};
 pub(in crate::database) const DATA: &[u8] = b"{\"data\":";
 /// The retry hint while a node reopens: enough time to rename two folders and open them.
 const REOPENING_MS: u64 = 500;
-/// The code that finds a deadline exceeded does not know which setting it comes from. [`naming_timeout`] adds that.
-const PAST_DEADLINE: &str = "The operation exceeded its deadline";
 
 /// The `extensions` of a response.
 #[derive(Clone, Debug, Default)]
@@ -197,8 +195,10 @@ fn error(request: &Request, failure: &ApiError) -> Value {
         error.insert("message".to_owned(), message.into());
     } else {
         let setting = if request.timeout.is_some() { request.timeout_setting } else { Some("limits.timeout_ms") };
-        let message =
-            setting.map_or_else(|| failure.message.clone(), |setting| naming_timeout(&failure.message, setting));
+        let message = match setting {
+            Some(setting) if failure.is(ErrorKind::OperationTimeout) => naming_timeout(&failure.message, setting),
+            _ => failure.message.clone(),
+        };
         error.insert("message".to_owned(), message.into());
     }
     let known = |(line, _): &&(u32, u32)| *line > 0;
@@ -225,12 +225,10 @@ fn error(request: &Request, failure: &ApiError) -> Value {
     Value::Object(error)
 }
 
-/// The message of an error. If the error is an exceeded deadline, it names `setting` as the cause.
+/// Adds `setting` to the message of an [`ErrorKind::OperationTimeout`]. The code that finds a deadline exceeded does not
+/// know which setting it comes from.
 pub fn naming_timeout(message: &str, setting: &str) -> String {
-    match message.strip_prefix(PAST_DEADLINE) {
-        Some(rest) => format!("{PAST_DEADLINE} ({setting}){rest}"),
-        None => message.to_owned(),
-    }
+    format!("{} ({setting}).", message.trim_end_matches('.'))
 }
 
 /// Whether the same request may succeed later without a change.
@@ -313,7 +311,8 @@ pub fn failure(abort: TransactionError) -> ApiError {
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",
         )
         .with("outcome", "UNKNOWN"),
-        Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, format!("{PAST_DEADLINE}.")),
+        Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline.")
+            .of_kind(ErrorKind::OperationTimeout),
         Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
             format!(

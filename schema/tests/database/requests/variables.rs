@@ -54,3 +54,17 @@ fn an_error_of_introspection_is_reported() {
         assert!(error["message"].as_str().unwrap().contains("null"), "{error}");
     });
 }
+
+#[test]
+fn the_error_of_a_variable_has_its_kind_and_the_parts_of_its_message() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        let create = "mutation($item: ItemCreate!) { createItem(data: $item) { item { id } } }";
+        let error = server.error(create, json!({ "item": { "price": "much" } })).await;
+
+        let extensions = &error["extensions"];
+        assert_eq!(extensions["kind"], "INVALID_VARIABLE");
+        assert_eq!(extensions["variable"], "item.price");
+        assert_eq!(error["message"], format!("The variable $item.price {}", extensions["problem"].as_str().unwrap()));
+    });
+}

@@ -98,9 +98,9 @@ fn wrong_inputs_say_where_and_why() {
         }
         assert_snapshot!(said.join("\n"), @r#"
 BadUserInput: Customer.customerNo is required: give it a value.
-{"inputPath":["data","customerNo"],"fields":["customerNo"]}
+{"inputPath":["data","customerNo"],"kind":"REQUIRED_VALUE","fields":["customerNo"]}
 BadUserInput: Customer.name is required and cannot be null.
-{"inputPath":["data","name"],"fields":["name"]}
+{"inputPath":["data","name"],"kind":"REQUIRED_VALUE","fields":["name"]}
 BadUserInput: CustomerCreate has no field nickname.
 {"inputPath":["data","nickname"],"fields":["nickname"]}
 BadUserInput: Customer.createdAt is set by the server: leave it out.
@@ -116,7 +116,7 @@ BadUserInput: Customer.tags does not accept null elements.
 BadUserInput: Customer.credit: This Decimal takes 2 digits after the point (@precision), and "1.234" has 3: round it first.
 {"inputPath":["data","credit"],"fields":["credit"]}
 BadUserInput: Address.country is required: give it a value.
-{"inputPath":["data","address","country"],"fields":["country"]}
+{"inputPath":["data","address","country"],"kind":"REQUIRED_VALUE","fields":["country"]}
 BadUserInput: Address.country: A CountryCode is two capital letters of ISO 3166-1, such as "DE", which "Germany" is not.
 {"inputPath":["data","address","country"],"fields":["country"]}
 BadUserInput: AddressInput is an object, not "Main".
@@ -158,7 +158,7 @@ BadUserInput: status with name of Customer is indexed, and an index takes at mos
         }
         assert_snapshot!(said.join("\n"), @r#"
 BadUserInput: Order.customer is required and cannot be null.
-{"inputPath":["data","customer"],"fields":["customer"]}
+{"inputPath":["data","customer"],"kind":"REQUIRED_VALUE","fields":["customer"]}
 BadUserInput: A relation takes connect with a key, create with a record, or disconnect: true.
 {"inputPath":["data","customer"],"fields":["customer"]}
 NotFound: There is no Customer with email: "nobody@example.com".
@@ -176,7 +176,7 @@ BadUserInput: This key has no x: it is made of tenant, customerNo.
 BadUserInput: CustomerKey takes exactly one of id, tenant_customerNo, email, not 0.
 {"inputPath":["data","customer","connect"],"fields":["customer"]}
 BadUserInput: Order.customer is required and cannot be null.
-{"inputPath":["data","customer"],"fields":["customer"]}
+{"inputPath":["data","customer"],"kind":"REQUIRED_VALUE","fields":["customer"]}
 BadUserInput: A relation is an object with connect, not "x".
 {"inputPath":["data","customer"],"fields":["customer"]}
 "#);

@@ -19,7 +19,8 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use vivarium_schema::database::naming_timeout;
 use vivarium_schema::{
-    Code, ConnectedSession, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd,
+    Code, ConnectedSession, Database, ErrorKind, Message, OperationKind, Request, Response, Subscription,
+    SubscriptionEnd,
 };
 use vivarium_storage::fair_queue::Class;
 use vivarium_storage::runtime::BoxFuture;
@@ -86,6 +87,9 @@ impl Allowance {
 
     /// Names its timeout's setting in an error, if that is an exceeded deadline.
     pub fn explain(&self, error: HttpError) -> HttpError {
+        if !ErrorKind::OperationTimeout.matches(error.extra.get(ErrorKind::MEMBER)) {
+            return error;
+        }
         HttpError { message: naming_timeout(&error.message, self.timeout_setting).into(), ..error }
     }
 

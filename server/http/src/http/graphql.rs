@@ -15,7 +15,7 @@ use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use poem::{Request, Response};
 use std::time::Duration;
 use vivarium_schema::catalog::Scalar;
-use vivarium_schema::{Code, Explain, Input, scalar};
+use vivarium_schema::{ApiError, Code, ErrorKind, Explain, Input, scalar};
 use vivarium_storage::{Value, Version};
 
 /// Limited because an `Idempotency-Key` is stored with the outcome for a day.
@@ -200,15 +200,11 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {
 
 pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {
     let Some(value) = headers.get(&PREFER_VERSION) else { return Ok(None) };
-    value.to_str().ok().and_then(|text| text.trim().parse().ok()).map(|version| Some(Version(version))).ok_or_else(
-        || {
-            HttpError::new(
-                StatusCode::BAD_REQUEST,
-                Code::BadUserInput,
-                "Prefer-Version must be a number, such as the Vivarium-Version of an earlier response.",
-            )
-        },
-    )
+    let version = value.to_str().ok().and_then(|text| text.trim().parse().ok()).ok_or_else(|| {
+        let message = "Prefer-Version must be a number, such as the Vivarium-Version of an earlier response.";
+        ApiError::new(Code::BadUserInput, message).of_kind(ErrorKind::InvalidVersion)
+    })?;
+    Ok(Some(Version(version)))
 }
 
 pub(super) fn prefer_staleness(headers: &HeaderMap) -> Result<Option<Duration>, HttpError> {

@@ -233,3 +233,16 @@ fn checks_of_bytes_and_of_references_are_constraints() {
     let checks = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c' AND conname LIKE 'fan%'";
     assert_eq!(session.rows(checks), "CHECK ((team_id IS NOT NULL))");
 }
+
+#[test]
+fn the_words_in_a_value_do_not_decide_its_sqlstate() {
+    let server = SqlServer::start();
+    let sdl = r#"type Fan @collection @table(name: "fans") { id: ID! email: Email! }"#;
+    let apply = query(&format!("mutation {{ applySchema(sdl: {sdl:?}) {{ __typename }} }}"));
+    crate::app::data(&server.post("/admin/graphql", None, &apply));
+
+    let mut session = server.session("INSERT INTO fans (email) VALUES ('ann@example.com')");
+    session.fails("INSERT INTO fans (email) VALUES ('nonsense')", "22P02");
+    session.fails("INSERT INTO fans (email) VALUES ('Email is required')", "22P02");
+    session.fails("INSERT INTO fans (email) VALUES (NULL)", "23502");
+}

@@ -8,7 +8,7 @@ use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::search::TextMatch;
-use crate::{ApiError, GlobalId, Input, PathItem, scalar};
+use crate::{ApiError, ErrorKind, GlobalId, Input, PathItem, scalar};
 use vivarium_pattern::{Error, Options, Pattern};
 use vivarium_storage::meter;
 use vivarium_storage::{CollectionId, FieldId, Value};
@@ -318,7 +318,7 @@ impl Compiler<'_> {
             "A variable gives \"{name}\" the value {shown}, which matches every record: give it a value, or leave the \
              condition out. To mean all, write {name}: {shown} in the document itself."
         );
-        Err(self.failure(message))
+        Err(self.failure(message).of_kind(ErrorKind::MatchesEverything))
     }
 
     fn operand(&self, operand: &Operand<'_>, input: &Input) -> Compiled<Value> {

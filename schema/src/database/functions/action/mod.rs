@@ -28,7 +28,7 @@ use crate::database::request::{mutate, response};
 use crate::execute::ResponseData;
 use crate::execute::mutation::abort_at_root;
 use crate::plan::Plan;
-use crate::{ApiError, Code, Database, Request, Response, Session, TransactionError};
+use crate::{ApiError, Code, Database, ErrorKind, Request, Response, Session, TransactionError};
 use serde_json::Value;
 use std::pin::pin;
 use std::sync::Arc;
@@ -225,7 +225,7 @@ fn check_not_paused(database: &Database, transaction: &mut Transaction) -> Resul
         Some(_) => "the jobs of this database are paused",
     };
     let message = format!("Actions do not run, because {reason}. An admin can end that with `vivarium jobs resume`.");
-    Err(ApiError::new(Code::Unavailable, message).into())
+    Err(ApiError::new(Code::Unavailable, message).of_kind(ErrorKind::ActionsPaused).into())
 }
 
 /// Marks an error of an action that has begun, which also makes it one that is not retryable.

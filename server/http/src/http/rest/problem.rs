@@ -9,7 +9,7 @@ use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use vivarium_schema::{Code, untrusted_json};
+use vivarium_schema::{Code, ErrorKind, untrusted_json};
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -93,9 +93,29 @@ impl Error {
         self.extensions.get("inputPath").and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 
+    fn is(&self, kind: ErrorKind) -> bool {
+        kind.matches(self.extensions.get(ErrorKind::MEMBER))
+    }
+
+    fn text(&self, member: &str) -> &str {
+        self.extensions.get(member).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Replaces a message whose advice applies only to GraphQL.
+    fn advise(&mut self) {
+        let name = self.text("type");
+        if self.is(ErrorKind::HiddenPayload) {
+            self.message = format!(
+                "You may not read this {name} as written, so nothing was written: send Prefer: return=minimal instead."
+            );
+        } else if self.is(ErrorKind::HiddenMerge) {
+            self.message.push_str(" PUT replaces a value, and PATCH merges into it.");
+        }
+    }
+
     fn locate(&mut self, body: &Value, parameters: &Parameters, origins: &[Origin]) {
-        self.message = self.message.replace("select commit instead", "send Prefer: return=minimal instead");
-        self.message = self.message.replace("Replace the whole value.", "PUT replaces the whole value.");
+        self.advise();
+
         let path = self.input_path().to_vec();
         let Some((argument, below)) = path.split_first() else { return };
         let variable = dotted(&path);
@@ -119,30 +139,42 @@ impl Error {
             }
             name => ("parameter", name.to_owned(), format!("The parameter {variable}")),
         };
-        let has_space = |parameter| parameters.get(parameter).is_some_and(|value| value.contains(' '));
-        if member == "parameter" && self.message.contains("is not a valid DateTime") && has_space(place.as_str()) {
-            self.message.push_str(" In a query string, + stands for a space: write it as %2B.");
-        }
-        self.extensions.insert(member.to_owned(), place.into());
-        if let Some(predicate) = self.message.strip_prefix(&format!("The variable ${variable}")) {
-            self.message = subject + predicate;
-        } else if self.message.starts_with("A variable gives ") {
+
+        if self.is(ErrorKind::InvalidVariable) {
+            self.message = format!("{subject} {}", self.text("problem"));
+        } else if self.is(ErrorKind::MatchesEverything) {
             self.message = format!(
                 "{subject} is empty, which matches every record: give it a value, or leave it out. For all records, \
                  send id.isNull=false."
             );
         }
+
+        let is_bad_parameter = member == "parameter" && self.text("code") == "BAD_USER_INPUT";
+        if is_bad_parameter && parameters.get(&place).is_some_and(has_lost_plus) {
+            self.message.push_str(" In a query string, + stands for a space: write it as %2B.");
+        }
+        self.extensions.insert(member.to_owned(), place.into());
     }
 
     fn into_members(self) -> Map<String, Value> {
         let renamed = self.extensions.into_iter().filter_map(|(name, value)| match name.as_str() {
-            "inputPath" => None,
+            "inputPath" | "variable" | "problem" => None,
             // A problem has a `type` of its own.
             "type" => Some(("typeName".to_owned(), value)),
             _ => Some((name, value)),
         });
         [("detail".to_owned(), self.message.into())].into_iter().chain(renamed).collect()
     }
+}
+
+/// Whether a parameter has the end of a time, a space and an offset: `14:30:00+02:00` after the `+` was decoded.
+fn has_lost_plus(value: &str) -> bool {
+    value.match_indices(' ').any(|(at, _)| {
+        let (time, offset) = (&value[..at], &value[at + 1..]);
+        time.contains(':')
+            && time.ends_with(|last: char| last.is_ascii_digit())
+            && offset.starts_with(|first: char| first.is_ascii_digit())
+    })
 }
 
 /// A path as the database's messages write it: `data.items[0].price`.
