@@ -451,14 +451,10 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
              another data folder of the release that last served this one; `vivarium cluster init` on a new folder makes one."
             )
         }
-        vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. })
-            if detail.ends_with("is not a log segment") =>
-        {
-            format!(
-                "In the folder log/ of {dir}, {detail}. Nothing was changed. Move it elsewhere, or give it its name \
-                 back if it is a segment that was renamed."
-            )
-        }
+        vivarium_consensus::Error::Storage(Storage::StrayFile { name, .. }) => format!(
+            "In the folder log/ of {dir}, {name} is not a log segment. Nothing was changed. Move it elsewhere, or give it \
+             its name back if it is a segment that was renamed."
+        ),
         vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. }) => format!(
             "The folder {dir} is not a data folder of this release: {detail}. Nothing was changed. Choose another folder \
              with --data."

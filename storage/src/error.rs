@@ -51,6 +51,14 @@ pub enum Error {
         /// What was found there.
         detail: String,
     },
+    /// The log's folder holds a file that may be a renamed segment, without which the log would lose commits.
+    #[error("{name} in {} is not a log segment", path.display())]
+    StrayFile {
+        /// The log's folder.
+        path: PathBuf,
+        /// The file's name.
+        name: String,
+    },
     /// Another process holds the folder.
     #[error("{} is in use by another process", path.display())]
     Locked {

@@ -130,6 +130,10 @@ pub struct ApiError {
 const REPORTED_MAX: usize = 50;
 
 impl ApiError {
+    /// The words with which a message says that its request has no effect. A client that has sent the request more than
+    /// once must not repeat them, because they speak only of the last attempt.
+    pub const NOTHING_WRITTEN: &str = "Nothing was written";
+
     /// An error without a location.
     pub fn new(code: Code, message: impl Into<String>) -> ApiError {
         ApiError {

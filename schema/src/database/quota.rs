@@ -29,7 +29,10 @@ impl Database {
         if self.inner.lasting.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());
         }
-        let message = "The database has reached its storage quota. Nothing was written: delete records or jobs, or have the quota raised.";
+        let message = format!(
+            "The database has reached its storage quota. {}: delete records or jobs, or have the quota raised.",
+            ApiError::NOTHING_WRITTEN
+        );
         Err(ApiError::new(Code::Forbidden, message).with("quota", "bytes").into())
     }
 }

@@ -43,7 +43,7 @@ pub fn propose(file: Vec<u8>, params: &ProposalParams) -> Result<Proposal, Strin
         }
         Err(InferError::Unreadable(message)) => Err(message),
         Err(error) => {
-            let option = error.option().as_deref().map(camel);
+            let option = error.option().map(camel);
             let question = Question { option, message: error.to_string(), line: None, column: None };
             Ok(Proposal { question: Some(question), ..Proposal::default() })
         }

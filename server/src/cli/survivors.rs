@@ -39,6 +39,7 @@ impl<'a> Survivors<'a> {
             | Storage::Corrupt { path, .. }
             | Storage::Newer { path, .. }
             | Storage::Foreign { path, .. }
+            | Storage::StrayFile { path, .. }
             | Storage::Locked { path },
         ) = error
         else {

@@ -15,10 +15,12 @@ impl Client {
     /// # Errors
     /// When the server is unreachable or refuses.
     pub fn restore_step(&self, step: &RestoreStep) -> Result<RestoreProgress, CliError> {
-        self.step("/admin/restore", step, RESUME).map_err(|mut failure| {
-            if matches!(step, RestoreStep::Page(_)) && !failure.message.contains(RESUME) {
-                failure.message = format!("{}\nThe pages before this one were restored. {RESUME}", failure.message);
-            }
+        if !matches!(step, RestoreStep::Page(_)) {
+            return self.step("/admin/restore", step, RESUME);
+        }
+
+        self.step("/admin/restore", step, "The page may have been restored.").map_err(|mut failure| {
+            failure.message = format!("{}\nThe pages before this one were restored. {RESUME}", failure.message);
             failure
         })
     }

@@ -64,7 +64,7 @@ impl ImportError {
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
         };
         // The server speaks of one attempt at one batch.
-        let of_batch = |message: &str| message.replace("Nothing was written", "The last attempt was refused");
+        let of_batch = |message: &str| message.replace(ApiError::NOTHING_WRITTEN, "The last attempt was refused");
         match self {
             ImportError::Row(RowProblem { line, field, reason }, name, option) => {
                 let way_out = match option {

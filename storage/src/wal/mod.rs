@@ -177,7 +177,7 @@ impl Wal {
     /// True if `dir` contains a log, intact or not.
     ///
     /// # Errors
-    /// [`crate::Error::Foreign`] if it contains other files, [`crate::Error::Io`].
+    /// [`crate::Error::StrayFile`] if it contains other files, [`crate::Error::Io`].
     pub fn exists(dir: &Path) -> Result<bool> {
         Ok(dir.exists() && !segment::list(dir)?.is_empty())
     }

@@ -99,8 +99,7 @@ fn list_and(dir: &Path, unfinished: impl Fn(&Path) -> Result<()>) -> Result<Vec<
         let number = name.strip_suffix(".log").filter(|digits| digits.len() == 8);
         match number.and_then(|digits| u32::from_str_radix(digits, 16).ok()) {
             Some(number) => numbers.push(number),
-            // It may be a segment that was renamed, without which the log would lose commits.
-            None => return Err(Error::Foreign { path: dir.into(), detail: format!("{name} is not a log segment") }),
+            None => return Err(Error::StrayFile { path: dir.into(), name: name.to_owned() }),
         }
     }
     numbers.sort_unstable();

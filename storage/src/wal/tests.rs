@@ -794,10 +794,10 @@ fn a_failed_write_stops_the_log_for_ever() {
 }
 
 #[test]
-fn a_folder_with_something_else_is_foreign() {
+fn a_folder_with_another_file_is_not_opened() {
     let dir = scratch();
     std::fs::write(dir.path().join("notes.txt"), "mine").unwrap();
-    assert!(matches!(open(dir.path(), 16 << 10), Err(Error::Foreign { .. })));
+    assert!(matches!(open(dir.path(), 16 << 10), Err(Error::StrayFile { .. })));
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
 }
 

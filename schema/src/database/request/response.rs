@@ -266,7 +266,7 @@ pub fn write_failure(abort: TransactionError) -> ApiError {
     );
     let mut failure = failure(abort);
     if is_unwritten {
-        failure.message.push_str(" Nothing was written.");
+        failure.message += &format!(" {}.", ApiError::NOTHING_WRITTEN);
     }
     failure
 }
@@ -300,11 +300,14 @@ pub fn failure(abort: TransactionError) -> ApiError {
             .with("retryAfterMs", REOPENING_MS),
         Error::DiskFull { node, space: vivarium_consensus::DiskSpace::Exhausted } => ApiError::new(
             Code::DiskFull,
-            format!("The disk of node {node} is too full even for deletes. Nothing was written: make room on it."),
+            format!(
+                "The disk of node {node} is too full even for deletes. {}: make room on it.",
+                ApiError::NOTHING_WRITTEN
+            ),
         ),
         Error::DiskFull { node, .. } => ApiError::new(
             Code::DiskFull,
-            format!("The disk of node {node} is full. Nothing was written: delete data, or make room on it."),
+            format!("The disk of node {node} is full. {}: delete data, or make room on it.", ApiError::NOTHING_WRITTEN),
         ),
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,

@@ -1,8 +1,6 @@
 //! Why no schema is proposed.
 
 use super::input_file::InputFile;
-use crate::read::ReadOptions;
-use clap::{Args, Command};
 use std::io;
 
 /// Why no schema is proposed. Each variant holds the complete message.
@@ -11,6 +9,17 @@ pub enum InferError {
     /// The arguments or options are invalid.
     #[error("{0}")]
     Usage(String),
+    /// The file's format is not known: `--format` must name it.
+    #[error("{0}")]
+    UnknownFormat(String),
+    /// The file can be read in more than one way.
+    #[error("{message}")]
+    Ambiguous {
+        /// The option that decides it, without its dashes.
+        option: &'static str,
+        /// The message.
+        message: String,
+    },
     /// No schema accepts the data without loss.
     #[error("{0}")]
     Refused(String),
@@ -20,12 +29,20 @@ pub enum InferError {
 }
 
 impl InferError {
-    /// The first option that the message proposes, without its dashes.
-    pub fn option(&self) -> Option<String> {
-        let (message, options) = (self.to_string(), ReadOptions::augment_args(Command::new("infer")));
-        let names = options.get_arguments().filter_map(|option| option.get_long());
-        let proposed = names.filter_map(|name| Some((message.find(&format!(" --{name}"))?, name)));
-        proposed.min().map(|(_, name)| name.to_owned())
+    /// The option that resolves the error, without its dashes.
+    pub fn option(&self) -> Option<&'static str> {
+        match self {
+            InferError::UnknownFormat(_) => Some("format"),
+            InferError::Ambiguous { option, .. } => Some(*option),
+            InferError::Usage(_) | InferError::Refused(_) | InferError::Unreadable(_) => None,
+        }
+    }
+
+    pub(super) fn of_input(option: Option<&'static str>, message: String) -> InferError {
+        match option {
+            Some(option) => InferError::Ambiguous { option, message },
+            None => InferError::Refused(message),
+        }
     }
 
     pub(super) fn unreadable(file: &InputFile, error: &io::Error) -> InferError {

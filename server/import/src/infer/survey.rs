@@ -59,7 +59,7 @@ impl FileSurvey {
         }
         let titles = header(file, options)?;
         let preamble = preamble(file, options)?;
-        let ask = |question: String| InferError::Refused(format!("{}: {question}", file.display()));
+        let ask = |question: String| InferError::of_input(Some("skip"), format!("{}: {question}", file.display()));
         if let Some(question) = preamble.as_ref().and_then(|preamble| preamble.doubt(&titles)) {
             return Err(ask(question));
         }
@@ -214,28 +214,28 @@ fn split<T>(file: &InputFile, read: Result<T, Stop>) -> Result<Result<T, InputEr
 
 /// The failure for a file that cannot be read as it is.
 pub fn refusal(file: &InputFile, error: &InputError) -> InferError {
-    let kind =
-        if error.option == Some("format") && error.place.is_none() { InferError::Usage } else { InferError::Refused };
     // The reader's message would mention the survey's placeholder fields.
-    let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
-        Some((_, advice)) => format!("Two columns have the same name. {advice}"),
-        None if error.column.as_deref() == Some("") => {
-            "A column has no name. Give it one with --columns \"=name\", here and for the import, or skip it with \
-             --columns \"=\"."
-                .to_owned()
-        }
-        None => error.reason.clone(),
+    let reason = if error.column.as_deref() == Some("") {
+        "A column has no name. Give it one with --columns \"=name\", here and for the import, or skip it with \
+         --columns \"=\"."
+    } else {
+        error.reason.as_str()
     };
     let line = error.place.as_ref().map_or_else(String::new, |place| format!(", line {}", place.line));
-    kind(format!("{}{line}: {reason}", file.display()))
+    let message = format!("{}{line}: {reason}", file.display());
+
+    match (error.option, &error.place) {
+        (Some("format"), None) => InferError::UnknownFormat(message),
+        (option, _) => InferError::of_input(option, message),
+    }
 }
 
 /// The failure for a row.
 pub fn failure(file: &InputFile, error: RowError) -> InferError {
-    match error {
-        RowError::Unreadable(error) => InferError::unreadable(file, &error),
-        RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _) => {
-            InferError::Refused(format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
-        }
-    }
+    let (problem, option) = match error {
+        RowError::Unreadable(error) => return InferError::unreadable(file, &error),
+        RowError::Invalid(problem, _) => (problem, None),
+        RowError::Ambiguous(problem, option) => (problem, option),
+    };
+    InferError::of_input(option, format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
 }

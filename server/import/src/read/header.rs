@@ -60,7 +60,7 @@ pub fn columns(titles: &[String], targets: &Targets) -> Result<(Vec<Column>, Opt
                 let overlaps =
                     |other: &Target| other.path.starts_with(&target.path) || target.path.starts_with(&other.path);
                 if let Some((other, _)) = filled.iter().find(|(_, other)| overlaps(other)) {
-                    let reason = format!("Two columns are {}. {}", target.path.join("."), advice(other, title, nth));
+                    let reason = repetition(other, title, nth);
                     return Err(InputError { header: header(), ..InputError::ambiguous("columns", reason) });
                 }
                 filled.push((title, target));
@@ -93,14 +93,18 @@ pub fn columns(titles: &[String], targets: &Targets) -> Result<(Vec<Column>, Opt
     if filled.is_empty() { Err(input_error) } else { Ok((columns, Some(input_error))) }
 }
 
-/// What to do about two columns for one field, the second of which is the `nth` with its title.
-fn advice(first: &str, second: &str, nth: usize) -> String {
+/// The message for two columns for one field, the second of which is the `nth` with its title.
+fn repetition(first: &str, second: &str, nth: usize) -> String {
     if normalize_name(first) != normalize_name(second) {
-        return format!("Skip one, for example with --columns \"{second}=\".");
+        return format!(
+            "The columns \"{first}\" and \"{second}\" are the same field. Skip one, for example with \
+             --columns \"{second}=\"."
+        );
     }
     format!(
-        "Skip one, with --columns \"{first}#1=\" for the first or --columns \"{second}#{nth}=\" for the other, or give \
-         it another name, as in --columns \"{second}#{nth}={}{nth}\".",
+        "Two columns have the same name. Skip one, with --columns \"{first}#1=\" for the first or \
+         --columns \"{second}#{nth}=\" for the other, or give it another name, as in \
+         --columns \"{second}#{nth}={}{nth}\".",
         normalize_name(second)
     )
 }
