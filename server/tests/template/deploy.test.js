@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Command, startServer, stopAll } from '../../../tools/harness/process.mjs';
-import { filesOf } from '../../template/app/deploy/files.js';
-import { recipientOf } from '../../template/app/deploy/settings.js';
+import { filesOf } from '../../template/cli/deploy/files.js';
+import { recipientOf } from '../../template/cli/deploy/settings.js';
 import { bash, codeBlocks } from './shell.js';
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
-const SCRIPTS = new URL('../../template/app/deploy/', import.meta.url);
+const SCRIPTS = new URL('../../template/cli/deploy/', import.meta.url);
 const PAGE = new URL('../../../docs/operating/deploying-an-app.md', import.meta.url);
 const SETTINGS = {
   host: 'root@203.0.113.7',

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { Command, freeAddress } from '../../../tools/harness/process.mjs';
 
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run run.sh');
-const SCRIPTS = new URL('../../template/app/deploy/', import.meta.url);
+const SCRIPTS = new URL('../../template/cli/deploy/', import.meta.url);
 
 const STUBS = {
   systemctl: `

@@ -18,7 +18,7 @@ node_modules/.bin/biome check --error-on-warnings .
     --config-path ../../../clients/typescript/biome.json src/*.ts src/*.tsx)
 # Biome skips a file that its configuration does not include, and fails for that only if it has no other file.
 tools=$PWD
-for file in ../../template/{cli/launcher/*.js,app/deploy/*.js,app/vivarium/*.ts}; do
+for file in ../../template/{cli/launcher/*.js,cli/deploy/*.js,app/vivarium/*.ts}; do
     (cd "${file%/*}" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" "${file##*/}")
 done
 (cd ../../template/app && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" vite.config.ts)

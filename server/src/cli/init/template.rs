@@ -16,8 +16,6 @@ macro_rules! files {
 
 /// The pages of a new app. `package.json` is last, so that a folder which has it is complete.
 pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-workspace.yaml",
-    "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/outside.js",
-    "deploy/programs.js", "deploy/server.sh", "deploy/settings.js",
     "AGENTS.md", "index.html", "src/App.tsx", "src/Header.tsx", "src/Outbox.tsx", "src/SignIn.tsx",
     "src/SignInLink.tsx", "src/TaskRow.tsx", "src/Tasks.tsx", "src/TextForm.tsx", "src/Update.tsx", "src/db.ts",
     "src/double-click.ts", "src/main.tsx", "src/operations.ts", "src/service-worker.ts", "src/style.css",
@@ -27,9 +25,12 @@ pub const APP: &[File] = files!("app": ".gitignore", ".yarnrc.yml", "pnpm-worksp
 /// The first schema, with its module and the accepted lines of its probe.
 pub const DATABASE: &[File] = files!("app/vivarium": "access.txt", "functions.ts", "schema.graphql");
 
-/// The package that gives the app's scripts the command `vivarium`.
+/// The package that gives the app's scripts the command `vivarium`, and the scripts of `npm run deploy`. These depend on
+/// the command's exit codes and output, so `init` replaces them with it.
 pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh", "launcher/package.json",
-    "launcher/run.js", "launcher/vivarium.js");
+    "launcher/run.js", "launcher/vivarium.js",
+    "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/outside.js",
+    "deploy/programs.js", "deploy/server.sh", "deploy/settings.js");
 
 /// The package of the TypeScript client, without its sources.
 pub const CLIENT: &[File] = files!("client": "package.json", "tsconfig.json");
