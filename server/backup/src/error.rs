@@ -30,6 +30,8 @@ pub enum ErrorKind {
     Refused,
     /// The data folder is in use, or belongs to something else.
     Folder,
+    /// The data folder that is backed up is damaged.
+    Damaged,
     /// A local file cannot be read or written.
     File,
     /// An object store gave no usable answer; trying again may help.

@@ -91,7 +91,7 @@ impl ErasureArgs {
             };
             if let Some(problem) = problem {
                 let message = format!("{} {problem} {}. Nothing was restored.", path.display(), backup.display());
-                return Err(CliError::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Unrelated, message));
             }
             warn(own.origins.keys().filter(|id| is_same(id) != Some(true)).map(|id| {
                 let name = own.names.get(id).map_or(MAIN_NAME, String::as_str);

@@ -18,7 +18,13 @@ impl From<CliError> for FetchError {
             Exit::Unreachable => ErrorKind::Unreachable,
             Exit::Refused => ErrorKind::Refused,
             Exit::Usage => ErrorKind::Usage,
-            Exit::Found | Exit::Folder | Exit::Address | Exit::Stopped | Exit::File => ErrorKind::File,
+            Exit::Found
+            | Exit::Folder
+            | Exit::Address
+            | Exit::Stopped
+            | Exit::File
+            | Exit::Damaged
+            | Exit::Unrelated => ErrorKind::File,
         };
         FetchError::Failed(Error::new(kind, failure.message))
     }

@@ -26,6 +26,10 @@ pub enum Exit {
     Stopped = 7,
     /// A local file cannot be read or written.
     File = 8,
+    /// `backup --data` has found the folder's contents unusable. Unlike [`Exit::Folder`], trying again cannot help.
+    Damaged = 9,
+    /// The backup of `--erasures-from` does not continue the one that is restored.
+    Unrelated = 10,
 }
 
 impl From<Exit> for ExitCode {
@@ -80,6 +84,7 @@ impl From<BackupError> for CliError {
             ErrorKind::Unreachable | ErrorKind::StoreUnavailable => Exit::Unreachable,
             ErrorKind::Refused | ErrorKind::StoreRefused => Exit::Refused,
             ErrorKind::Folder => Exit::Folder,
+            ErrorKind::Damaged => Exit::Damaged,
             ErrorKind::File => Exit::File,
         };
         CliError::new(exit, error.message)

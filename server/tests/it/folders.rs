@@ -394,6 +394,13 @@ fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
     test_dir.write("data/log/00000001 copy.log", "");
     let (_, words) = refused(&["--data", &test_dir.text("data")]);
     assert!(words.contains("00000001 copy.log is not a log segment") && words.contains("Move it"), "{words}");
+
+    // Only damage has the exit code after which a script may replace the folder.
+    let backup = ["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("later")];
+    fail(5, &backup);
+    std::fs::remove_file(data.join("log/00000001 copy.log")).unwrap();
+    test_dir.write("data/identity", "damage");
+    assert!(fail(9, &backup).contains("is damaged"));
 }
 
 #[test]

@@ -179,13 +179,13 @@ fn suggest_offline_backup(mut failure: CliError) -> CliError {
 fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>) -> Result<String, CliError> {
     let folders = Survivors::of(dirs)?;
     let folder = folders.first;
-    let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
+    let looked = DataFolder::inspect(folder).map_err(|error| unusable_folder(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
         return Err(CliError::new(Exit::Folder, format!("The data folder {} does not exist.", folder.display())));
     }
     let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
-    let awaits_replacement = awaits_replacement.map_err(|error| folder_failure(folder, &error.into()))?;
+    let awaits_replacement = awaits_replacement.map_err(|error| unusable_folder(folder, &error.into()))?;
     let runtime = runtime()?;
     let needs_shadow = awaits_replacement || dirs.len() > 1;
     let shadow = needs_shadow.then(|| runtime.block_on(recover_shadow(dirs, &folders))).transpose()?;
@@ -200,7 +200,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>
                     folder.display()
                 ),
             ),
-            error => folder_failure(folder, error),
+            error => unusable_folder(folder, error),
         })?;
         let kept = match database.map(|name| find_database(&node, &settings, name)).transpose() {
             Ok(only) => back_up_node(&node, folder, only, to).await,
@@ -208,7 +208,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>
         };
         let closed = node.close().await;
         let made = kept?;
-        closed.map_err(|error| folder_failure(folder, &error))?;
+        closed.map_err(|error| unusable_folder(folder, &error))?;
         Ok(made)
     })
 }
@@ -226,7 +226,7 @@ async fn back_up_node(
     only: Option<DatabaseId>,
     to: Destination<'_>,
 ) -> Result<String, CliError> {
-    let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
+    let snapshot = node.store().map_err(|error| unusable_folder(folder, &error))?.snapshot();
     let missing = ShardSet::ALL - snapshot.holdings().held;
     if !missing.is_empty() {
         let message = format!(
@@ -237,7 +237,7 @@ async fn back_up_node(
         );
         return Err(CliError::new(Exit::Refused, message));
     }
-    let source = BackupSource::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
+    let source = BackupSource::open(node, snapshot, only).await.map_err(|error| unusable_folder(folder, &error))?;
     let copy = BackupStream::begin(node, source);
     let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot start a backup: {error}.")))?;
     save(copy.reader(), to, |fault, failure_note| {
@@ -245,21 +245,42 @@ async fn back_up_node(
             "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
             folder.display()
         );
-        BackupError::new(ErrorKind::Folder, message)
+        BackupError::new(if is_corruption(&fault) { ErrorKind::Damaged } else { ErrorKind::Folder }, message)
     })
+}
+
+/// As [`folder_failure`], but damage has an exit code of its own. A script may then replace the folder without a backup
+/// of it, which it must not do after a failure that can pass, such as a full disk.
+fn unusable_folder(folder: &Path, error: &Error) -> CliError {
+    let is_damaged = match error {
+        Error::Storage(Storage::Corrupt { .. }) => true,
+        Error::Storage(Storage::Foreign { path, .. }) => !DataFolder::has_lost_format(path),
+        _ => false,
+    };
+    let failure = folder_failure(folder, error);
+    if is_damaged { CliError { exit: Exit::Damaged, ..failure } } else { failure }
+}
+
+/// Whether the export of the local store has ended at corrupt data.
+fn is_corruption(fault: &DecodeError) -> bool {
+    let DecodeError::Unreadable(error) = fault else { return false };
+    matches!(error.get_ref().and_then(|error| error.downcast_ref::<Storage>()), Some(Storage::Corrupt { .. }))
 }
 
 /// Recovers a shadow copy of the first folder, which lacks shards or waits for its replacement. Also returns the locked
 /// original, whose files the copy links to.
 async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(TemporaryFolder, DataFolder), CliError> {
     let dir = folders.first;
-    let folder = DataFolder::open(dir).map_err(|error| folder_failure(dir, &error.into()))?;
+    let folder = DataFolder::open(dir).map_err(|error| unusable_folder(dir, &error.into()))?;
     let copy = TemporaryFolder::new("backup")?;
-    folder.shadow(copy.path()).map_err(|error| folder_failure(dir, &error.into()))?;
+    folder.shadow(copy.path()).map_err(|error| unusable_folder(dir, &error.into()))?;
     let recovered = recover_with(&offline_settings(copy.path())?.node(), folders.others, true).await;
     let report = recovered.map_err(|error| {
         // Messages name the copy where they concern the first folder.
         let mut failure = folders.failure(&error);
+        if matches!(error, Error::Storage(Storage::Corrupt { .. })) {
+            failure.exit = Exit::Damaged;
+        }
         match error {
             Error::Storage(Storage::Io { path, .. }) if path.starts_with(copy.path()) => {
                 failure.message += " The merged store is built in TMPDIR, which needs room for all data.";

@@ -28,6 +28,9 @@ NIGHTLY_SCRIPT=/etc/vivarium/nightly-backup.sh
 HELD=$STATE/held-package
 # A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
 EARLIER_ASSETS_DAYS=30
+# Exit codes of vivarium: `backup --data` has found damage, and `--erasures-from` does not continue the backup.
+EXIT_DAMAGED=9
+EXIT_UNRELATED=10
 
 # A lost connection must not stop a step halfway. This `tee` goes on reading the messages when nobody receives them.
 trap '' HUP
@@ -333,7 +336,7 @@ check_background_work() {
     local key
     if [ ! -e $BACKUP_KEY ]; then
         # A restored database has this key, and so has one whose deploy was interrupted here.
-        if [[ $(admin key list) == *$'\nnightly '* ]]; then quietly admin key revoke nightly; fi
+        if [[ $(admin key list --json) == *'"name":"nightly"'* ]]; then quietly admin key revoke nightly; fi
         key=$(admin key create nightly --role @backup --expires never 2> "$work/log") || fail "$(cat "$work/log")"
         echo "$key" | save 600 $BACKUP_KEY
     fi
@@ -555,11 +558,9 @@ unpack() { # unpack FILE [OPTION...]
 
 refuse_restore() { # refuse_restore ADVICE: for a cause in the log that has no advice of its own
     local advice=$1
-    if grep -qE 'No space left on device|disk is full' "$work/log"; then
+    # These are the words of the operating system, whichever program has met the full disk.
+    if grep -qE 'No space left on device|Disk quota exceeded' "$work/log"; then
         advice=$(advise_on_room "${DATA%/*}" "$work")
-    elif grep -q 'a later erasure cannot be repeated' "$work/log"; then
-        advice="Mend the cause, or choose a newer backup. Or bring all erased records back, and erase
-them again: note their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`."
     fi
     fail "$(cat "$work/log")
 
@@ -568,11 +569,12 @@ To give the restore up, delete $STATE/restoring on the host."
 }
 
 unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the present data has erased
+    local status=0
     # A running server could acknowledge an erasure that this snapshot lacks.
     stop_vivarium
-    if ! vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log"; then
-        # The exit code does not tell a damaged folder from a full disk.
-        grep -qE 'is damaged|corrupt|is not a data folder of this release' "$work/log" ||
+    vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log" || status=$?
+    if [ $status != 0 ]; then
+        [ $status = $EXIT_DAMAGED ] ||
             refuse_restore "Its erasures cannot be read. Mend the cause, and run the restore again.
 Or bring all erased records back: run \`npm run restore -- BACKUP --without-erasures\`."
         unpack "$1"
@@ -581,13 +583,15 @@ Or bring all erased records back: run \`npm run restore -- BACKUP --without-eras
     fi
 
     # The default folder may be in memory.
-    if TMPDIR=$work unpack "$1" --erasures-from "$work/replaced" 2> "$work/log"; then
+    TMPDIR=$work unpack "$1" --erasures-from "$work/replaced" 2> "$work/log" || status=$?
+    if [ $status = 0 ]; then
         cat "$work/log" >&2
         return
     fi
     # Such data has no erasures for this backup. An example is the empty database of a new host.
-    grep -qE 'is a backup of other databases|has none of the databases|is older than' "$work/log" ||
-        refuse_restore "Mend the cause, and run the restore again."
+    [ $status = $EXIT_UNRELATED ] || refuse_restore "Mend the cause, and run the restore again.
+If an erasure cannot be repeated, choose a newer backup. Or bring all erased records back, and erase them again: note
+their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`."
     unpack "$1"
     echo "Warning: The replaced data does not continue the backup. Records that were erased since the backup are back." >&2
 }

@@ -79,7 +79,7 @@ fn an_erased_user_is_in_no_file_no_new_backup_and_no_restore() {
     server.kill();
     assert_eq!(serve(&dir).data(&format!("query @asOf(version: {then:?}) {NAMES}"), json!({})), only_bob());
 
-    assert!(fail(2, &["restore", &new, "--erasures-from", &old, "--data", &copy]).contains("is older than"));
+    assert!(fail(10, &["restore", &new, "--erasures-from", &old, "--data", &copy]).contains("is older than"));
     assert!(cli(&dir, "restore old --data whole").exit(0).1.contains("erased after this backup are back"));
     succeed(&["restore", &old, "--erasures-from", &new, "--data", &copy]);
     assert_eq!(in_folders(&[&copy]), [0, 4]);
