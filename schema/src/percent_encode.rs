@@ -1,27 +1,16 @@
 //! Percent-encoding, as URLs, forms and signatures have it.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
+
+/// All of ASCII but the unreserved characters of RFC 3986.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
 /// Encodes every byte but the unreserved characters of RFC 3986.
 pub fn percent_encode(bytes: &[u8]) -> String {
-    let mut encoded = String::with_capacity(bytes.len());
-    for byte in bytes {
-        match byte.is_ascii_alphanumeric() || b"-._~".contains(byte) {
-            true => encoded.push(char::from(*byte)),
-            false => encoded.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    encoded
+    percent_encoding::percent_encode(bytes, ENCODED).to_string()
 }
 
 /// A `%` without two hexadecimal digits stands for itself.
 pub fn percent_decode(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let digits = part.get(..2).filter(|digits| !digits.starts_with('+'));
-        match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
-            None => bytes.extend("%".bytes().chain(part.bytes())),
-        }
-    }
-    bytes
+    percent_encoding::percent_decode_str(text).collect()
 }

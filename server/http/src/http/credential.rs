@@ -108,12 +108,10 @@ fn holds_token(query: &str) -> bool {
 
 /// Unlike form decoding, this keeps `+`, which mail addresses contain.
 pub fn percent_decode(text: &str) -> Option<String> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2).filter(|_| !part.starts_with('+'))?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend_from_slice(rest.as_bytes());
+    let bytes = vivarium_schema::percent_decode(text);
+    // Each escape shortens the text by two bytes, and a stray `%` does not.
+    if bytes.len() + 2 * text.matches('%').count() != text.len() {
+        return None;
     }
     String::from_utf8(bytes).ok()
 }
