@@ -216,10 +216,10 @@ impl Connection {
         let tag = header(&response, "etag");
         let text = read_text(response)?;
         // The completion of an upload may fail after its status was sent.
-        match xml::first(&text, "Error") {
-            Some(_) => Err(Failure::of(500, None, &text, credentials)),
-            None => Ok(Answer { tag, text }),
+        if xml::parse(&text, "Error").is_some() {
+            return Err(Failure::of(500, None, &text, credentials));
         }
+        Ok(Answer { tag, text })
     }
 
     fn send(&self, call: &Call<'_>, credentials: &Credentials) -> Result<Response<Body>, Failure> {

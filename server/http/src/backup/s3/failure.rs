@@ -26,11 +26,12 @@ pub(super) enum Failure {
 impl Failure {
     /// The failure of an answer, with its header `x-amz-bucket-region`, to a request that `credentials` have signed.
     pub fn of(status: u16, region: Option<&str>, text: &str, credentials: &Credentials) -> Failure {
-        let member = |name| xml::first(text, name).map(xml::unescape).unwrap_or_default();
-        let code = member("Code");
-        let region = region.or_else(|| xml::first(text, "Region")).map(|region| credentials.redact(region));
+        let error = xml::parse(text, "Error");
+        let member = |name: &str| xml::child(error.as_ref()?.root_element(), name);
+        let code = member("Code").unwrap_or_default().to_owned();
+        let region = region.or_else(|| member("Region")).map(|region| credentials.redact(region));
         let region = region.filter(|region| is_misdirected(status, &code) && is_region(region));
-        Failure::Refused { status, code, message: credentials.redact(&member("Message")), region }
+        Failure::Refused { status, code, message: credentials.redact(member("Message").unwrap_or_default()), region }
     }
 
     pub fn has_code(&self, wanted: &str) -> bool {

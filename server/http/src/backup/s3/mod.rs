@@ -115,17 +115,17 @@ impl ObjectStore for S3Store {
             query.push(("max-keys", (count_max - names.len()).min(PAGE_NAMES_MAX).to_string()));
             query.extend(position.clone());
             let page = self.connection.exchange(&Call { query, ..Call::new("GET", bucket) }).map_err(failed)?.text;
-            if !xml::has_root(&page, "ListBucketResult") {
-                return Err(failed(Failure::Foreign));
-            }
-            let folders = xml::all(&page, "CommonPrefixes").into_iter().filter_map(|it| xml::first(it, "Prefix"));
-            let keys = xml::all(&page, "Key").into_iter().chain(folders).map(xml::unescape);
+            let page = xml::parse(&page, "ListBucketResult").ok_or_else(|| failed(Failure::Foreign))?;
+            let page = page.root_element();
+            // Objects have a `Key`, and folders a `Prefix`.
+            let keys =
+                page.children().filter_map(|entry| xml::child(entry, "Key").or_else(|| xml::child(entry, "Prefix")));
             names
                 .extend(keys.filter_map(|key| Some(key.strip_prefix(&prefix).filter(|it| !it.is_empty())?.to_owned())));
-            if xml::first(&page, "IsTruncated") != Some("true") {
+            if xml::child(page, "IsTruncated") != Some("true") {
                 break;
             }
-            let next = xml::first(&page, "NextContinuationToken").map(|it| ("continuation-token", xml::unescape(it)));
+            let next = xml::child(page, "NextContinuationToken").map(|it| ("continuation-token", it.to_owned()));
             if next.is_none() || next == position {
                 return Err(failed(Failure::Foreign));
             }
@@ -146,8 +146,10 @@ impl ObjectStore for S3Store {
     fn begin_upload(&self, key: &str) -> Result<String> {
         let query = vec![("uploads", String::new())];
         let answer = self.uploads.exchange(&Call { query, headers: self.encryption.clone(), ..Call::new("POST", key) });
-        let id =
-            answer.and_then(|answer| xml::first(&answer.text, "UploadId").map(xml::unescape).ok_or(Failure::Foreign));
+        let id = answer.and_then(|answer| {
+            let begun = xml::parse(&answer.text, "InitiateMultipartUploadResult").ok_or(Failure::Foreign)?;
+            xml::child(begun.root_element(), "UploadId").map(str::to_owned).ok_or(Failure::Foreign)
+        });
         id.map_err(|failure| self.connection.error("write", key, &failure))
     }
 
@@ -171,7 +173,9 @@ impl ObjectStore for S3Store {
             body: body.as_bytes(),
             ..Call::new("POST", key)
         };
-        write(&self.uploads, call, existing, |answer| xml::has_root(&answer.text, "CompleteMultipartUploadResult"))
+        write(&self.uploads, call, existing, |answer| {
+            xml::parse(&answer.text, "CompleteMultipartUploadResult").is_some()
+        })
     }
 
     fn abort_upload(&self, key: &str, upload: &str) -> Result<()> {
@@ -286,8 +290,10 @@ mod tests {
     }
 
     #[test]
-    fn entities_are_read_once() {
-        assert_eq!(xml::unescape("a&amp;lt;&#34;&#x26;&other;&"), "a&lt;\"&&other;&");
-        assert_eq!(xml::all("<R><K>a</K><Keys>x</Keys><K></K><K>cut", "K"), ["a", ""]);
+    fn a_response_is_read_only_if_it_is_whole_and_has_the_expected_root() {
+        let text = r#"  <?xml version="1.0"?> <R xmlns="urn:s3"><K a="1">a&amp;lt;&#34;<![CDATA[&]]></K></R>"#;
+        let document = xml::parse(text, "R").unwrap();
+        assert_eq!(xml::child(document.root_element(), "K"), Some("a&lt;\"&"));
+        assert!(xml::parse(text, "K").is_none() && xml::parse("<R><K>a</K>", "R").is_none());
     }
 }
