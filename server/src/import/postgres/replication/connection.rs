@@ -1,13 +1,14 @@
 //! A connection in replication mode: its messages, its sign-in and simple queries. An error ends it.
 
 use super::parameters::Parameters;
-use super::scram::Scram;
 use super::{lost, tls, unsupported};
 use crate::import::postgres::program::APPLICATION_NAME;
 use crate::import::postgres::psql::unexpected;
 use crate::import::postgres::settings;
 use crate::import::postgres::url::DatabaseUrl;
 use crate::terminal::{CliError, Exit};
+use postgres_protocol::authentication::md5_hash;
+use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::net::UnixStream;
@@ -193,28 +194,27 @@ impl Connection {
             0 => return Ok(()),
             3 => self.send(b'p', &[password()?, vec![0]].concat())?,
             5 => {
-                let stored = md5::compute([password()?, parameters.user.clone().into_bytes()].concat());
-                let salted = md5::compute([format!("{stored:x}").into_bytes(), data].concat());
-                self.send(b'p', format!("md5{salted:x}\0").as_bytes())?;
+                let salt = data.try_into().map_err(|_| unexpected("an invalid challenge"))?;
+                let hash = md5_hash(parameters.user.as_bytes(), &password()?, salt);
+                self.send(b'p', format!("{hash}\0").as_bytes())?;
             }
-            _ => self.prove(&Scram::new(binding.filter(|_| needs_binding)), &password()?)?,
+            _ => self.sign_in_with_scram(binding.filter(|_| needs_binding), &password()?)?,
         }
         if self.request()?.0 == 0 { Ok(()) } else { Err(unexpected("another request for a password")) }
     }
 
-    fn prove(&mut self, scram: &Scram, password: &[u8]) -> Result<(), CliError> {
-        let first = scram.first();
-        let length = (first.len() as u32).to_be_bytes();
-        self.send(b'p', &[scram.mechanism().as_bytes(), b"\0", &length, first.as_bytes()].concat())?;
-        let challenge = self.request()?.1;
-        let answer = scram.answer(&String::from_utf8_lossy(&challenge), password);
-        let (answer, expected) = answer.ok_or_else(|| unexpected("an invalid challenge"))?;
-        self.send(b'p', answer.as_bytes())?;
-        if self.request()?.1 == expected.as_bytes() {
-            Ok(())
-        } else {
-            Err(lost("the server does not know the password"))
-        }
+    /// `binding` is the hash of the server's certificate.
+    fn sign_in_with_scram(&mut self, binding: Option<Vec<u8>>, password: &[u8]) -> Result<(), CliError> {
+        let mechanism = if binding.is_some() { SCRAM_SHA_256_PLUS } else { SCRAM_SHA_256 };
+        let binding = binding.map_or_else(ChannelBinding::unsupported, ChannelBinding::tls_server_end_point);
+        let mut scram = ScramSha256::new(password, binding);
+        let length = (scram.message().len() as u32).to_be_bytes();
+        self.send(b'p', &[mechanism.as_bytes(), b"\0", &length, scram.message()].concat())?;
+
+        scram.update(&self.request()?.1).map_err(lost)?;
+        self.send(b'p', scram.message())?;
+
+        scram.finish(&self.request()?.1).map_err(|_| lost("the server does not know the password"))
     }
 
     /// The next authentication request, with its data.

@@ -6,7 +6,6 @@ mod connection;
 mod feed;
 mod parameters;
 mod poll;
-mod scram;
 mod stream;
 mod tls;
 mod transaction;
