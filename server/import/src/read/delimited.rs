@@ -3,7 +3,7 @@
 //! An unclosed or misplaced quote is an error, because later rows would be misread. The backslash-escaped format of
 //! database dumps is supported too.
 
-use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
+use super::lines::{BOM, INVALID_BYTES, Lines, RECORD_BYTES_MAX};
 use super::table::NULL;
 use std::io;
 use vivarium_catalog::copy_escape;
@@ -167,7 +167,7 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
         }
         if matches!(state, State::Begin | State::Plain | State::Closed) {
             end_cell(&mut ends, (text.len(), is_quoted));
-            return record(lines, line, text, ends).map(|record| Some(Record { begins_file, ..record }));
+            return record(line, text, ends).map(|record| Some(Record { begins_file, ..record }));
         }
         state = if state == State::PlainEscape { State::Plain } else { State::Quoted };
         text.extend_from_slice(end.bytes());
@@ -185,17 +185,16 @@ fn end_cell(ends: &mut Vec<(usize, bool)>, end: (usize, bool)) {
 }
 
 /// Validates a record as UTF-8. The transcoder turns undecodable input into invalid UTF-8, so that is caught here too.
-fn record(lines: &mut Lines, line: u64, text: Vec<u8>, ends: Vec<(usize, bool)>) -> Result<Record, CellError> {
+fn record(line: u64, text: Vec<u8>, ends: Vec<(usize, bool)>) -> Result<Record, CellError> {
     let bytes = match String::from_utf8(text) {
         // The halves of a character may lie in two cells.
         Ok(text) if ends.iter().all(|(end, _)| text.is_char_boundary(*end)) => {
-            lines.note(text.as_bytes());
             return Ok(Record { line, text, ends, begins_file: false, is_unlike_copy: false });
         }
         Ok(text) => text.into_bytes(),
         Err(error) => error.into_bytes(),
     };
-    Err(CellError::Invalid(line, lines.encoding_error(), String::from_utf8_lossy(&bytes).into_owned()))
+    Err(CellError::Invalid(line, INVALID_BYTES.to_owned(), String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 /// PostgreSQL's end-of-data marker.
@@ -256,7 +255,7 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
                     let reason = "The line has a zero byte, which COPY does not allow in text.".to_owned();
                     return Err(CellError::Invalid(line, reason, String::from_utf8_lossy(&raw).into_owned()));
                 }
-                return record(lines, line, text, ends).map(|record| Some(Record { is_unlike_copy, ..record }));
+                return record(line, text, ends).map(|record| Some(Record { is_unlike_copy, ..record }));
             }
         }
     }

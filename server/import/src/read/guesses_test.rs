@@ -427,12 +427,11 @@ fn an_empty_cell_is_null_in_an_optional_field_and_the_default_in_a_required_one(
 }
 
 #[test]
-fn lines_in_another_encoding_are_counted() {
+fn a_line_that_cannot_be_decoded_is_rejected_with_the_option() {
     let halves = read("a.csv", b"name,city\n\xc3,\xa9\n", json!({ "encoding": "utf-8" }));
     assert!(halves.starts_with("refused: The line has bytes"), "{halves}");
-    let valid = "name\nZürich, Köln, München\n".replace(", ", "-").into_bytes();
-    assert!(read("a.csv", [&valid[..], b"Jos\xe9\n"].concat(), json!({})).contains("only this one"));
-    assert!(read("a.csv", [&valid[..], b"Jos\xe9\nRen\xe9\n"].concat(), json!({})).contains("but 2 are in another"));
+    let late = [b"name\n".as_slice(), &b"Bern\n".repeat(20_000), b"Jos\xe9\n"].concat();
+    assert!(read("a.csv", late, json!({})).contains("pass another --encoding"));
 }
 
 #[test]

@@ -5,14 +5,14 @@ use std::io::{self, BufRead, BufReader, Read};
 /// The maximum record size; the server accepts nothing larger.
 pub const RECORD_BYTES_MAX: usize = 64 << 20;
 
+/// Why a line that cannot be decoded is rejected.
+pub const INVALID_BYTES: &str =
+    "The line has bytes that are invalid in the file's encoding. Correct them, or pass another --encoding.";
+
 /// A streaming line reader.
 pub struct Lines {
     reader: BufReader<Box<dyn Read + Send>>,
     line: u64,
-    /// Some line had valid non-ASCII characters.
-    has_valid_non_ascii: bool,
-    /// The invalid lines that were found so far, and in an earlier pass over the whole text.
-    undecodable: (u64, u64),
     /// What [`Lines::byte`] returned last.
     last: u8,
 }
@@ -49,17 +49,7 @@ impl Lines {
     /// Lines of a text in UTF-8.
     pub fn new(reader: Box<dyn Read + Send>) -> Lines {
         let reader = BufReader::with_capacity(1 << 16, reader);
-        Lines { reader, line: 0, has_valid_non_ascii: false, undecodable: (0, 0), last: b'\n' }
-    }
-
-    /// How many lines were invalid in the file's encoding.
-    pub fn undecodable(&self) -> u64 {
-        self.undecodable.0
-    }
-
-    /// Tells how many lines of the whole text are invalid in its encoding.
-    pub fn expect_undecodable(&mut self, count: u64) {
-        self.undecodable.1 = count;
+        Lines { reader, line: 0, last: b'\n' }
     }
 
     /// The next byte, which is not consumed.
@@ -86,23 +76,6 @@ impl Lines {
     /// The number of the line that was read last, from 1.
     pub fn line(&self) -> u64 {
         self.line
-    }
-
-    /// Records whether a line has valid non-ASCII text, as evidence of the file's encoding.
-    pub fn note(&mut self, text: &[u8]) {
-        self.has_valid_non_ascii |= !text.is_ascii();
-    }
-
-    /// The message for a line that is invalid in the file's encoding.
-    pub fn encoding_error(&mut self) -> String {
-        self.undecodable.0 += 1;
-        let way_out = match (self.has_valid_non_ascii, self.undecodable.1) {
-            (true, 0) => "Earlier lines are valid, so the file mixes encodings: correct it".to_owned(),
-            (true, 1) => "Earlier lines are valid, so only this one is in another encoding: correct it".to_owned(),
-            (true, count) => format!("Earlier lines are valid, but {count} are in another encoding: correct them"),
-            (false, _) => "Correct them, or pass another --encoding".to_owned(),
-        };
-        format!("The line has bytes that are invalid in the file's encoding. {way_out}.")
     }
 
     /// Appends the next line to `out` and returns its line ending separately; `None` after the last line.

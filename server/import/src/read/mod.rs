@@ -179,7 +179,6 @@ pub struct Survey {
     pub filled: BTreeMap<String, u64>,
     /// Hashes of the first and the last row.
     pub ends: [Content; 2],
-    undecodable: u64,
 }
 
 /// The one way in which a file can be read. It holds no part of the file.
@@ -264,7 +263,6 @@ impl Reading {
     /// When they cannot be read, or have changed.
     pub fn rows(self, bytes: Box<dyn Read + Send>) -> Result<Rows, Stop> {
         let mut lines = Lines::new(open::text(bytes, &self.options)??.reader);
-        lines.expect_undecodable(self.survey.undecodable);
         if let Layout::Table(table) = &self.layout {
             table.begin(&mut lines)?;
         }

@@ -4,7 +4,7 @@
 use super::cell::CellType;
 use super::columns::{Target, Targets};
 use super::findings::Findings;
-use super::lines::{BOM, Lines};
+use super::lines::{BOM, INVALID_BYTES, Lines};
 use super::losses::{Losses, may_lose};
 use super::notation::{Evidence, Notation, Surroundings};
 use super::omissions::Omissions;
@@ -122,7 +122,7 @@ impl Objects {
         };
         let mut last = Vec::new();
         while let Some(raw) = self.next_raw(lines)? {
-            if !self.add(lines, &raw)? {
+            if !self.add(&raw)? {
                 continue;
             }
             if survey.rows == 0 {
@@ -134,7 +134,7 @@ impl Objects {
         self.origin().into_iter().for_each(|origin| findings.note(origin));
         self.omissions.phrases().into_iter().for_each(|phrase| findings.note(phrase));
         self.settle_expiry(&mut findings);
-        (survey.ends[1], survey.undecodable) = (hash(&last), lines.undecodable());
+        survey.ends[1] = hash(&last);
         let stream = std::mem::take(&mut self.stream);
         stream.phrases().into_iter().for_each(|phrase| findings.note(phrase));
         if !self.wrapper.path.is_empty() && !stream.has_records {
@@ -200,7 +200,7 @@ impl Objects {
             if let Err(problem) = self.check_size(&raw) {
                 return Some(Err(RowError::Invalid(problem, String::from_utf8_lossy(&raw.text).trim().to_owned())));
             }
-            if let Some(members) = self.parse(lines, &raw).transpose() {
+            if let Some(members) = self.parse(&raw).transpose() {
                 return Some(members.map(|members| (raw, members)));
             }
         }
@@ -246,7 +246,7 @@ impl Objects {
 
     /// Adds the values of an object to the evidence, and returns whether it is a row. Most objects need not be built
     /// for that.
-    fn add(&mut self, lines: &mut Lines, raw: &RawObject) -> Result<bool, InputError> {
+    fn add(&mut self, raw: &RawObject) -> Result<bool, InputError> {
         // The second pass rejects the row.
         if self.check_size(raw).is_err() {
             return Ok(true);
@@ -267,7 +267,7 @@ impl Objects {
             }
             return Ok(true);
         }
-        match self.parse(lines, raw) {
+        match self.parse(raw) {
             Ok(None) => return Ok(false),
             Ok(Some(members)) => {
                 for (name, value) in self.record(members).0 {
@@ -365,15 +365,14 @@ impl Objects {
     }
 
     /// The members that an object means; `None` if it is left out.
-    fn parse(&mut self, lines: &mut Lines, raw: &RawObject) -> Result<Option<Map<String, Value>>, RowError> {
+    fn parse(&mut self, raw: &RawObject) -> Result<Option<Map<String, Value>>, RowError> {
         let (line, text) = (raw.line, raw.text.as_slice());
         let reason = match untrusted_json::from_slice(text) {
             Ok(Members(members)) => {
-                lines.note(text);
                 let stop = |reason: String| RowError::Ambiguous(RowProblem::of_line(line, reason), None);
                 return self.unwrapped(members, raw).map_err(stop);
             }
-            Err(_) if std::str::from_utf8(text).is_err() => lines.encoding_error(),
+            Err(_) if std::str::from_utf8(text).is_err() => INVALID_BYTES.to_owned(),
             Err(error) => not_json(line, text, &error),
         };
         Err(RowError::Invalid(RowProblem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))

@@ -4,12 +4,15 @@ use super::fauna;
 use super::options::{FileFormat, InputError, ReadOptions};
 use super::origin::DGRAPH;
 use crate::decompress::decompress;
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
 use std::io::{self, Cursor, Read};
 use std::path::Path;
 
 /// The size of the sample for format detection.
 pub const SAMPLE_BYTES: usize = 64 << 10;
+
+/// How much of an invalid line a message quotes.
+const SHOWN_BYTES_MAX: usize = 120;
 
 /// A byte that never occurs in UTF-8.
 const NO_UTF8: u8 = 0xff;
@@ -161,6 +164,7 @@ fn foreign(sample: &[u8]) -> Option<&'static str> {
     }
 }
 
+/// That of the option, or else of the byte order mark, or else UTF-8.
 fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, InputError> {
     if let Some(name) = &options.encoding {
         return Encoding::for_label(name.as_bytes()).ok_or_else(|| {
@@ -173,44 +177,29 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, I
     if let Some((encoding, _)) = Encoding::for_bom(sample) {
         return Ok(encoding);
     }
-    match sample {
-        [1..=255, 0, 1..=255, 0, ..] => return Ok(UTF_16LE),
-        [0, 1..=255, 0, 1..=255, ..] => return Ok(UTF_16BE),
-        _ => {}
+
+    // UTF-16 without a mark can be valid UTF-8.
+    let is_line_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
+    if sample.iter().take_while(|byte| !is_line_end(byte)).any(|byte| *byte == 0) {
+        let reason = "Line 1 has zero bytes, which UTF-8 text does not have. If the file is in UTF-16, pass --encoding \
+                      utf-16le or --encoding utf-16be.";
+        return Err(InputError::ambiguous("encoding", reason));
     }
-    // Zero bytes occur in text only as every second byte of ASCII in UTF-16.
-    let zeros = |from: usize| sample.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count();
-    let (even, odd) = (zeros(0), zeros(1));
-    match () {
-        () if odd * 4 > sample.len() && even == 0 => return Ok(UTF_16LE),
-        () if even * 4 > sample.len() && odd == 0 => return Ok(UTF_16BE),
-        () => {}
-    }
-    let broken = std::str::from_utf8(sample).err().filter(|error| error.error_len().is_some());
-    let Some(broken) = broken else { return Ok(UTF_8) };
-    // Valid multibyte UTF-8 is rarely an accident: treat the rest as corrupt, and reject those lines when they are
-    // read.
-    let (right, wrong) = sample.utf8_chunks().fold((0, 0), |(right, wrong), chunk| {
-        let letters = chunk.valid().chars().filter(|letter| !letter.is_ascii()).count();
-        (right + letters, wrong + usize::from(!chunk.invalid().is_empty()))
-    });
-    if right >= wrong {
-        return Ok(UTF_8);
-    }
-    let line = sample[..broken.valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;
-    let shown = |line: &[u8]| WINDOWS_1252.decode(&line[..line.len().min(120)]).0.trim().to_owned();
-    let mut lines = sample.split(|byte| matches!(byte, b'\n' | b'\r')).filter(|line| !line.is_ascii());
-    let wrong_line = lines.clone().find(|line| std::str::from_utf8(line).is_err()).map(shown).unwrap_or_default();
-    // Transcoding would garble this line if the file mixes encodings.
-    let right_line = lines.find(|line| std::str::from_utf8(line).is_ok()).map(shown);
-    let right_line = right_line.map_or_else(String::new, |line| format!(", and this: {line}"));
-    Err(InputError::ambiguous(
-        "encoding",
-        format!(
-            "Line {line} is not UTF-8. Is this right: {wrong_line}{right_line}? If so, pass --encoding windows-1252; otherwise pass \
-             the file's encoding."
-        ),
-    ))
+
+    // The sample may end inside a character.
+    let invalid = std::str::from_utf8(sample).err().filter(|error| error.error_len().is_some());
+    let Some(invalid) = invalid else { return Ok(UTF_8) };
+    let before = &sample[..invalid.valid_up_to()];
+    let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
+    let start = before.iter().rposition(is_line_end).map_or(0, |end| end + 1);
+    let bytes = sample[start..].split(is_line_end).next().unwrap_or_default();
+    let shown = WINDOWS_1252.decode(&bytes[..bytes.len().min(SHOWN_BYTES_MAX)]).0;
+    let reason = format!(
+        "Line {line} is not UTF-8. Is this right: {}? If so, pass --encoding windows-1252; otherwise pass the file's \
+         encoding, or utf-8 to reject only the invalid lines.",
+        shown.trim()
+    );
+    Err(InputError::ambiguous("encoding", reason))
 }
 
 /// Reads a sample and returns it with a reader that still yields all bytes.
@@ -274,7 +263,7 @@ mod tests {
         assert_eq!(read(long.as_bytes(), None).unwrap(), long);
         assert_eq!(read(&[b"\xef\xbb\xbf", long.as_bytes()].concat(), None).unwrap(), long);
         assert_eq!(read(&[b"\xff\xfe", &wide[..]].concat(), None).unwrap(), long);
-        assert_eq!(read(b"\0a\0,\0b\0\n", None).unwrap(), "a,b\n");
+        assert_eq!(read(b"\0a\0,\0b\0\n", Some("utf-16be")).unwrap(), "a,b\n");
         assert_eq!(read(b"Jos\xe9\n", Some("windows-1252")).unwrap(), "José\n");
         let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         packed.write_all(long.as_bytes()).unwrap();
@@ -296,10 +285,10 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_byte_does_not_make_another_encoding() {
-        assert!(text(Box::new(Cursor::new(b"\xc3\xbc\n\xff\n".to_vec())), &ReadOptions::default()).unwrap().is_ok());
-        let input_error = read(b"Z\xc3\xbcrich\nJos\xe9\nRen\xe9\n", None).unwrap_err();
-        assert!(input_error.reason.contains("José, and this: ZÃ¼rich?"), "{}", input_error.reason);
+    fn no_encoding_is_guessed() {
+        for bytes in [&b"a\0,\0b\0\n\0"[..], b"\0a\0,\0b\0\n", b"Z\xc3\xbcrich\nK\xc3\xb6ln\nJos\xe9\n"] {
+            assert_eq!(read(bytes, None).unwrap_err().option, Some("encoding"), "{bytes:?}");
+        }
     }
 
     #[test]

@@ -37,7 +37,8 @@ pub struct ReadOptions {
     /// The number of lines to skip before the header [default: detected]
     #[arg(long, value_name = "LINES", help_heading = "File format")]
     pub skip: Option<u64>,
-    /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
+    /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: that of a dump's declaration or a byte
+    /// order mark, or else utf-8]
     #[arg(long, value_name = "NAME", help_heading = "File format")]
     pub encoding: Option<String>,
     /// The path to the records inside a JSON object: `result.items` for a list, `users.*` for records that are keyed by

@@ -316,8 +316,7 @@ struct Dialect {
 }
 
 fn dialect() -> impl Strategy<Value = Dialect> {
-    let encodings =
-        vec![("utf-8", false), ("utf-8", true), ("utf-16le", true), ("utf-16be", true), ("utf-16le", false)];
+    let encodings = vec![("utf-8", false), ("utf-8", true), ("utf-16le", true), ("utf-16be", true)];
     let layout = (
         select(vec![',', ';', '\t', '|']),
         select(vec!["\n", "\r\n", "\r"]),
@@ -618,6 +617,7 @@ fn all_questions_are_asked_at_once() {
 #[test]
 fn a_line_in_another_encoding_is_refused_alone() {
     let bytes = [&b"need\nZ\xc3\xbcrich\n"[..], b"Jos\xe9\n", b"Bern\n"].concat();
-    let outcome = read(Cursor::new(bytes), "a.csv", &ReadOptions::default(), usize::MAX);
+    let options = ReadOptions { encoding: Some("utf-8".to_owned()), ..ReadOptions::default() };
+    let outcome = read(Cursor::new(bytes), "a.csv", &options, usize::MAX);
     assert_eq!((outcome.lines(), outcome.refused, outcome.end), (vec![2, 3, 4], vec![3], None));
 }

@@ -177,13 +177,12 @@ fn archive_format(sample: &[u8]) -> Option<&'static str> {
     formats.into_iter().find(|(mark, _)| sample.starts_with(mark)).map(|(_, format)| format)
 }
 
-/// The encoding that a dump declares, unless its first bytes show that it was later converted to UTF-8.
+/// The encoding that a dump declares, unless that is UTF-8 or unknown.
 fn declared_encoding(sample: &[u8]) -> Option<String> {
-    let is_utf8 = sample.utf8_chunks().next().is_some_and(|chunk| !chunk.valid().is_ascii());
     let text = String::from_utf8_lossy(sample);
     let name = text.lines().find_map(|line| line.strip_prefix("SET client_encoding = '")?.strip_suffix("';"))?;
     let label = name.replace("WIN", "windows-").replace("LATIN9", "l9").replace("KOI8", "koi8-").replace('_', "-");
-    (!is_utf8 && name != "UTF8" && encoding_rs::Encoding::for_label(label.as_bytes()).is_some()).then_some(label)
+    (name != "UTF8" && encoding_rs::Encoding::for_label(label.as_bytes()).is_some()).then_some(label)
 }
 
 #[cfg(test)]
@@ -191,12 +190,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dump_is_read_in_its_own_encoding_unless_it_was_converted() {
+    fn a_dump_is_read_in_the_encoding_that_it_declares() {
         let of = |name: &str, row: &[u8]| {
             declared_encoding(&[format!("--\nSET client_encoding = '{name}';\r\n").as_bytes(), row].concat())
         };
         assert_eq!(of("LATIN1", b"M\xfcller").as_deref(), Some("LATIN1"));
         assert_eq!(of("WIN1251", b"plain").as_deref(), Some("windows-1251"));
-        assert_eq!([of("LATIN1", "Müller".as_bytes()), of("UTF8", b"x"), of("SQL_ASCII", b"x")], [None, None, None]);
+        assert_eq!(of("LATIN1", "Müller".as_bytes()).as_deref(), Some("LATIN1"));
+        assert_eq!([of("UTF8", b"x"), of("SQL_ASCII", b"x")], [None, None]);
     }
 }

@@ -243,7 +243,7 @@ fn a_file_is_stored_with_the_type_of_its_bytes_and_a_name_that_can_be_saved() {
         (".NET", &b"name=0; filename=\"=?utf-8?B?w6k=?=\"; filename*=utf-8''%C3%A9"[..], "é"),
         ("any", b"FILENAME*=UTF-8'fr'%C3%A9%3B; name=\"0\"; filename=\"e\"", "é;"),
         ("any", b"name=\"0\"; filename*=iso-8859-1''%E9", "é"),
-        ("any", b"name=\"0\"; filename=\"\xe9\"", "é"),
+        ("any", b"name=\"0\"; filename=\"\xe9\"; filename*=utf-8''%C3%A9", "é"),
         ("any", b"name=\"0\"; filename*=broken; filename=plain", "plain"),
         ("any", b"name=\"0\"; filename=\"\\\"a\\\"; filename*=''b\"", "\"a\"; filename*=''b"),
         ("Mozilla/5.0", b"name=\"0\"; filename=\"%22a%22%0D%0A%20\"", "\"a\"%20"),
@@ -255,6 +255,10 @@ fn a_file_is_stored_with_the_type_of_its_bytes_and_a_name_that_can_be_saved() {
         let reply = server.request("POST", "/graphql", &[MULTIPART, PREFLIGHT, ("user-agent", agent)], &form);
         assert_eq!(data(&reply)["upsertDoc"]["doc"]["file"]["name"], wanted);
     }
+
+    let latin = b"--edge\r\ncontent-disposition: form-data; name=\"0\"; filename=\"\xe9\"\r\n\r\nabc\r\n".to_vec();
+    let reply = server.request("POST", "/graphql", &[MULTIPART, PREFLIGHT], &body(&[operations, map, latin]));
+    assert!(refused(&reply, 400, "BAD_USER_INPUT").contains("Send it in UTF-8"));
 }
 
 #[test]

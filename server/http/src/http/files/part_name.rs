@@ -1,6 +1,8 @@
 //! The name of the file in a part of a multipart request, in the forms in which clients write it.
 
+use encoding_rs::{Encoding, UTF_8};
 use poem::http::{HeaderMap, header};
+use std::borrow::Cow;
 use vivarium_schema::{percent_decode, percent_encode};
 
 /// How a client writes the parameter `filename`. The parameter itself does not tell, since a name may contain `%20`.
@@ -19,31 +21,32 @@ impl Escaping {
         if agent.is_some_and(|agent| agent.contains("aiohttp/")) { Escaping::Url } else { Escaping::Html }
     }
 
-    fn decode(self, name: &str) -> String {
+    fn decode(self, name: &str) -> Option<String> {
         let bytes = percent_decode(name);
         match self {
             // aiohttp can be told not to escape.
-            Escaping::Url if percent_encode(&bytes) == name => text(&bytes),
-            Escaping::Url | Escaping::Html => name.replace("%22", "\"").replace("%0D", "\r").replace("%0A", "\n"),
+            Escaping::Url if percent_encode(&bytes) == name => String::from_utf8(bytes).ok(),
+            Escaping::Url | Escaping::Html => Some(name.replace("%22", "\"").replace("%0D", "\r").replace("%0A", "\n")),
         }
     }
 }
 
 /// The file name in a part's `Content-Disposition`, or an empty text. `filename*` wins over `filename` (RFC 6266).
-pub(super) fn file_name(disposition: &[u8], escaping: Escaping) -> String {
-    let disposition = text(disposition);
-    let extended = || {
-        let value = parameter(&disposition, "filename*")?;
-        // A character set and a language come first (RFC 8187).
-        value.splitn(3, '\'').nth(2).map(|name| text(&percent_decode(name)))
-    };
-    let plain = || parameter(&disposition, "filename").map(|name| escaping.decode(&name));
-    extended().filter(|name| !name.is_empty()).or_else(plain).unwrap_or_default()
-}
+/// `None` if the name is invalid in the character set that it declares, or else in UTF-8.
+pub(super) fn file_name(disposition: &[u8], escaping: Escaping) -> Option<String> {
+    // Invalid bytes in `filename` do not matter if there is a `filename*`.
+    let header = String::from_utf8_lossy(disposition);
+    let extended = parameter(&header, "filename*").unwrap_or_default();
+    // A character set and a language come first (RFC 8187).
+    if let [label, _, name] = Vec::from_iter(extended.splitn(3, '\''))[..]
+        && !name.is_empty()
+    {
+        let encoding = Encoding::for_label(label.as_bytes()).unwrap_or(UTF_8);
+        let bytes = percent_decode(name);
+        return encoding.decode_without_bom_handling_and_without_replacement(&bytes).map(Cow::into_owned);
+    }
 
-/// Reads UTF-8, or else the Latin-1 of older clients.
-fn text(bytes: &[u8]) -> String {
-    str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned)
+    escaping.decode(&parameter(str::from_utf8(disposition).ok()?, "filename").unwrap_or_default())
 }
 
 /// The value of a parameter of a header, without its quotation marks.

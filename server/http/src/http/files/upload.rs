@@ -194,6 +194,12 @@ impl Parts {
             }
             let header_bytes = |name: HeaderName| part.headers().get(name).map_or(&[][..], HeaderValue::as_bytes);
             let file_name = part_name::file_name(header_bytes(header::CONTENT_DISPOSITION), escaping);
+            let file_name = file_name.ok_or_else(|| {
+                HttpError::bad_request(format!(
+                    "The file name in the part \"{name:.40}\" is not valid text. Send it in UTF-8, or name its \
+                     character set in filename*."
+                ))
+            })?;
             let media_type = String::from_utf8_lossy(header_bytes(header::CONTENT_TYPE)).into_owned();
             let bytes = self.bytes(part, left).await?.ok_or_else(|| too_large(bytes_max))?;
             left -= bytes.len();

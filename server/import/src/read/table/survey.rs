@@ -94,7 +94,6 @@ impl Table {
         omitted.for_each(|(column, cells)| omissions.add(&column.title, cells.filled));
         omissions.phrases().into_iter().for_each(|phrase| findings.note(phrase));
         survey.ends[1] = last.map(|last| fingerprint(&last)).unwrap_or_default();
-        survey.undecodable = lines.undecodable();
         self.settle_columns(cells, targets, &mut survey, &mut findings);
         survey.guesses = findings.end(unknown)?;
         Ok(survey)
