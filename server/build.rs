@@ -1,7 +1,7 @@
 //! Lists the sources of the TypeScript client, which `vivarium init` writes.
 //!
 //! Links the functions of `hot_functions.txt` side by side, in optimised builds for Linux. A short request then runs
-//! code on half as many pages: see docs/decisions/0096-hot-functions-lie-together.md.
+//! code on half as many pages: see docs/decisions/builds.md#hot-functions.
 //!
 //! Invariant: the script is used only if the linker of this build has accepted it. It changes no code.
 

@@ -1,6 +1,6 @@
 //! What an erasure writes beside its deletions: markers, the removal of accounts and sign-ups, and audit entries.
 //!
-//! The store does the rest from these cells alone (docs/decisions/0066).
+//! The store does the rest from these cells alone (docs/decisions/security.md#erasure).
 
 use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};

@@ -2,7 +2,7 @@
 //!
 //! Invariants: all of QuickJS's state is in blocks of this allocator. Until the image is taken they lie in one arena,
 //! which never moves. Later blocks lie outside it, and the arena's are no longer freed. So restoring the arena's bytes and
-//! freeing the outside blocks gives exactly the engine of the image. See docs/decisions/0083-a-bundle-costs-once.md.
+//! freeing the outside blocks gives exactly the engine of the image. See docs/decisions/functions.md#heap-images.
 //!
 //! Once the host has refused, the heap is stopped: its engine can call nothing, and ends on a [`Reserve`].
 

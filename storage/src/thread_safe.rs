@@ -3,7 +3,7 @@
 /// Implements `Send` and `Sync` for a struct. It does not compile unless all fields are listed, and each has both traits.
 ///
 /// The struct would have them anyway. But rustc would derive them again for each future that refers to it, through
-/// every type that the fields reach (docs/decisions/0041).
+/// every type that the fields reach (docs/decisions/builds.md#build-times).
 #[macro_export]
 macro_rules! thread_safe {
     ($name:ident: $($field:ident),+ $(,)?) => {

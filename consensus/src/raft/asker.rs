@@ -1,4 +1,4 @@
-//! A voter that asks for a read index counts towards the quorum of its own request: docs/decisions/0097.
+//! A voter that asks for a read index counts towards the quorum of its own request: docs/decisions/clusters.md#regions.
 //!
 //! Invariant: it counts for no other request. Its request left after its own readers had arrived, but maybe before those
 //! of other nodes. So such answers bypass the queue of raft-rs, in which a confirmed request confirms all earlier ones.

@@ -1,7 +1,7 @@
 //! Replaces an unusable store that the log cannot rebuild with a peer's snapshot, before Raft starts.
 //!
 //! The log, with this node's votes and acknowledgements, is kept. A synced checkpoint record is the commit point:
-//! docs/decisions/0007.
+//! docs/decisions/clusters.md#membership.
 
 use super::log_loss::missing_log;
 use crate::options::NodeOptions;

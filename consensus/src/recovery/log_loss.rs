@@ -1,7 +1,7 @@
 //! Detects a log that is missing, unreadable or behind its store. Its node may have lost votes and acknowledged
 //! entries.
 //!
-//! Detection only; the consequences are in docs/decisions/0009.
+//! Detection only; the consequences are in docs/decisions/clusters.md#lost-logs.
 
 use super::{FIRST_NODE, mismatch};
 use crate::Result;

@@ -1,4 +1,4 @@
-//! What a node that has started still lacks before the next one may be stopped: docs/decisions/0049.
+//! What a node that has started still lacks before the next one may be stopped: docs/decisions/clusters.md#readiness.
 //!
 //! Invariant: only a newcomer waits for other nodes, and a node that was complete stays so until it reopens.
 

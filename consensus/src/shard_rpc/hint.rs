@@ -1,4 +1,5 @@
-//! Hints: what a reader will do with the rows, so that a replica can save it a round or bytes (docs/decisions/0065).
+//! Hints: what a reader will do with the rows, so that a replica can save it a round or bytes
+//! (docs/decisions/clusters.md#remote-reads).
 //!
 //! Invariant: a hint never changes which rows are returned.
 

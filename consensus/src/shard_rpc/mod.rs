@@ -1,7 +1,8 @@
 //! Shard requests between nodes: reads, chunks of copies, parts of two-phase commits, and reports.
 //!
 //! Invariant: for the position at which any node's log begins, each shard has a replica that has applied it. A node
-//! therefore gives up a shard, installs a snapshot or purges its log only after a [`ReplicaPoll`]: docs/decisions/0032.
+//! therefore gives up a shard, installs a snapshot or purges its log only after a [`ReplicaPoll`]:
+//! docs/decisions/clusters.md#shards.
 
 mod client;
 mod hint;

@@ -1,4 +1,4 @@
-//! Which nodes have which shards, and what moves next. Pure functions: docs/decisions/0032.
+//! Which nodes have which shards, and what moves next. Pure functions: docs/decisions/clusters.md#shards.
 
 mod cover;
 mod layout;

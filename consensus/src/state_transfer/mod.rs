@@ -1,6 +1,6 @@
 //! State transfer: a node that lags behind the start of the log pulls a snapshot of a peer's store, chunk by chunk.
 //!
-//! The snapshot is offered to Raft at the log position that it actually has; see docs/decisions/0007.
+//! The snapshot is offered to Raft at the log position that it actually has; see docs/decisions/clusters.md#membership.
 
 mod chunk_pipeline;
 mod rate_limiter;

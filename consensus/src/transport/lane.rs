@@ -1,4 +1,4 @@
-//! Lanes: the kinds of requests that travel in batches, which grow with the load (docs/decisions/0062).
+//! Lanes: the kinds of requests that travel in batches, which grow with the load (docs/decisions/clusters.md#batching).
 //!
 //! A batch is the requests of one lane in one write. Each keeps its own frame, response and deadline.
 

@@ -1,6 +1,6 @@
 //! Files: what a caller uploads, what a record says of one, and its bytes as chunks beside the record.
 //!
-//! Invariant: a record has the members of a file exactly when the store has its chunks (docs/decisions/0101).
+//! Invariant: a record has the members of a file exactly when the store has its chunks (docs/decisions/api.md#files).
 
 mod address;
 mod arguments;

@@ -1,7 +1,7 @@
 //! Brings collections and fields back from an earlier state of a database: from its history, or from a backup.
 //!
 //! `declare` adds them closed, `copy` fills them page by page from a [`Source`], and `declare` opens them. Each step
-//! commits together with the job's position, so none takes effect twice. See docs/decisions/0053-undrop.md.
+//! commits together with the job's position, so none takes effect twice. See docs/decisions/schema-changes.md#undrop.
 
 mod copy;
 mod declare;

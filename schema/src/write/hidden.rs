@@ -1,7 +1,7 @@
 //! Hidden is not null: what a write keeps of a stored record because its caller cannot read it.
 //!
 //! Invariant: writing a value as the caller reads it changes nothing. Whether a write is refused here does not depend
-//! on hidden values (docs/decisions/0045-hidden-is-not-null.md).
+//! on hidden values (docs/decisions/security.md#hidden-values).
 
 use super::working_set::WorkingSet;
 use crate::access::Coverage;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::sometimes;
 
-/// A grant lasts this long without a renewal (docs/decisions/0059).
+/// A grant lasts this long without a renewal (docs/decisions/sql.md#advisory-locks).
 const LEASE_MICROS: u64 = 10_000_000;
 
 /// The class and the description of a finding.

@@ -1,4 +1,5 @@
-//! The share of seeds that kill a planted bug, measured with as few seeds as its verdict needs (docs/decisions/0090).
+//! The share of seeds that kill a planted bug, measured with as few seeds as its verdict needs
+//! (docs/decisions/simulation.md#mutants).
 
 /// Each planted bug must die in this percentage of its seeds.
 const PERCENT_MIN: u64 = 10;

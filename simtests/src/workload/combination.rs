@@ -1,7 +1,7 @@
 //! The workloads of one run. They share a database and its order of versions, and each has clients of its own.
 //!
 //! Workloads of different families have disjoint collections, each in one section of the schema, so no model knows of
-//! another. The reasons are in docs/decisions/0048-workloads-side-by-side.md.
+//! another. The reasons are in docs/decisions/simulation.md#combined-workloads.
 
 use super::kind::{CLIENTS_MAX, Family};
 use super::notes::{self, Revision, Write};

@@ -1,7 +1,7 @@
 //! Forced recovery from a lost majority: one survivor becomes the sole voter, with the shards and the log entries of
 //! all survivors, and the possible data loss is reported.
 //!
-//! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/0008 and 0052.
+//! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/clusters.md#forced-recovery.
 
 mod history;
 mod plan;

@@ -1,5 +1,5 @@
 //! Bootstraps a new folder without an operator: it joins the cluster of its seed addresses, or founds it. See
-//! docs/decisions/0036.
+//! docs/decisions/clusters.md#founding.
 //!
 //! Invariant: a cluster is founded only after an instant at which every seed was a new folder with no join in flight.
 

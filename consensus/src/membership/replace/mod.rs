@@ -1,4 +1,5 @@
-//! Replaces a node whose log is lost: it obtains a new id from the cluster and starts empty. See docs/decisions/0009.
+//! Replaces a node whose log is lost: it obtains a new id from the cluster and starts empty.
+//! See docs/decisions/clusters.md#lost-logs.
 //!
 //! Each step can be repeated after a crash. Once the replacement marker is written, only a forced recovery can keep
 //! the old id, or an operator who knows that the log was never lost.

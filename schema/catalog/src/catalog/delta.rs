@@ -1,4 +1,4 @@
-//! A catalog as its difference from the one before it. The reasons are in docs/decisions/0106-catalog-deltas.md.
+//! A catalog as its difference from the one before it. The reasons are in docs/decisions/sql.md#catalog-deltas.
 //!
 //! Invariant: applied to its predecessor, it gives the catalog that it was made of.
 

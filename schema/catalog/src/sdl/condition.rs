@@ -1,7 +1,7 @@
 //! `@condition(name:, where:)`: a named filter of a collection, which rules and other conditions use as `_is: "NAME"`.
 //!
 //! Invariant: every use is replaced by its filter before the document is sorted, so the catalog has no names. The
-//! reasons are in docs/decisions/0046-sdl-additions-and-conversion.md.
+//! reasons are in docs/decisions/schema-changes.md#extensions-and-conditions.
 
 use super::report::Report;
 use crate::did_you_mean;

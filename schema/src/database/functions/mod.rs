@@ -1,4 +1,4 @@
-//! Runs the exports of a schema's JavaScript module inside a transaction. See docs/decisions/0068-functions.md.
+//! Runs the exports of a schema's JavaScript module inside a transaction. See docs/decisions/functions.md#functions.
 //!
 //! Invariant: a call reaches data only through GraphQL operations in its transaction, and the world only through rows
 //! of the job queue in that transaction. So an attempt that does not commit leaves nothing but lines in the log.

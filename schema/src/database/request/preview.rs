@@ -1,5 +1,5 @@
 //! `@preview`, which runs a mutation without committing it, and `ifPreview`, which commits only what a preview showed.
-//! See docs/decisions/0076-previews-run-the-write.md.
+//! See docs/decisions/api.md#previews.
 //!
 //! Invariant: a preview has no effect outside its transaction, apart from lines in the function log.
 

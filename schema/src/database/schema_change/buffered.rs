@@ -1,5 +1,5 @@
 //! A schema change inside an open transaction: the records are migrated among its writes, and the catalog is stored
-//! with its commit. The reasons are in docs/decisions/0057-transactional-ddl.md.
+//! with its commit. The reasons are in docs/decisions/sql.md#transactional-ddl.
 //!
 //! Invariant: after each edit, all that the transaction sees conforms to the edited catalog, unless the migration is
 //! postponed. The ranges that a migration has read are validated by the commit, so no record commits unmigrated.

@@ -1,5 +1,5 @@
 //! The writes of a transaction whose schema change runs online. They wait in memory, and join the commit that applies
-//! the schema. The reasons are in docs/decisions/0099-migrations-at-any-size.md.
+//! the schema. The reasons are in docs/decisions/sql.md#large-migrations.
 //!
 //! Invariant: that commit happens only with these writes, and only if all that the transaction has read is unchanged.
 //! None of it belongs to a collection that the change migrates.

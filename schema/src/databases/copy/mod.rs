@@ -1,4 +1,5 @@
-//! Copies of databases (docs/decisions/0112). The leader fills each in small commits, and the last one publishes it.
+//! Copies of databases
+//! (docs/decisions/backups.md#copies). The leader fills each in small commits, and the last one publishes it.
 //! A copy from a backup is filled by the steps of a client instead.
 //!
 //! Invariant: an unfinished copy has a job and no catalog. Unless it is from a backup, it has a hold on history.

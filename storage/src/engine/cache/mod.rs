@@ -1,4 +1,4 @@
-//! The caches above the tables: cells, short index scans, posting lists and columns (docs/decisions/0063).
+//! The caches above the tables: cells, short index scans, posting lists and columns (docs/decisions/queries.md#caches).
 //!
 //! They hold rows of any shard, wherever those were read. The applier sees the keys of all commits, and tells the caches
 //! before it publishes a snapshot. So they do not depend on which shards the store holds, and end with the store.

@@ -1,4 +1,5 @@
-//! Erased records, and the one test by which reads, exports and compactions leave out their rows (docs/decisions/0066).
+//! Erased records, and the one test by which reads, exports and compactions leave out their rows
+//! (docs/decisions/security.md#erasure).
 //!
 //! Invariant: a snapshot obeys exactly the markers up to its `through`. The rows under a marker stay in the tables until
 //! it is released, so a reader that began before an erasure still sees a whole state. A marker is in memory for as long

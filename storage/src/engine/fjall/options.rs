@@ -15,7 +15,8 @@ const UPGRADED: [&[u8]; 3] =
     [b"data_block_compression_policy", b"filter_block_partitioning_policy", b"index_block_partitioning_policy"];
 /// A policy with one entry, which holds for all levels: LZ4, or true.
 const ON_ALL_LEVELS: &[u8] = &[1, 1];
-/// Four times fjall's default: scans read fewer blocks, and those compress better (docs/decisions/0022).
+/// Four times fjall's default: scans read fewer blocks, and those compress better
+/// (docs/decisions/storage.md#the-store).
 const DOCUMENT_BLOCK_BYTES: u32 = 16 << 10;
 
 /// The options of a new keyspace.

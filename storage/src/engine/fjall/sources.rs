@@ -1,4 +1,5 @@
-//! The memtable and the files of a table, for reads of many rows that bypass fjall's merge (docs/decisions/0095).
+//! The memtable and the files of a table, for reads of many rows that bypass fjall's merge
+//! (docs/decisions/storage.md#the-store).
 //!
 //! fjall does not show the files of a view, only the present ones. Invariant: a view gets those only if it sees every
 //! commit that went into them. The first version of a key in a file is then the visible one.

@@ -1,5 +1,5 @@
 //! Decides when to flush and to merge beyond what fjall does, which goes by the volume of writes alone:
-//! docs/decisions/0051. It counts ticks and rows, never time, so it is deterministic without workers.
+//! docs/decisions/storage.md#compaction. It counts ticks and rows, never time, so it is deterministic without workers.
 //!
 //! Invariant: a merge is paid for, by the dead bytes that it frees or by the dead rows that scans have already passed.
 

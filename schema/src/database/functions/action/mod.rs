@@ -1,4 +1,4 @@
-//! `@action`: an export that runs outside any transaction. See docs/decisions/0085-actions.md.
+//! `@action`: an export that runs outside any transaction. See docs/decisions/functions.md#actions.
 //!
 //! Invariant: an action begins at most once for a request, and for an idempotency key. While it waits it holds a place
 //! among the actions, its texts and the files that it sends, but no snapshot, engine or claim on the memory of requests.

@@ -1,4 +1,4 @@
-//! The posting lists of the words and trigrams that were read (docs/decisions/0108).
+//! The posting lists of the words and trigrams that were read (docs/decisions/search.md#posting-lists).
 //!
 //! Invariant: from the version of its slot on, a list differs from its index only in the keys that the slot has noted.
 //! The applier notes keys, and the next reader fetches them and caches the patched list.

@@ -1,4 +1,5 @@
-//! The segments of the collections that are scanned: in memory, and beyond that in files (docs/decisions/0093).
+//! The segments of the collections that are scanned: in memory, and beyond that in files
+//! (docs/decisions/queries.md#columns-on-disk).
 //!
 //! Invariant: a reader gets a segment with the ids in which it may be outdated. It fetches those, and caches the patched
 //! segment. No file is read, written or deleted under the lock that the applier takes.
