@@ -148,8 +148,7 @@ fn a_line_changes_with_the_rules_and_not_with_their_spelling() {
         format!("{POSTS}{USERS}").replace("\"me\"", "\"caller\"").replace("  stars:", "  title: String\n  stars:");
     assert_eq!(lines(&report(&respelled)), lines(&original));
 
-    for (from, to) in
-        [(r#" @access(to: [READ], where: { _is: "me" })"#, ""), ("gte: 4", "gte: 2"), ("eq: false", "eq: true")]
+    for (from, to) in [(r#"[READ], where: { _is: "me" })"#, "[READ])"), ("gte: 4", "gte: 2"), ("eq: false", "eq: true")]
     {
         assert_eq!(new_findings(&original, &report(&sdl.replace(from, to))).len(), 1, "{from}");
     }
