@@ -309,7 +309,7 @@ impl Progress {
     /// `Unavailable`.
     pub fn check_checkpoint(&self) -> Result<()> {
         let is_long = self.checkpoint_needed_since().is_some_and(|since| since.elapsed() >= CHECKPOINT_WAIT_MAX);
-        if is_long && !mutant("clients-wait-for-checkpoint") {
+        if is_long {
             return Err(Error::Unavailable { retry_after: RETRY_WHILE_REOPENING });
         }
         Ok(())
@@ -626,14 +626,6 @@ mod tests {
         assert!(progress.check_checkpoint().is_err());
         progress.advance(position(6, 60));
         assert_eq!(progress.checkpoint_needed_since(), None);
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[ignore = "make planted"]
-    fn planted_bugs_are_detected() {
-        let test = "progress::tests::a_client_is_refused_while_a_checkpoint_is_long_in_coming";
-        vivarium_storage::runtime::mutation_testing::assert_killed("clients-wait-for-checkpoint", test);
     }
 
     #[tokio::test]

@@ -7,7 +7,6 @@ use crate::terminal::{Exit, output};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::{Node, STALL_TIME};
-use vivarium_storage::runtime::mutant;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for closing the client ports and idle connections, which needs no disk.
@@ -46,10 +45,7 @@ pub async fn exit_when_stalled(node: Node, data: PathBuf, stall_max: Duration, s
             let (waited_s, folder) = (waited.as_secs(), data.display().to_string());
             tracing::error!(disk, waited_s, %folder, "the node stopped by itself: its disk is stalled");
             let reason = format!("the disk of its {disk} in {folder} has made no progress for {waited_s} s.");
-            // A planted bug: clients keep waiting for a process that the kernel cannot end.
-            if !mutant("stalled-node-keeps-its-clients") {
-                stop_serving(reason.clone());
-            }
+            stop_serving(reason.clone());
             tokio::time::sleep(DISCONNECT_TIME).await;
             output::print_info(&format!(
                 "The node stopped by itself, and nothing acknowledged is lost: {reason} The process may remain, and \

@@ -24,7 +24,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_backup::atomic_file::AtomicFile;
 use vivarium_schema::Database;
-use vivarium_storage::runtime::mutant;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
@@ -123,7 +122,7 @@ fn permit(applied: &str, next: &str) -> Result<(), String> {
     // The file may be a moment behind the previous change.
     let copy = read(&applied_copy()).map_err(|failure| failure.message)?;
     let is_unedited = is_same(&file, applied) || copy.is_some_and(|copy| is_same(&file, &copy));
-    if !is_unedited && !mutant("change-ignores-the-edited-file") {
+    if !is_unedited {
         return Err(format!(
             "{} has edits that are not applied, and this change would have to overwrite them. Nothing was changed. \
              `vivarium dev` has printed why the file is not applied: correct it or undo the edits, and try again.",

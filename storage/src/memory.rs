@@ -2,7 +2,6 @@
 //!
 //! Invariant: a reservation counts in its budget and in all budgets above it, until it is dropped.
 
-use crate::runtime::mutant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -90,7 +89,7 @@ impl Reservation {
     /// # Errors
     /// The limit that has no room. The reservation then keeps its size.
     pub fn resize(&mut self, bytes: usize) -> Result<(), Limit> {
-        if bytes <= self.bytes || mutant("memory-budget-never-refuses") {
+        if bytes <= self.bytes {
             self.set(bytes);
             return Ok(());
         }

@@ -182,9 +182,7 @@ impl TermLocks {
     /// Releases the locks of a holder whose commit is in the log, and adds their marks to its keys for the window.
     /// The next holders on this node wake when the result is dropped.
     pub fn finish(&mut self, holder: HolderId, written: &mut Vec<(Space, Key)>) -> Vec<oneshot::Sender<()>> {
-        if !mutant("lock-misses-guarded-writes") {
-            written.extend(self.table.guarded_rows(holder).map(|row| (Space::Meta, guard_mark(row))));
-        }
+        written.extend(self.table.guarded_rows(holder).map(|row| (Space::Meta, guard_mark(row))));
         let successors = self.table.take_successors(holder);
         self.table.end(holder);
         successors

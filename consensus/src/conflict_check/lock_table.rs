@@ -112,9 +112,7 @@ struct Wait {
 
 impl Row {
     fn admits(&self, id: HolderId, mode: LockMode) -> bool {
-        self.holders.iter().all(|holder| *holder == id)
-            || mode == LockMode::Shared && !self.is_exclusive
-            || mutant("row-lock-granted-twice")
+        self.holders.iter().all(|holder| *holder == id) || mode == LockMode::Shared && !self.is_exclusive
     }
 }
 
@@ -136,7 +134,7 @@ impl LockTable {
 
     /// Fails unless the holder still has the locks that it relies on.
     pub fn check(&self, LockClaim { holder, tenure }: LockClaim) -> Result<(), LockFailure> {
-        if tenure.is_none() || tenure == self.holders.get(&holder).map(|it| it.tenure) || mutant("lost-lock-commits") {
+        if tenure.is_none() || tenure == self.holders.get(&holder).map(|it| it.tenure) {
             return Ok(());
         }
         sometimes("a holder has lost its row locks");
@@ -200,7 +198,7 @@ impl LockTable {
         }
         let (wake, woken) = oneshot::channel();
         self.holder(id).wait = Some(Wait { row: key.clone(), wake: Some(wake) });
-        while let Some(cycle) = self.cycle(id).filter(|_| !mutant("deadlock-is-not-detected")) {
+        while let Some(cycle) = self.cycle(id) {
             let Some(yielding) = cycle.into_iter().find(|member| self.holders[member].mode == LockMode::Commit) else {
                 sometimes("row locks deadlock");
                 self.cancel_wait(id);

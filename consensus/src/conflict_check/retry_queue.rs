@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_storage::runtime::{Instant, mutant, now, sometimes, timeout};
+use vivarium_storage::runtime::{Instant, now, sometimes, timeout};
 use vivarium_storage::{Key, KeyRange, Space};
 
 /// How long a local operation may hold the front. It releases the front when it ends, so this only bounds slow ones.
@@ -220,7 +220,7 @@ impl Queue {
     /// the queue after each commit, so by order of arrival it would get the fewest turns.
     fn next_waiter(&self) -> Option<usize> {
         let last_turn = |at: &usize| self.served.iter().position(|node| *node == self.waiting[*at].contender.node());
-        (0..self.waiting.len()).min_by_key(|at| last_turn(at).filter(|_| !mutant("leader-takes-most-turns")))
+        (0..self.waiting.len()).min_by_key(last_turn)
     }
 }
 
@@ -301,14 +301,6 @@ mod tests {
             assert!(retry_queues.holds(contender), "{contender:?}");
             retry_queues.leave(contender);
         }
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[ignore = "make planted"]
-    fn the_planted_bug_is_detected() {
-        let test = "conflict_check::retry_queue::tests::nodes_take_turns_however_many_operations_each_has";
-        vivarium_storage::runtime::mutation_testing::assert_killed("leader-takes-most-turns", test);
     }
 
     #[test]

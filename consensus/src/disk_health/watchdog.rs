@@ -6,7 +6,7 @@
 use super::DiskHealth;
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_storage::runtime::{mutant, now, sleep, sometimes};
+use vivarium_storage::runtime::{now, sleep, sometimes};
 
 /// How long one write may take before its disk counts as stalled. With an election, writes resume within 10 s.
 pub const STALL_TIME: Duration = Duration::from_secs(5);
@@ -47,8 +47,7 @@ pub(crate) async fn watch(health: Arc<DiskHealth>) {
 
 impl StallTimer {
     fn sample(&mut self, step: Option<u64>, waits: impl FnOnce() -> Option<u64>, elapsed: Duration) {
-        // A planted bug: the time in which the process did not run counts too.
-        let counted = if mutant("pause-counts-as-stall") { elapsed } else { elapsed.min(SAMPLE_TIME_MAX) };
+        let counted = elapsed.min(SAMPLE_TIME_MAX);
         if step.is_none() || step != self.step {
             *self = StallTimer { step, ..StallTimer::default() };
             return;
@@ -95,14 +94,5 @@ mod tests {
         }
         assert!(!computing.is_stalled());
         assert!(polling.is_stalled());
-    }
-
-    #[test]
-    #[ignore = "make planted"]
-    fn the_planted_bug_is_detected() {
-        vivarium_storage::runtime::mutation_testing::assert_killed(
-            "pause-counts-as-stall",
-            "disk_health::watchdog::tests::only_a_step_that_does_not_end_is_a_stall",
-        );
     }
 }

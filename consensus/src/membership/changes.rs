@@ -181,8 +181,7 @@ async fn check_dispensable(node: &RunningNode, transaction: &mut Transaction, id
         return Err(Error::Refused(format!("no node would stay to take the shards of node {id}")));
     }
     let unserved = node.shards.unserved(map.assignment(id).holds, transaction.index(), id).await?;
-    // A planted bug: the last copy of a shard is removed with its node.
-    if unserved.is_empty() || mutant("last-shard-copy-removed-with-node") {
+    if unserved.is_empty() {
         return Ok(());
     }
     sometimes("a node is not removed, because it has the last copy of a shard");

@@ -9,7 +9,7 @@ use crate::running_node::RunningNode;
 use crate::shards::Regions;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_storage::runtime::{Instant, mutant, now, sometimes};
+use vivarium_storage::runtime::{Instant, now, sometimes};
 
 /// How long a voter must have kept up: a region that has just returned may be lost again.
 const KEPT_UP_MIN: Duration = Duration::from_secs(30);
@@ -74,8 +74,7 @@ impl PreferredLeader {
         if self.attempted_at.is_some_and(|at| now < at + ATTEMPT_INTERVAL_MIN) {
             return Vec::new();
         }
-        // A planted bug: an equally preferred voter takes over, and later hands back.
-        let rank_to_beat = regions.rank(leader) + usize::from(mutant("leadership-bounces"));
+        let rank_to_beat = regions.rank(leader);
         let steady = self.kept_up_since.iter().filter(|(_, since)| now >= **since + KEPT_UP_MIN).map(|(node, _)| *node);
         let mut successors = Vec::from_iter(steady.filter(|node| regions.rank(*node) < rank_to_beat));
         successors.sort_by_key(|node| regions.rank(*node));
@@ -138,13 +137,5 @@ mod tests {
         let preferred = PreferredLeader { seen: (1, 0), kept_up_since: [(2, began)].into(), attempted_at: Some(began) };
         let after = |seconds| preferred.successors(1, &regions, began + Duration::from_secs(seconds));
         assert_eq!([after(59), after(60)], [vec![], vec![2]]);
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[ignore = "make planted"]
-    fn the_planted_bug_is_detected() {
-        let test = "membership::preferred_leader::tests::leadership_stays_without_a_better_region";
-        vivarium_storage::runtime::mutation_testing::assert_killed("leadership-bounces", test);
     }
 }

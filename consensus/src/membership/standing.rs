@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::DataFolder;
-use vivarium_storage::runtime::{Instant, Runtime, mutant, now};
+use vivarium_storage::runtime::{Instant, Runtime, now};
 
 /// How long a member may wait for its leader. The rest of the timeout is for connecting, and for the response.
 const LEADER_TIME_MAX: Duration = Duration::from_secs(2);
@@ -47,8 +47,6 @@ pub async fn confirm_membership(
     // A node whose replacement was interrupted gets its new number at its next start.
     let is_removed = is_removed && folder.replacement()?.is_none();
     let fate = match epoch > identity.epoch.0 {
-        // A planted bug: any folder of the cluster counts as a member.
-        _ if mutant("former-member-joins-again") => return Ok(true),
         true => "belongs to the cluster before its recovery",
         false if is_removed => "was removed from its cluster",
         false => return Ok(true),

@@ -10,7 +10,7 @@ use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use vivarium_storage::DiskActivity;
-use vivarium_storage::runtime::{Task, mutant, now, timeout};
+use vivarium_storage::runtime::{Task, now, timeout};
 
 impl Node {
     /// Sets how full this node's disk is. The node's owner measures that; until then there is enough space. Every node
@@ -49,10 +49,6 @@ async fn report(health: Arc<DiskHealth>, address_book: Weak<AddressBook>) {
             let _ = timeout(ALARM_INTERVAL, health.changed()).await;
         }
         let Some(transport) = address_book.upgrade().and_then(|book| book.transport().cloned()) else { return };
-        // A planted bug: only the node whose disk is full refuses writes.
-        if mutant("disk-alarm-not-sent") {
-            continue;
-        }
         let (request, deadline) = (Request::Disk(health.own()).encode(ALARM_INTERVAL), now() + ALARM_INTERVAL);
         let peers = transport.peers().into_iter().filter(|peer| peer.connected);
         let calls: Vec<_> = peers.map(|peer| transport.request(peer.node, request.clone(), deadline)).collect();

@@ -18,7 +18,7 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
-use vivarium_storage::runtime::{self, Task, mutant};
+use vivarium_storage::runtime::{self, Task};
 use vivarium_storage::{DataFolder, Identity};
 
 /// How long callers wait for a node whose old store is still being read. A caller may hold such a reader itself.
@@ -231,9 +231,7 @@ impl NodeLifecycle {
         if let Ok(released) = runtime::timeout(READERS_WAIT_MAX, &mut released).await {
             return released;
         }
-        if !mutant("callers-wait-for-blocked-reopening") {
-            self.state.send_replace(State::Blocked(Box::new(status.clone())));
-        }
+        self.state.send_replace(State::Blocked(Box::new(status.clone())));
         released.await?;
         self.state.send_replace(State::Reopening(Box::new(status)));
         Ok(())

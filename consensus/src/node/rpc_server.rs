@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_storage::engine::ShardSet;
-use vivarium_storage::runtime::{self, Instant, mutant, now, sometimes};
+use vivarium_storage::runtime::{self, Instant, now, sometimes};
 use vivarium_storage::wal::GroupId;
 
 /// The server-side cap on a request's timeout.
@@ -179,8 +179,7 @@ async fn serve_snapshot(
 /// replica that has applied it.
 async fn check_snapshot(node: &RunningNode, requester: u64, index: u64) -> Result<()> {
     let unserved = node.shards.unserved(ShardSet::ALL, index, requester).await?;
-    // A planted bug: a snapshot replaces the last copy of a shard.
-    if unserved.is_empty() || mutant("snapshot-replaces-last-shard-copy") {
+    if unserved.is_empty() {
         sometimes("a node that lacks shards sends a snapshot");
         return Ok(());
     }

@@ -7,7 +7,7 @@ use super::group::Group;
 use super::message::Message;
 use super::role::Role;
 use raft::eraftpb::{self, MessageType};
-use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
+use vivarium_storage::runtime::{buggify_setting, sometimes};
 
 impl Group {
     /// Requests a read index. The request names this node's term in `log_term`, since raft-rs allows it no `term`.
@@ -26,12 +26,6 @@ impl Group {
     pub(super) fn receive_read_request(&mut self, request: eraftpb::Message) {
         if self.role() != Role::Leader || !self.can_read_index() || !self.is_confirmed(&request, &[self.node()]) {
             return self.queue_read(|group| group.receive(Message(request)));
-        }
-        // A planted bug: the request counts as an answer to the leader's heartbeats.
-        if mutant("asker-confirms-other-reads") {
-            let context = self.raw.raft.read_only.last_pending_request_ctx().unwrap_or_default().into();
-            let msg_type = MessageType::MsgHeartbeatResponse;
-            self.receive(Message(eraftpb::Message { msg_type, context, ..request.clone() }));
         }
         self.answer_asker(request, self.committed_index());
     }
@@ -58,13 +52,12 @@ impl Group {
 
     /// Whether the sender of `request` was in this term, and is a quorum with `confirmers`.
     fn is_confirmed(&self, request: &eraftpb::Message, confirmers: &[u64]) -> bool {
-        let is_of_this_term = request.log_term == self.term() || mutant("asker-of-older-term-counts");
+        let is_of_this_term = request.log_term == self.term();
         if request.from == raft::INVALID_ID || request.from == self.node() || !is_of_this_term {
             return false;
         }
         let nodes = confirmers.iter().copied().chain([request.from]).collect();
         self.raw.raft.prs().has_quorum(&nodes)
-            || mutant("learner-counts-as-asker") && nodes.len() > self.voters().len() / 2
     }
 
     fn answer_asker(&mut self, request: eraftpb::Message, index: u64) {

@@ -5,7 +5,7 @@
 use super::group::{EntryId, Group, GroupFailed};
 use super::role::Role;
 use raft::eraftpb::Entry;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::sometimes;
 
 /// The bounded buckets of [`BatchSizes`]. The last ends at 1,024, the messages that the driver takes at once.
 const BUCKETS: usize = 11;
@@ -64,7 +64,7 @@ impl Group {
     pub(super) fn send_batch(&mut self) {
         let entries = std::mem::take(&mut self.batches.open_entries);
         // The appends of a leader that was deposed meanwhile would carry its successor's term.
-        if entries == 0 || self.role() != Role::Leader && !mutant("deposed-leader-sends-its-batch") {
+        if entries == 0 || self.role() != Role::Leader {
             return;
         }
         if entries > 1 {
@@ -81,7 +81,7 @@ impl Group {
     fn send_unsent(&mut self, follower: u64) {
         while let Some(first) = self.first_unsent(follower) {
             self.raw.raft.send_append(follower);
-            if self.first_unsent(follower) == Some(first) || mutant("batch-ends-with-its-first-append") {
+            if self.first_unsent(follower) == Some(first) {
                 return;
             }
         }

@@ -8,7 +8,6 @@ use super::message::Message;
 use raft::ProgressState;
 use raft::eraftpb::{self, MessageType};
 use std::collections::BTreeMap;
-use vivarium_storage::runtime::mutant;
 
 /// What the slowest link that the transport allows for, of 1 MiB/s, carries in one tick.
 const BYTES_PER_TICK: usize = 50 << 10;
@@ -28,8 +27,7 @@ impl UnansweredProbes {
     fn may_repeat(&mut self, probe: &eraftpb::Message) -> bool {
         let bytes: usize = probe.entries.iter().map(|entry| entry.data.len()).sum();
         let waited = self.0.remove(&probe.to).filter(|(index, _)| *index == probe.index).map_or(0, |(_, ticks)| ticks);
-        let is_due =
-            waited >= WAIT_TICKS_MAX.min(bytes / BYTES_PER_TICK) || mutant("probe-repeats-with-each-heartbeat");
+        let is_due = waited >= WAIT_TICKS_MAX.min(bytes / BYTES_PER_TICK);
         if !is_due {
             self.0.insert(probe.to, (probe.index, waited));
         }

@@ -9,7 +9,6 @@ use super::role::Role;
 use protobuf::Message as _;
 use raft::Ready as RawReady;
 use raft::eraftpb::{Entry, EntryType};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::Record;
 
 /// A batch of work for the driver.
@@ -86,7 +85,7 @@ impl Group {
         // A sole voter wins without waiting for its disk. After a crash it would lead in the same term again, and its
         // learners would take their entries of that term for the new ones.
         let term = self.term();
-        let must_wait = term > self.durable_term && !mutant("leader-sends-before-its-term-is-durable");
+        let must_wait = term > self.durable_term;
         let from_leader = if must_wait || hides_commit { &mut requires_sync } else { &mut ready.messages };
         from_leader.extend(raw.take_messages().into_iter().map(Message));
         ready.messages.extend(immediate);

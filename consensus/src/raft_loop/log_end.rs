@@ -3,7 +3,6 @@
 //! A clock alone cannot tell: a commit gets its version when it is proposed, and becomes readable an fsync later.
 
 use serde::{Deserialize, Serialize};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Position, Version};
 
 /// The end of a leader's log, including the entries that are not committed yet.
@@ -19,8 +18,7 @@ impl LogEnd {
     /// The time up to which `reached` includes every commit, also those that are acknowledged later. `reached` must be
     /// the position of a strong read that began after this end was obtained.
     pub fn complete_through(self, reached: Position) -> Version {
-        // A planted bug: the clock is trusted although a commit is in flight.
-        let has_all = reached.index >= self.index || mutant("backup-claims-commit-in-flight");
+        let has_all = reached.index >= self.index;
         // In another term the answer may be that of a deposed leader, which does not know its successor's proposals.
         if has_all && reached.term == self.term {
             reached.version.max(Version(self.micros.saturating_sub(1)))

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Key, Space, Version};
 
 /// A transaction that is ready to commit.
@@ -52,8 +51,7 @@ impl ReplyAt {
     /// if the next in a retry queue will read it, or if it gets metadata, on which the leader acts.
     pub fn of_forwarded(commit: &CommitRequest) -> ReplyAt {
         let writes_metadata = commit.written.iter().any(|(space, _)| *space == Space::Meta);
-        let may_repeat = commit.keyed && !mutant("duplicate-answered-at-commit");
-        if may_repeat || commit.contender.is_some() || writes_metadata { ReplyAt::Apply } else { ReplyAt::Commit }
+        if commit.keyed || commit.contender.is_some() || writes_metadata { ReplyAt::Apply } else { ReplyAt::Commit }
     }
 }
 

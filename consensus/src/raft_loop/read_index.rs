@@ -90,10 +90,6 @@ impl PendingReads {
             }
             return Ok(false);
         }
-        // A planted bug: the answer to a round is discarded once another has followed it.
-        if mutant("late-read-index-discarded") {
-            self.waiting.extend(std::mem::take(&mut self.rounds).into_values().flatten());
-        }
         self.newest += 1;
         self.in_flight_since = Some(self.ticks);
         self.rounds.insert(self.newest, std::mem::take(&mut self.waiting));

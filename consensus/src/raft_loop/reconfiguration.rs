@@ -134,11 +134,8 @@ impl GroupView<'_> {
     /// Orders nodes by how little their vote adds to `voters`: by the number of those in their region, then by the
     /// region's preference, then by the number in their zone.
     fn crowding(&self, voters: &[u64], node: u64) -> (usize, usize, usize) {
-        // Planted bugs: the first learners to catch up vote, wherever they are.
-        let shares_region =
-            |voter: &&u64| self.regions.of(**voter) == self.regions.of(node) || mutant("voters-ignore-regions");
-        let shares_zone =
-            |voter: &&u64| self.zones.get(*voter) == self.zones.get(&node) || mutant("voters-ignore-zones");
+        let shares_region = |voter: &&u64| self.regions.of(**voter) == self.regions.of(node);
+        let shares_zone = |voter: &&u64| self.zones.get(*voter) == self.zones.get(&node);
         let in_region = || voters.iter().filter(shares_region);
         (in_region().count(), self.regions.rank(node), in_region().filter(shares_zone).count())
     }
@@ -289,16 +286,6 @@ mod tests {
         assert_eq!(spread_up_to(3, "aabbcc", 1, None), "abc");
         assert_eq!(spread_up_to(5, "aabbcc", 3, None), "aabbc");
         assert_eq!(spread_up_to(3, "abcd", 4, Some(2)), "acd", "a voter that is down goes first");
-    }
-
-    #[test]
-    #[cfg(all(not(madsim), debug_assertions))]
-    #[ignore = "make planted"]
-    fn the_planted_bug_is_detected() {
-        let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_zones";
-        vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-zones", test);
-        let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_regions_first_and_the_preferred_get_the_odd_ones";
-        vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-regions", test);
     }
 
     #[test]

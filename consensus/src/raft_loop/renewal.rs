@@ -6,7 +6,7 @@ use super::read_index::PendingReads;
 use crate::Result;
 use crate::progress::Progress;
 use tokio::sync::oneshot::{self, error::TryRecvError};
-use vivarium_storage::runtime::{Instant, mutant, sometimes};
+use vivarium_storage::runtime::{Instant, sometimes};
 
 /// Renewals under way: enough for the shortest interval at the longest round trip.
 const RENEWALS_MAX: usize = 16;
@@ -27,7 +27,7 @@ struct Renewal {
 impl Renewals {
     /// Records the renewals that are complete, and begins the next if it is due.
     pub fn tick(&mut self, reads: &mut PendingReads, progress: &Progress, now: Instant) {
-        self.under_way.retain_mut(|renewal| !renewal.try_finish(progress, now));
+        self.under_way.retain_mut(|renewal| !renewal.try_finish(progress));
         if self.under_way.len() < RENEWALS_MAX && progress.renewal_due(self.renewed_at, now) {
             let (reader, answer) = oneshot::channel();
             reads.add(reader);
@@ -44,17 +44,17 @@ impl Renewals {
 
 impl Renewal {
     /// True once it has succeeded or failed.
-    fn try_finish(&mut self, progress: &Progress, now: Instant) -> bool {
+    fn try_finish(&mut self, progress: &Progress) -> bool {
         let index = match self.index.map_or_else(|| self.answer.try_recv(), |index| Ok(Ok(index))) {
             Ok(Ok(index)) => *self.index.insert(index),
             Err(TryRecvError::Empty) => return false,
             Ok(Err(_)) | Err(TryRecvError::Closed) => return true,
         };
-        if index > progress.applied() && !mutant("freshness-counts-before-apply") {
+        if index > progress.applied() {
             return false;
         }
         sometimes("a read index is renewed in the background");
-        progress.caught_up(if mutant("freshness-counts-from-answer") { now } else { self.asked });
+        progress.caught_up(self.asked);
         true
     }
 }
@@ -104,15 +104,5 @@ mod tests {
             reads.len()
         });
         assert_eq!(counts, [1, 1, 2, 2, 3, 3]);
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[ignore = "make planted"]
-    fn planted_bugs_are_detected() {
-        let test = "raft_loop::renewal::tests::freshness_counts_from_the_request_once_its_index_is_applied";
-        for bug in ["freshness-counts-from-answer", "freshness-counts-before-apply"] {
-            vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
-        }
     }
 }

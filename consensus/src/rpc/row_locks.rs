@@ -221,7 +221,7 @@ impl RowLocks {
             let renewed = self.leader.locks.granted.answer(&LockRequest::Renew { claim, idle: Duration::ZERO });
             matches!(renewed, Err(Error::Lock(_)))
         };
-        let has_new_term = self.leader.raft_status.load().term > tenure.term && !runtime::mutant("lost-lock-commits");
+        let has_new_term = self.leader.raft_status.load().term > tenure.term;
         if is_lost || has_new_term || is_ended() { Err(LockFailure::Lost.into()) } else { Ok(()) }
     }
 

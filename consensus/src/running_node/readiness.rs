@@ -106,8 +106,7 @@ impl Readiness {
 impl View<'_> {
     fn lacks_vote(&self) -> bool {
         let staying = self.voters.iter().filter(|voter| !self.member_table.is_removed(**voter));
-        // A planted bug: a learner is ready, so the next node to go takes the majority with it.
-        !self.voters.contains(&self.id) && staying.count() < self.voters_max && !mutant("ready-without-vote")
+        !self.voters.contains(&self.id) && staying.count() < self.voters_max
     }
 
     /// The shards that too few members hold. A member that is down counts: its own readiness speaks for it.
@@ -276,12 +275,9 @@ mod tests {
     #[cfg(all(not(madsim), debug_assertions))]
     #[ignore = "make planted"]
     fn planted_bugs_are_detected() {
-        for (bug, test) in [
-            ("ready-without-shards", "paused_moves_hold_up_a_replacement_but_not_a_further_node"),
-            ("ready-without-vote", "a_learner_waits_for_its_vote_unless_there_are_enough_voters"),
-        ] {
-            let test = format!("running_node::readiness::tests::{test}");
-            vivarium_storage::runtime::mutation_testing::assert_killed(bug, &test);
-        }
+        let bug = "ready-without-shards";
+        let test = "paused_moves_hold_up_a_replacement_but_not_a_further_node";
+        let test = format!("running_node::readiness::tests::{test}");
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &test);
     }
 }

@@ -63,9 +63,9 @@ impl ShardMap {
         let zone = |node: u64| self.members.get(&node).map(|member| &member.zone);
         if node == reader.node {
             Nearness::SameNode
-        } else if reader.regions.of(node) != reader.regions.of(reader.node) && !mutant("cover-ignores-regions") {
+        } else if reader.regions.of(node) != reader.regions.of(reader.node) {
             Nearness::Elsewhere
-        } else if zone(node) != zone(reader.node) && !mutant("cover-ignores-zones") {
+        } else if zone(node) != zone(reader.node) {
             Nearness::SameRegion
         } else {
             Nearness::SameZone

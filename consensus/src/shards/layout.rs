@@ -120,8 +120,8 @@ impl Layout {
     /// How many of `set` are in the region of `node`, and how many in its zone.
     fn neighbours(&self, set: NodeSet, node: usize) -> (usize, usize) {
         let among = |nodes: NodeSet| (set & nodes).count_ones() as usize;
-        // Planted bugs: regions or zones are ignored.
-        let in_region = if mutant("placement-ignores-regions") { 0 } else { among(self.regions[node]) };
+        let in_region = among(self.regions[node]);
+        // A planted bug: zones are ignored.
         (in_region, if mutant("placement-ignores-zones") { 0 } else { among(self.zones[node]) })
     }
 

@@ -5,7 +5,6 @@ use super::regions::Regions;
 use std::collections::BTreeSet;
 use std::fmt;
 use vivarium_storage::engine::{Shard, ShardSet};
-use vivarium_storage::runtime::mutant;
 
 /// The regions of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,8 +46,7 @@ impl RegionSurvey {
         let region = |name: &str| {
             let within = |all: &[u64]| Vec::from_iter(all.iter().copied().filter(|node| regions.of(*node) == name));
             let (nodes, own_voters) = (within(nodes), within(voters));
-            // A planted bug: half of the voters count as a majority.
-            let has_majority = 2 * own_voters.len() < voters.len() + usize::from(mutant("half-survives-a-region"));
+            let has_majority = 2 * own_voters.len() < voters.len();
             let loss =
                 if has_majority { map.and_then(|map| shard_loss(map, &nodes)) } else { Some(RegionLoss::Majority) };
             Region { name: name.to_owned(), nodes, voters: own_voters, loss }

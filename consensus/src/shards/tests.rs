@@ -269,20 +269,6 @@ fn a_survey_names_each_loss_that_the_cluster_does_not_survive() {
 }
 
 #[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn planted_bugs_of_regions_are_detected() {
-    for (bug, test) in [
-        ("placement-ignores-regions", "each_region_holds_all_data_and_no_read_leaves_it"),
-        ("cover-ignores-regions", "each_region_holds_all_data_and_no_read_leaves_it"),
-        ("cover-ignores-zones", "a_read_stays_in_its_zone_unless_the_replica_there_fails"),
-        ("half-survives-a-region", "a_survey_names_each_loss_that_the_cluster_does_not_survive"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("shards::tests::{test}"));
-    }
-}
-
-#[test]
 fn nothing_moves_while_there_are_no_more_nodes_than_replicas() {
     for (zones, replicas) in
         [("a", Replicas::One), ("ab", Replicas::Three), ("aab", Replicas::Three), ("aaaaaaa", Replicas::All)]

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 use vivarium_storage::engine::ShardSet;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::sometimes;
 use vivarium_storage::wal::{PARTS, Record};
 use vivarium_storage::{Version, Wal};
 
@@ -116,10 +116,7 @@ impl PrepareLog {
     pub fn purge(&self, version: Version) {
         let mut index = self.index();
         let before = index.purged;
-        // A planted bug: parts are deleted although they can still be decided.
-        while let Some(oldest) =
-            index.records.pop_front_if(|oldest| oldest.expires <= version || mutant("prepared-writes-deleted-early"))
-        {
+        while let Some(oldest) = index.records.pop_front_if(|oldest| oldest.expires <= version) {
             index.purged += 1;
             let key = (oldest.id, index.purged);
             index.shards.remove(&key);
@@ -209,13 +206,5 @@ mod tests {
         assert_eq!(log.find(both.prepared, ShardSet(1 << 5 | 1)).unwrap(), part(2, 5));
         log.purge(Version(20));
         assert_eq!(log.shards(both.prepared), ShardSet::EMPTY);
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[ignore = "make planted"]
-    fn planted_bugs_are_detected() {
-        let test = "state_machine::prepare_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
-        vivarium_storage::runtime::mutation_testing::assert_killed("prepared-writes-deleted-early", test);
     }
 }

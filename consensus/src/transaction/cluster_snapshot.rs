@@ -182,8 +182,7 @@ impl<'a> RoutedReader<'a> {
         let found = self.merge_within(space, std::slice::from_ref(scan), ScanValues::Whole, &mut limit).await?;
         let mut rows = found.into_iter().next().unwrap_or_default();
         let stop = scan_share::first_stop(scan, &limit.stops);
-        // A planted bug: a batch skips the rows that a replica has left unread.
-        if stop.is_some() && !mutant("batch-passes-a-stopped-replica") {
+        if stop.is_some() {
             let complete = scan_share::through(scan, stop.map(|stop| &**stop)).range;
             rows.retain(|(key, _)| complete.covers(key));
         }
@@ -416,9 +415,8 @@ impl<'a> RoutedReader<'a> {
 
     /// The reader then fetches them as usual, so they join its read set and pass its rules.
     fn cache_documents(self, documents: Vec<(Key, Cell)>) {
-        let at = if mutant("prefetched-document-counts-as-newest") { Version(u64::MAX) } else { self.at };
         for (key, cell) in documents {
-            self.snapshot.cache_cell(Space::Document, &key, cell, at);
+            self.snapshot.cache_cell(Space::Document, &key, cell, self.at);
         }
     }
 

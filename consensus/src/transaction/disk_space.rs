@@ -19,8 +19,7 @@ impl Transaction {
     pub fn check_reserve(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let (space, node) = self.fullest_disk();
-            // A planted bug: writes go on until the disk is full.
-            if space == DiskSpace::Enough || mutant("reserve-not-kept") {
+            if space == DiskSpace::Enough {
                 return Ok(());
             }
             let (added, removed) = self.data_bytes(is_counted).await?;

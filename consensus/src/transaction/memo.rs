@@ -6,7 +6,6 @@ use super::Transaction;
 use std::any::Any;
 use vivarium_storage::Version;
 use vivarium_storage::engine::ShardSet;
-use vivarium_storage::runtime::mutant;
 
 /// The caller's results, and the state that they were computed in.
 pub(super) struct Memo {
@@ -28,7 +27,7 @@ impl Transaction {
     /// have left the read set. A fork has a memo of its own.
     pub fn memo<T: Any + Default + Send + Sync>(&mut self) -> &mut T {
         let state = self.read_state();
-        self.memo.take_if(|memo| memo.state != state && !mutant("memo-outlives-a-write"));
+        self.memo.take_if(|memo| memo.state != state);
         let memo = self.memo.get_or_insert_with(|| Box::new(Memo { state, contents: Box::new(T::default()) }));
         memo.contents.downcast_mut().expect("all callers keep the same type of memo")
     }

@@ -56,7 +56,7 @@ impl Transaction {
     }
 
     fn record_list(&mut self, range: &KeyRange) {
-        if self.recording && !mutant("read-ranges-not-checked") && !mutant("posting-list-not-in-read-set") {
+        if self.recording && !mutant("read-ranges-not-checked") {
             self.read_set.range(Space::Index, range.clone());
         }
     }

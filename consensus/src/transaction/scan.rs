@@ -118,8 +118,6 @@ impl Transaction {
         self.batches += 1;
         self.prepare_reads(space, Some(&scan.range.start))?;
         let bytes_max = bytes_max.min(self.budget.claim.batch_bytes_max());
-        // A planted bug: only the number of rows ends a batch.
-        let bytes_max = if mutant("batch-ignores-bytes") { usize::MAX } else { bytes_max };
         let mut batch = if self.routed(space).is_some() {
             self.routed_batch(space, scan, bytes_max).await?
         } else {

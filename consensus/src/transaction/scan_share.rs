@@ -35,7 +35,7 @@ pub(super) fn rest(scan: &Scan, merged: &Rows, last: &[u8], stops: &[Bytes]) -> 
     let stop = first_stop(scan, stops).map(|stop| &**stop);
     let mut rest = Scan { limit: scan.limit - settled, ..through(scan, stop) };
     rest.advance_past(last);
-    if rest.limit == 0 || rest.range.is_empty() || mutant("short-share-is-not-continued") {
+    if rest.limit == 0 || rest.range.is_empty() {
         return None;
     }
     Some(rest)

@@ -74,7 +74,7 @@ impl Transaction {
     ) -> BoxFuture<'f, Result<Arc<Segment>>> {
         Box::pin(async move {
             let segment = self.covering_segment(of, from, wanted, ahead).await?;
-            if self.recording && !mutant("read-ranges-not-checked") && !mutant("segment-not-in-read-set") {
+            if self.recording && !mutant("read-ranges-not-checked") {
                 self.read_set.range(Space::Document, IdRange { start: from, ..segment.range() }.keys(of));
             }
             self.budget.charge(segment.rows() - segment.rows_before(from)).await?;
@@ -109,7 +109,7 @@ impl Transaction {
         Box::pin(async move {
             let segment = self.covering_segment(of, from, Projection::with_ids(fields), ahead).await?;
             let covered = ids.partition_point(|id| segment.range().covers(*id));
-            if self.recording && !mutant("looked-up-rows-not-in-read-set") {
+            if self.recording {
                 ids[..covered]
                     .iter()
                     .for_each(|id| self.read_set.key(Space::Document, &key::document(of.0, of.1, *id)));

@@ -43,7 +43,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use vivarium_storage::engine::{Shard, ShardSet};
-use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes, spawn};
+use vivarium_storage::runtime::{BoxFuture, Instant, now, sometimes, spawn};
 use vivarium_storage::{Space, Version};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -76,11 +76,8 @@ impl Transaction {
             return Ok(None);
         };
         let decision = EncodedCommit::commit(self.version, &writes, idempotency).into_decision(values.prepared);
-        // A planted bug: a transaction is decided although it was prepared at former replicas.
-        if !mutant("decision-ignores-shard-map-change") {
-            self.read_set.key(Space::Meta, &ShardMap::KEY.into());
-            self.read_set.range(Space::Meta, member_scan().range);
-        }
+        self.read_set.key(Space::Meta, &ShardMap::KEY.into());
+        self.read_set.range(Space::Meta, member_scan().range);
         Ok(Some(Box::new(TwoPhaseCommit { map, values, decision })))
     }
 }
@@ -158,8 +155,7 @@ impl TwoPhaseCommit {
     fn has_majorities(&self, voted: &[ShardSet]) -> bool {
         self.values.shards.iter().all(|shard| {
             let votes = voted.iter().filter(|shards| shards.contains(shard)).count();
-            // A planted bug: a transaction is decided before any replica has its part.
-            2 * votes > self.map.holders(shard) || mutant("decision-without-prepare-quorum")
+            2 * votes > self.map.holders(shard)
         })
     }
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf, split};
-use vivarium_storage::runtime::{Instant, mutant, now, timeout};
+use vivarium_storage::runtime::{Instant, now, timeout};
 
 /// The idle timeout. The dialer pings every second, and the acceptor responds.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
@@ -118,7 +118,7 @@ impl Incoming {
     /// # Errors
     /// As [`Incoming::frame`].
     pub async fn frame_or_ping(&mut self, bytes_max: usize) -> Result<Frame, DisconnectReason> {
-        while self.unacknowledged_bytes < PING_BYTES || mutant("long-frame-is-silence") {
+        while self.unacknowledged_bytes < PING_BYTES {
             match self.buffered_frame(bytes_max)? {
                 Ok(frame) => return Ok(frame),
                 Err(missing) => self.fill_buffer(missing).await?,

@@ -7,7 +7,7 @@ use super::{RequestError, frame};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
-use vivarium_storage::runtime::{Instant, buggify, mutant, now, sometimes, timeout};
+use vivarium_storage::runtime::{Instant, buggify, now, sometimes, timeout};
 use vivarium_storage::wal::GroupId;
 
 /// The maximum number of queued Raft messages; any more would be stale before they are sent.
@@ -105,9 +105,6 @@ impl State {
             if let Some(first) = numbers.next() {
                 self.lanes[lane as usize].window.sent(first..=numbers.next_back().unwrap_or(first), now);
             }
-        }
-        if requests.len() > 1 && mutant("batch-is-sent-twice") {
-            requests.extend_from_within(..);
         }
         requests
     }

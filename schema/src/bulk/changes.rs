@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use vivarium_storage::DocumentId;
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 
 type Fields = Map<String, Value>;
 
@@ -65,7 +65,7 @@ impl<'a> Replay<'a> {
         if let Some(Position { key, expected, .. }) = &batch.position {
             let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
             let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
-            if position != *expected && !mutant("import-position-not-checked") {
+            if position != *expected {
                 return Ok(ChangesWritten { position, ..ChangesWritten::default() });
             }
         }

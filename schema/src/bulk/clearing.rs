@@ -10,7 +10,6 @@ use crate::view::{IndexRef, Record, ScanSource};
 use crate::write::Edit;
 use crate::{ApiError, Code, GlobalId, Input, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, key};
 
 impl Replay<'_> {
@@ -83,9 +82,7 @@ impl Replay<'_> {
         mut ids: Vec<DocumentId>,
     ) -> Result<(), TransactionError> {
         let needed = self.referenced(collection, &ids, &BTreeSet::new()).await?;
-        if !mutant("restart-runs-delete-rules") {
-            ids.retain(|id| !needed.contains_key(id));
-        }
+        ids.retain(|id| !needed.contains_key(id));
         needed.into_keys().for_each(|id| self.keep(collection, id));
         self.writer.delete(collection, &ids, &[]).await
     }

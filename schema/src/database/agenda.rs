@@ -12,7 +12,6 @@ use crate::{Catalog, TransactionError, meta};
 use std::sync::OnceLock;
 use vivarium_consensus::{Error, Node, ReadSet, Transaction, tombstones};
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, KeyRange, MetaKind, Space, Version};
 
 pub(crate) use super::expiry::Clock;
@@ -131,8 +130,7 @@ impl Agenda {
                 horizons.set(queue.data(), None);
                 self.add(hold_end);
             }
-            // A planted bug: expired data does not open its database.
-            self.add(next.filter(|_| !mutant("closed-database-misses-its-expiry")));
+            self.add(next);
             let end = queue.after(database, next.unwrap_or(i64::MAX));
             reads.range(queue.space(), KeyRange { start: queue.start(database), end });
         }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use vivarium_consensus::{Error, ReadSet};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, BoxFuture, Instant, Task, mutant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, Task};
 
 /// A failure that has lasted this long is a warning. Elections and reopenings are shorter.
 const WARNING_DELAY: Duration = Duration::from_secs(10);
@@ -209,9 +209,7 @@ async fn step(
         Err(TransactionError::Consensus(Error::Stopped(_))) => None,
         Err(error) => {
             let lasted = failing_since.get_or_insert_with(runtime::now).elapsed();
-            if !mutant("background-failure-is-silent") {
-                database.report_failure(kind, &error, lasted);
-            }
+            database.report_failure(kind, &error, lasted);
             Some(pause(if backs_off { backoff(interval, lasted) } else { interval }))
         }
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Role};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::engine::ShardSet;
-use vivarium_storage::runtime::{self, BoxFuture, CLOCK_TOLERANCE_MICROS, Instant, mutant};
+use vivarium_storage::runtime::{self, BoxFuture, CLOCK_TOLERANCE_MICROS, Instant};
 
 /// The longest pause, and so the time until a step of the clock, an election or a new database is noticed.
 const TICK: Duration = Duration::from_secs(1);
@@ -115,10 +115,7 @@ impl Waking {
         }
         self.latest_micros = self.latest_micros.max(now);
         doubted.into_iter().filter_map(|database| directory.survey(database)).for_each(|survey| survey.alarm.fire());
-        // A planted bug: work that another node adds stays unnoticed.
-        if !mutant("closed-database-misses-a-write") {
-            self.outdated.extend(hosted.outdated.take());
-        }
+        self.outdated.extend(hosted.outdated.take());
         Ok(())
     }
 

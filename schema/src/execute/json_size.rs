@@ -7,7 +7,6 @@ use super::json::{JsonWriter, Null, Written};
 use crate::plan::Limits;
 use crate::{ApiError, Code, PathItem};
 use vivarium_storage::meter::{self, Holding};
-use vivarium_storage::runtime::mutant;
 
 /// The output after which the writer charges the meter.
 const UNCHECKED_BYTES: usize = 64 << 10;
@@ -110,9 +109,7 @@ impl JsonWriter<'_> {
     }
 
     fn count_message(&mut self, bytes: usize) -> Written {
-        if !mutant("errors-are-not-counted") {
-            self.size.message_bytes += bytes;
-        }
+        self.size.message_bytes += bytes;
         self.count_size()
     }
 

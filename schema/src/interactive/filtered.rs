@@ -296,7 +296,7 @@ impl Interactive {
         let mut reads = ReadSet::default();
         if ids.len() > PASSED_RECORDS_MAX {
             reads.range(Space::Document, key::documents(self.database.id(), collection));
-        } else if !mutant("moved-scan-forgets-passed-rows") {
+        } else {
             document_keys(self.database.id(), collection, ids).iter().for_each(|key| reads.key(Space::Document, key));
         }
         reads

@@ -8,7 +8,7 @@ use super::{Attempts, Interactive, Mode, triggers};
 use crate::TransactionError;
 use crate::database::transact::WriteChecks;
 use vivarium_consensus::{Consistency, Error, ReadSet, Transaction};
-use vivarium_storage::runtime::{BoxFuture, mutant, now};
+use vivarium_storage::runtime::{BoxFuture, now};
 use vivarium_storage::{Space, Version};
 
 /// A larger transaction keeps no copy of itself while it commits, unless it expects to need one.
@@ -37,7 +37,6 @@ impl Interactive {
             let survives = || {
                 let catalogs = (&*self.caller.schema.catalog, &*caller.schema.catalog);
                 !self.has_read_catalog && is_unaffected(&self.transaction, self.database.id(), catalogs)
-                    || mutant("block-survives-its-tables-change")
             };
             if !caller.has_rights_of(&self.caller) || has_new_schema && !survives() {
                 return Err(Error::Conflict.into());

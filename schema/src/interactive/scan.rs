@@ -136,7 +136,7 @@ impl Interactive {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
-        binder.planner.lists_are_keys = !mutant("join-keys-scan-the-table");
+        binder.planner.lists_are_keys = true;
         binder.planner.policy.take_if(|_| mutant("sql-scan-ignores-rules"));
         let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
         let parts = match nearest {

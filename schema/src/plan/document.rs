@@ -17,7 +17,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use vivarium_storage::memory::Reservation;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
 
 /// Maximum nesting of objects, lists and selections in a document. Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
@@ -151,7 +150,7 @@ impl PreparedDocument {
     /// Reserves so much more for a document that is cached, if there is room.
     fn reserve(&self, bytes: usize) -> Option<Reservation> {
         let mut reservation = self.reservation.as_ref()?.budget().reserve();
-        reservation.resize(if mutant("cached-plans-weigh-nothing") { 0 } else { bytes }).ok()?;
+        reservation.resize(bytes).ok()?;
         Some(reservation)
     }
 }

@@ -12,7 +12,6 @@ use crate::{ApiError, Code, Input, PathItem};
 use std::sync::Arc;
 use vivarium_storage::CollectionId;
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
 
 /// The most keys of one order.
 const KEYS_MAX: usize = 16;
@@ -203,7 +202,7 @@ impl<'a> Compiler<'a> {
             let [outer, inner] = ["orderBy", "where"].map(|name| [PathItem::Name(name.to_owned())]);
             let path = [&outer[..], &self.path[..], &inner[..]].concat();
             filter = Filter::of_query(self.catalog, target, given, &path, self.optional)?;
-            if filter.is_some() && !mutant("cursor-ignores-inner-where") {
+            if filter.is_some() {
                 identify(given, &mut identity);
             }
         }

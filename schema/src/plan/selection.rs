@@ -10,7 +10,6 @@ use crate::query::aggregate::FieldAggregate;
 use crate::query::{Outputs, RelationPath};
 use crate::{ApiError, scalar};
 use apollo_compiler::executable::SelectionSet;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, meter};
 
 impl<'d> Builder<'d> {
@@ -404,9 +403,7 @@ pub(super) struct SelectionScope<'p, 'd> {
 /// A response field; `at` is its index among its siblings.
 pub(super) fn selected<T>(lines: &Lines, field: &CollectedField<'_>, at: usize, kind: T) -> Selected<T> {
     // A fragment's fields are copied for each place that it is spread in.
-    if !mutant("plans-are-not-counted") {
-        meter::keep(size_of::<Selected<T>>() + 2 * field.key.len());
-    }
+    meter::keep(size_of::<Selected<T>>() + 2 * field.key.len());
     Selected::new(field.key, at, location(lines, field), kind)
 }
 

@@ -83,7 +83,7 @@ impl<'f> Restores<'f> {
                     return Err(ended().into());
                 }
                 if let Stage::Copy(position) = job.stage.clone()
-                    && (job.step == page.cursor.step || mutant("restore-repeats-a-page"))
+                    && job.step == page.cursor.step
                 {
                     job.stage = write(attempt, &mut job, position, page, taken).await?;
                     job.save(&mut attempt.transaction, self.database.id());

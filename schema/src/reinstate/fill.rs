@@ -12,7 +12,6 @@ use crate::field_path::{collect, referenced_ids};
 use crate::spelling;
 use crate::write::delete::clear_below;
 use vivarium_catalog::reinstate::{Merged, Transfer, merge};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value};
 
 /// One field of a collection, and what is filled in it.
@@ -68,7 +67,7 @@ impl<'a> Copier<'a> {
                     continue;
                 }
                 let mut causes = self.fill(&root, row).await?;
-                if causes.is_empty() && !mutant("restore-hides-a-lost-reference") {
+                if causes.is_empty() {
                     causes.extend(self.lost_reference(&root, row).await?);
                 }
                 for cause in causes {
@@ -116,9 +115,6 @@ impl<'a> Copier<'a> {
         };
         if root.new.relation().is_some() && !current.is_null() {
             causes.clear();
-        }
-        if mutant("restore-overwrites-later-edits") {
-            current = Value::Null;
         }
         let mut merged = Merged::default();
         merge(&mut current, &value, &paths, &mut merged);

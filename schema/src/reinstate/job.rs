@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_catalog::reinstate::{FieldKey, Object};
 use vivarium_consensus::{RangeCursor, Result, Transaction};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Marks deleted per commit.
@@ -269,9 +268,7 @@ impl Position {
         let (patience, number) = match round.patience {
             _ if !round.has_waiting => return Stage::at_task(plan, task + 1),
             // Each record is decided once, so their number bounds the rounds.
-            patience if round.has_decided && !mutant("restore-takes-a-chain-for-a-cycle") => {
-                (patience, round.number + 1)
-            }
+            patience if round.has_decided => (patience, round.number + 1),
             Patience::All => (Patience::Required, 0),
             Patience::Required | Patience::None => (Patience::None, 0),
         };

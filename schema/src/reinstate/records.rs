@@ -139,7 +139,7 @@ impl Copier<'_> {
                     }
                     // The task for values sets a late one, or reports it.
                     _ if key.on_delete == OnDelete::SetNull => cleared.extend((!is_late).then(|| (name(), cause))),
-                    _ if !may_come && (is_required || !mutant("restore-keeps-an-orphan")) => {
+                    _ if !may_come => {
                         return Ok(Outcome::Lost(Cause::new(format!("the target of {} is gone", name()))));
                     }
                     Patience::All if may_come => waits = true,

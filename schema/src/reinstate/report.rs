@@ -1,7 +1,6 @@
 //! What a restore has brought back, and what it could not.
 
 use serde::{Deserialize, Serialize};
-use vivarium_storage::runtime::mutant;
 
 /// Records named per loss. The report is stored with every page, so it has to stay small.
 const NAMED_MAX: usize = 100;
@@ -85,7 +84,7 @@ impl RestoreReport {
 
     /// Notes why the result is incomplete.
     pub(super) fn fall_short(&mut self, sentence: String) {
-        self.incomplete |= !mutant("restore-hides-that-it-is-incomplete");
+        self.incomplete = true;
         self.note(sentence);
     }
 

@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, RangeCursor, Transaction};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::runtime::{self, BoxFuture, mutant};
+use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key,
 };
@@ -241,7 +241,7 @@ impl Source {
         let (Range::Records(collection) | Range::Users(collection)) = page.cursor.range else { return Ok(()) };
         let database = self.database;
         let horizons = Horizons::read(self.transaction(), database).await?.of_deleted();
-        if horizons.is_empty() || mutant("restore-revives-large-cascade") {
+        if horizons.is_empty() {
             return Ok(());
         }
 

@@ -9,7 +9,7 @@ use crate::catalog::FieldKind;
 use crate::filter::{Condition, Filter, Operator, Predicate, Quantifier, Relation, RelationKind};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::{buggify_setting, mutant};
+use vivarium_storage::runtime::buggify_setting;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, ValueRef};
 
 /// The first portion, for a filter that names records and for others. Most relations end within it.
@@ -64,7 +64,7 @@ impl View<'_> {
             let mut undecided = Vec::new();
             for ((at, scan), ids) in open.into_iter().zip(scans).zip(relatives) {
                 answers[at] = answers[at].max(verdicts.over(Quantifier::Some, &ids));
-                if answers[at] != Verdict::Yes && ids.len() == full && !mutant("only-first-relatives-are-tested") {
+                if answers[at] != Verdict::Yes && ids.len() == full {
                     undecided.push((at, scan));
                 }
             }

@@ -11,9 +11,7 @@ use super::gate::Evaluation;
 use super::outcome::{Failure, Fallback, Operands, Outcome, value_bytes};
 use super::{Record, View};
 use crate::catalog::Statistic;
-use crate::filter::{
-    Condition, Derivation, Fold, GroupValues, Leg, Quantifier, Relation, Route, Scope, Truth, Unresolved,
-};
+use crate::filter::{Condition, Derivation, Fold, GroupValues, Quantifier, Relation, Route, Scope, Truth, Unresolved};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, meter};
@@ -196,13 +194,9 @@ impl View<'_> {
             }
             condition @ (Condition::Matches(filter) | Condition::Quantified(_, filter)) => {
                 let quantifier = if let Condition::Quantified(it, _) = condition { *it } else { Quantifier::Some };
-                let legs = match &route.legs[..] {
-                    [Leg::First(among, _)] if mutant("filter-precedes-choice-of-first") => &among.legs,
-                    _ => &route.legs,
-                };
                 // `every` holds if no record fails the filter.
                 let test = EndTest { serial, filter: Some(&**filter), wanted: quantifier != Quantifier::Every };
-                let any = self.any_end(test, legs, starts).await?;
+                let any = self.any_end(test, &route.legs, starts).await?;
                 truths.extend(any.into_iter().map(|any| any.is(quantifier == Quantifier::Some).truth()));
             }
             Condition::Count(_) => unreachable!("the records of a route are counted as an aggregate"),

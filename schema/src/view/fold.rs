@@ -76,13 +76,6 @@ impl<'a> View<'a> {
     ) -> Evaluation<'f, Vec<Arc<Summary>>> {
         Box::pin(async move {
             let (legs, _) = folded.route.split_filter();
-            // Planted bugs: the relatives are read at the snapshot, outside the transaction.
-            if mutant("fold-records-no-reads") && !self.has_writes()
-                || mutant("fold-misses-own-writes") && self.has_writes()
-            {
-                let mut snapshot = self.fork(self.version())?;
-                return self.through(&mut snapshot).shared_summaries(folded, legs, starts, held).await;
-            }
             let mut view = self.unless_mutant(mutant("fold-includes-hidden-relatives"));
             view.shared_summaries(folded, legs, starts, held).await
         })

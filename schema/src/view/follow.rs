@@ -10,7 +10,6 @@ use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::field_path::referenced_ids;
 use crate::filter::{Filter, Hop, Leg, Route, Way};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each start, the ids that it leads to: distinct, and ascending unless the route was followed in order.
@@ -206,9 +205,7 @@ impl View<'_> {
                     *is_uncertain |= places.iter().any(|at| next.is_uncertain[*at]);
                     *ids = places.iter().flat_map(|at| &next.lists[*at]).copied().collect();
                     ids.sort_unstable();
-                    if !mutant("diamond-counts-twice") {
-                        ids.dedup();
-                    }
+                    ids.dedup();
                 }
                 if has_unwritten {
                     let more = self.leg(leg, starts).await?;

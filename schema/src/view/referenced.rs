@@ -6,7 +6,7 @@
 use super::View;
 use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement, Scalar};
 use crate::{TransactionError, compute};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, ValueRef, key};
 
 /// The documents that are read between two looks at their memory.
@@ -50,7 +50,6 @@ impl View<'_> {
                             .filter(|_| has_one_spelling(collection, index, document))
                     };
                     match index.zip(cell.as_ref()).and_then(entry) {
-                        _ if mutant("reference-not-in-read-set") => {}
                         Some(entry) => self.transaction.depend_on(Space::Index, &entry),
                         None if fields.is_empty() && cell.is_some() => self.transaction.depend_on_existence(key),
                         None => self.transaction.depend_on(Space::Document, key),

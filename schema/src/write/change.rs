@@ -307,7 +307,7 @@ fn change_many<'f>(
         let mut missing: Vec<&Upsert> = Vec::new();
         for upsert in &many.upsert {
             match Box::pin(upsert.find(working_set)).await? {
-                Some(other) => wanted.connect.extend((!mutant("found-record-not-linked")).then_some(other)),
+                Some(other) => _ = wanted.connect.insert(other),
                 None => missing.push(upsert),
             }
         }

@@ -329,7 +329,7 @@ async fn cascade(
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
             // Records that another reference has led to were already charged to the budget.
-            let known = to_delete.get(&holder.collection.id).filter(|_| !mutant("cascade-stops-at-known-records"));
+            let known = to_delete.get(&holder.collection.id);
             let rows = budget.rows() + known.map_or(0, BTreeSet::len);
             for id in deleted_along(&mut working_set.view, holder, &targets, rows).await? {
                 if to_delete.entry(holder.collection.id).or_default().insert(id) {

@@ -66,7 +66,7 @@ impl Edit<'_> {
         let is_embedded = |(name, _): &(String, Input)| {
             collection.field_named(name).is_some_and(|field| matches!(field.kind, FieldKind::Embedded(_)))
         };
-        (self.data == other.data || mutant("edit-serves-the-next-record"))
+        self.data == other.data
             && only_sets(self)
             && only_sets(other)
             && matches!(self.data.as_deref(), Some(Input::Object(members)) if !members.iter().any(is_embedded))

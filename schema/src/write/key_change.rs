@@ -11,7 +11,7 @@ use crate::catalog::{Catalog, Collection, Field, ForeignKey, ReferentialAction, 
 use crate::input_path::InputPath;
 use crate::view::IndexRef;
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// A reference that has to become null.
@@ -169,7 +169,7 @@ pub(super) fn plan<'f>(
                 // The values that a reference is looked up by would have to follow, or it would have to.
                 let cannot_follow =
                     field.on_update() == ReferentialAction::Cascade && key.collection.looks_up_by(field);
-                let is_checked = key.collection.checks_key_of(field) && !mutant("cascade-skips-checks-of-keys");
+                let is_checked = key.collection.checks_key_of(field);
                 let action = match field.on_update() {
                     _ if cannot_follow => ReferentialAction::Restrict,
                     ReferentialAction::Cascade if takes_null => ReferentialAction::SetNull,
@@ -193,7 +193,7 @@ pub(super) fn plan<'f>(
                     count += holders.len();
                     if cannot_follow && !holders.is_empty() {
                         return Err(path.blame(violation::key_looked_up(revision.collection)).into());
-                    } else if restricts && !holders.is_empty() && !mutant("key-change-ignores-references") {
+                    } else if restricts && !holders.is_empty() {
                         return Err(path.blame(refusal(working_set, (target, *id), key.collection, field)).into());
                     } else if count > CASCADE_MAX {
                         return Err(path.blame(violation::too_many_nested(CASCADE_MAX)).into());

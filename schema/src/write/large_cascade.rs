@@ -13,7 +13,7 @@ use crate::catalog::Collection;
 use crate::horizon::Expiring;
 use crate::input_path::InputPath;
 use vivarium_storage::DocumentId;
-use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
+use vivarium_storage::runtime::{buggify_setting, sometimes};
 
 /// The most records that a small cascade changes. So many fit into the time and the memory of a request on a small node.
 const SMALL_MAX: usize = 1_000;
@@ -52,7 +52,7 @@ pub(super) async fn end_horizons(working_set: &mut WorkingSet<'_>, removed: &Rec
     let mut horizons = working_set.view.horizons().await?;
     let is_removed = |collection, id| removed.get(&collection).is_some_and(|ids| ids.contains(&id));
     let ended = Vec::from_iter(horizons.deleted().filter(|record| is_removed(record.collection, record.id)));
-    if ended.is_empty() || mutant("horizon-outlives-its-record") {
+    if ended.is_empty() {
         return Ok(());
     }
 

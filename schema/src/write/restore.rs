@@ -151,9 +151,6 @@ impl<'a> Restorer<'_, 'a> {
         if mutant("restored-record-not-indexed") {
             revision.added.clear();
         }
-        if mutant("restore-leaves-out-the-bytes") {
-            revision.files.clear();
-        }
         if !revision.files.is_empty() {
             // The fields that a revived record keeps are those of its last version.
             let last = if revived.is_some() { working_set.last_versions(collection, id).await? } else { Vec::new() };

@@ -11,7 +11,7 @@ use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::view::Policy;
 use crate::{ApiError, TransactionError};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value};
 
 const ROOT: InputPath<'static> = InputPath::Root(&[]);
@@ -103,12 +103,10 @@ impl<'a> WorkingSet<'a> {
         if let Some(to) = self.look_up(field, &columns).await? {
             return self.set_reference(collection.id, id, field, Some(to), &ROOT).await;
         }
-        if !mutant("key-by-value-may-dangle") {
-            let (target, _) = field.relation().expect("it is a reference");
-            let failure = violation::absent_key(collection, field, self.collection(target));
-            let failure = self.deferred.about(failure, collection, id);
-            self.deferred.refuse(failure);
-        }
+        let (target, _) = field.relation().expect("it is a reference");
+        let failure = violation::absent_key(collection, field, self.collection(target));
+        let failure = self.deferred.about(failure, collection, id);
+        self.deferred.refuse(failure);
         Ok(())
     }
 

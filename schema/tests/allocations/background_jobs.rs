@@ -142,13 +142,3 @@ fn jobs_that_rewrite_large_documents_hold_few_of_them() {
         peaks.assert_bounded();
     });
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for jobs in ["read", "rewrite"] {
-        let test = format!("background_jobs::jobs_that_{jobs}_large_documents_hold_few_of_them");
-        vivarium_storage::runtime::mutation_testing::assert_killed("batch-ignores-bytes", &test);
-    }
-}

@@ -4,7 +4,6 @@ use crate::functions::fixture::{self as functions, await_logged, result};
 use crate::live::fixture::*;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 use vivarium_storage::runtime::now;
 use vivarium_storage::{Key, MetaKind, Space};
 
@@ -98,10 +97,4 @@ async fn a_failing_task_is_counted_until_it_recovers() {
     assert_eq!(db.node().watches(), WATCHES_OF_A_NODE - 1);
     write_control(db, None).await;
     await_watches(db, WATCHES_OF_A_NODE).await;
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_a_silent_failure_is_detected() {
-    assert_killed("background-failure-is-silent", "background::a_failing_task_is_counted_until_it_recovers");
 }

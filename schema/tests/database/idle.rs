@@ -1,7 +1,6 @@
 //! Databases close while they are idle, and their work still happens. No test opens one while it waits for that work.
 
 use crate::auth::fixture::{DAY, Host, NOTES, ask, code, commits, mutate, run, soon, until};
-use crate::fixtures::planted_bugs::killed_by;
 use crate::functions::fixture::{self as functions, MODULE, SCHEMA, result, start_jobs};
 use crate::schema_change::cluster::Cluster;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,15 +15,6 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const CARTS: &str = r#"type Cart @collection @ttl(field: "ends") { id: ID! ends: DateTime n: Int! @autoIncrement }"#;
 /// The id of the first database after `main`.
 const SHOP: [u8; 4] = [0, 0, 0, 2];
-
-mod planted_bugs {
-    super::killed_by! {
-        in "idle::";
-        closed_database_misses_its_job: "a_job_opens_its_database_and_a_paused_one_does_not",
-        closed_database_misses_its_expiry: "days_of_being_closed_are_no_jump_of_the_clock",
-        closed_database_misses_a_write: "the_writes_of_another_node_open_a_database_for_their_work",
-    }
-}
 
 pub async fn close(databases: &Databases) {
     let is_closed = async || databases.close_unused().await.is_ok() && databases.opened().len() == 1;

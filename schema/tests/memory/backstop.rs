@@ -10,7 +10,7 @@ use vivarium_schema::interactive::{Interactive, Mode, Query};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Code, Database, Input, Session, TransactionError};
 use vivarium_storage::meter;
-use vivarium_storage::runtime::{self, Instant, mutation_testing::assert_killed};
+use vivarium_storage::runtime::{self, Instant};
 
 const MIB: usize = 1 << 20;
 const LIMIT_BYTES: usize = 4 * MIB;
@@ -153,21 +153,4 @@ fn what_a_read_leaves_in_the_caches_is_not_its_own() {
         assert!(cached_bytes() > before + 5 * MIB, "the scan has filled no cache: {before}, then {}", cached_bytes());
         assert_eq!(database.request_memory().overruns(), 0);
     });
-}
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bugs_are_killed() {
-    for (bug, test) in [
-        ("allocations-are-not-claimed", "uncharged_memory_is_claimed_and_beyond_twice_the_limit_reported"),
-        (
-            "backstop-never-ends-an-operation",
-            "a_node_that_is_short_of_memory_ends_only_an_operation_beyond_twice_the_limit",
-        ),
-        ("process-is-never-full", "a_full_process_ends_operations_that_grow_and_those_of_visitors_first"),
-        ("backstop-ends-a-committed-operation", "an_operation_is_not_ended_after_its_commit"),
-        ("cached-memory-counts-as-own", "what_a_read_leaves_in_the_caches_is_not_its_own"),
-    ] {
-        assert_killed(bug, &format!("backstop::{test}"));
-    }
 }

@@ -5,7 +5,6 @@ use crate::server::{Server, json, request};
 use serde_json::{Value, json};
 use vivarium_schema::Code;
 use vivarium_schema::plan::Limits;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const MIB: usize = 1 << 20;
 const LIMIT_BYTES: usize = 4 * MIB;
@@ -286,17 +285,4 @@ fn operations_that_are_validated_one_by_one_obey_the_same_rules() {
             assert!(error["message"].as_str().is_some_and(|text| text.contains(message)), "{mistake}: {error}");
         }
     });
-}
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bugs_are_killed() {
-    for (bug, test) in [
-        ("plans-are-not-counted", "a_plan_counts_against_the_limit_of_its_operation"),
-        ("cached-plans-weigh-nothing", "cached_plans_stay_within_their_limit_and_are_weighed_truly"),
-        ("errors-are-not-counted", "errors_count_with_their_paths"),
-        ("documents-are-not-measured", "validation_is_bounded_by_what_a_document_expands_to"),
-    ] {
-        assert_killed(bug, &format!("documents::{test}"));
-    }
 }

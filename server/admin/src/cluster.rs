@@ -17,7 +17,7 @@ use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
 use vivarium_schema::control::AuditLog;
-use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep};
+use vivarium_storage::runtime::{BoxFuture, Instant, now, sleep};
 
 /// Timeout of a membership change: enough for several elections and for a learner to catch up.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -155,7 +155,7 @@ impl Member {
         let reachable = match member.connection.as_ref() {
             _ if own => Some(true),
             // The leader still hears from a node that it cannot call, such as one that advertises a wrong address.
-            Some(connection) if !connection.connected && !mutant("node-that-calls-counts-as-reachable") => Some(false),
+            Some(connection) if !connection.connected => Some(false),
             connection => member.active.or(connection.map(|connection| connection.connected)),
         };
         let lost = member.connection.as_ref().filter(|connection| reachable == Some(false) && !connection.connected);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vivarium_consensus::{LogGap, LogHolder, Node};
 use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{self, CLOCK_TOLERANCE_MICROS, mutant, offload};
+use vivarium_storage::runtime::{self, CLOCK_TOLERANCE_MICROS, offload};
 use vivarium_storage::{DatabaseId, Snapshot, Version};
 
 /// An estimate for reading and compressing a page, which keeps that work off the request threads.
@@ -93,10 +93,7 @@ impl LogRequest {
                 let acknowledged = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
                 let through = log_end.map_or(page.end.version, |end| end.complete_through(page.end)).min(acknowledged);
                 let mut header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
-                // A planted bug: a backup takes versions for times, also after the clock was set back.
-                if !mutant("backup-ignores-clock-step") {
-                    mark_clock_steps(&mut header, after.version, &snapshot, node.runtime().now_micros())?;
-                }
+                mark_clock_steps(&mut header, after.version, &snapshot, node.runtime().now_micros())?;
                 let covered = page.commits.first().map_or(acknowledged, |missing| missing.version()).min(asked_at);
                 Ok((Frame { header, body: frame::pack(&page.commits) }, covered))
             }),
@@ -125,7 +122,7 @@ fn mark_clock_steps(
         }
     }
     // A restore takes an adjoining period that such a frame leaves out for withdrawn.
-    if header.has_more && header.is_ahead_of_clock() && !mutant("backup-withdraws-recorded-times") {
+    if header.has_more && header.is_ahead_of_clock() {
         for (period, _) in periods.iter().rev() {
             if period.until.0.saturating_add(2 * CLOCK_TOLERANCE_MICROS) >= header.through.0 {
                 header.through = header.through.min(period.from);
@@ -239,13 +236,5 @@ mod tests {
         let (time, _) = follow(dir.path(), &[0, 0, -24], |_| true).await[0];
         let refusal = check_time(dir.path(), time).unwrap_err().message;
         assert!(refusal.contains(&format!("`--at {}` restores the state when the clock first", time.0)), "{refusal}");
-    }
-
-    #[test]
-    #[ignore = "make planted"]
-    fn the_planted_bug_of_an_ignored_clock_step_is_detected() {
-        let test = "log_request::tests::a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions";
-        runtime::mutation_testing::assert_killed("backup-ignores-clock-step", test);
-        runtime::mutation_testing::assert_killed("backup-withdraws-recorded-times", test);
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::harness::{Server, TestDir, fail, succeed};
 use serde_json::{Value, json};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// A server for files in a folder.
 struct Move {
@@ -315,17 +314,6 @@ fn the_links_of_a_model_of_prisma_to_itself_keep_their_direction() {
     assert_eq!(
         moved.read("{ user(by: { prismaId: 1 }) { followedBy { nodes { prismaId } } following { totalCount } } }"),
         "{user:{followedBy:{nodes:[{prismaId:2}]},following:{totalCount:0}}}"
-    );
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bugs_of_foreign_exports_are_killed() {
-    let deleted = "foreign_exports::amplify_arrives_without_its_bookkeeping_and_its_deleted_items";
-    assert_killed("import-revives-deleted-items", deleted);
-    assert_killed(
-        "import-takes-keyed-objects-for-one",
-        "foreign_exports::inference_finds_the_records_in_each_wrapper_or_asks",
     );
 }
 

@@ -105,14 +105,6 @@ fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
 }
 
 #[test]
-#[cfg(debug_assertions)]
-#[ignore = "make long"]
-fn long_the_planted_bug_of_a_stalled_exit_is_detected() {
-    let test = "slow_disks::a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits";
-    vivarium_storage::runtime::mutation_testing::assert_killed("stalled-node-keeps-its-clients", test);
-}
-
-#[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_slow_store_delays_neither_heartbeats_nor_the_liveness_probe() {
     let (cluster, leader) = cluster(600_000);

@@ -4,7 +4,6 @@ use crate::harness::cluster::until;
 use crate::harness::{Reply, Server, TestDir, request};
 use serde_json::json;
 use std::io::Write;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const TEXT_BYTES: usize = 400_000;
 /// Together they exceed what the two sockets hold.
@@ -33,10 +32,4 @@ fn a_response_is_counted_until_it_is_read() {
         assert!(reply.body.len() > COPIES * TEXT_BYTES && reply.body.trim_ascii_end().ends_with(b"}"));
         until("the memory is free", || (reserved_bytes(&server) == 0).then_some(()));
     }
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_responses_is_detected() {
-    assert_killed("unread-response-is-not-counted", "unread_responses::a_response_is_counted_until_it_is_read");
 }

@@ -10,7 +10,7 @@ use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use vivarium_sql_engine::{Error, SqlState};
-use vivarium_storage::runtime::{self, Instant, mutant};
+use vivarium_storage::runtime::{self, Instant};
 
 /// The size of one read.
 const READ_BYTES: usize = 16 << 10;
@@ -319,7 +319,7 @@ impl Link {
         while matches!(filled, Ok(true)) && self.after_sync().len() < SYNC.len() {
             filled = self.fill();
         }
-        let is_terminated = self.after_sync().first() == Some(&b'X') && !mutant("sql-terminate-is-not-noticed");
+        let is_terminated = self.after_sync().first() == Some(&b'X');
         socket.0.0.set_nonblocking(false).is_err() || filled.is_err() || is_terminated
     }
 

@@ -7,7 +7,6 @@ use crate::tables::{Content, StoredIndex, Table};
 use vivarium_schema::{Catalog, GlobalId};
 use vivarium_sql_engine::{Comparison, Filter, Row, Value};
 use vivarium_storage::Value as Stored;
-use vivarium_storage::runtime::mutant;
 
 /// The other conditions of a scan are repeated for each key only up to this size. The engine checks the rest.
 const REPEATED_BYTES_MAX: usize = 2 << 10;
@@ -63,8 +62,7 @@ impl<'a> Keys<'a> {
     /// A filter for each run of keys that differ only in their last value; `None` if a list for one column is enough.
     pub fn filters(&self) -> Option<impl Iterator<Item = Filter>> {
         let last = self.rows.first().filter(|_| self.listed > 1)?.len() - 1;
-        let is_run =
-            move |one: &Row, next: &Row| one[..last] == next[..last] || mutant("keys-share-their-first-values");
+        let is_run = move |one: &Row, next: &Row| one[..last] == next[..last];
         let mut room = REPEATED_BYTES_MAX;
         let fits = |other: &&Filter| room.checked_sub(bytes(other)).map(|left| room = left).is_some();
         let others = Vec::from_iter(self.others.iter().copied().filter(fits));

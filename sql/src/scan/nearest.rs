@@ -15,7 +15,6 @@ use vivarium_schema::search::distance::Origin;
 use vivarium_schema::search::vector::components;
 use vivarium_schema::view::Record;
 use vivarium_sql_engine::{Ascent, DataSource, Demand, Filter, Result, Scan, Surplus, Threshold};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, ValueRef};
 
 /// A round passes over all cached vectors, which costs as much as some dozen records do for each 100,000.
@@ -79,7 +78,7 @@ impl NearestScan {
         let has_nulls = table.columns[nearest.distance.column].nullable
             && bounds.is_empty()
             && !query.criteria.iter().any(|each| each.rejects_null(&measured.path));
-        let nulls = (nearest.nulls_first && has_nulls && !mutant("nearest-forgets-nulls"))
+        let nulls = (nearest.nulls_first && has_nulls)
             .then(|| with(Criterion::Value(measured.path.clone(), Operator::IsNull(true))));
         // Without a bound, the rounds reach the vectors of zeros by themselves.
         let needs_zeros = bounds.iter().all(|it| it.admits_nan) && (nearest.nans_first || !bounds.is_empty());
@@ -168,9 +167,7 @@ impl NearestScan {
         let mut records = source.wait(async |open| open.next(&mut scan).await)?;
         let has_ended = records.is_empty() || scan.has_ended();
         if matches!(stage, Stage::Rest) {
-            if !mutant("nearest-rest-counts-as-ordered") {
-                self.ascent.end();
-            }
+            self.ascent.end();
             records.retain(|record| !self.is_tied(record) && !self.seen.contains(&record.id));
         }
         self.waiting.extend(records);

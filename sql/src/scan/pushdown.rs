@@ -14,7 +14,6 @@ use vivarium_schema::search::region::Region;
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Type, Value};
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored, ValueRef};
 
 /// The maximum number of keys per query. With more, the planner would scan the whole collection.
@@ -170,11 +169,7 @@ pub(super) fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
     let column = Some(&table.columns[order.column]).filter(|column| column.is_ordered && column.steps.is_empty())?;
     let Start::Field(path) = &column.start else { return None };
     let direction = if order.descending { Direction::Descending } else { Direction::Ascending };
-    Some(SortKey {
-        path: path.clone(),
-        direction,
-        nulls_first: order.nulls_first || mutant("pushed-order-puts-nulls-first"),
-    })
+    Some(SortKey { path: path.clone(), direction, nulls_first: order.nulls_first })
 }
 
 impl Translator<'_> {
@@ -211,7 +206,7 @@ impl Translator<'_> {
             | Filter::Near(at, ..)
             | Filter::Prefix(at, _) => self.of_column(&self.table.columns[*at], filter),
         };
-        self.is_exact &= criterion.is_some() || mutant("partial-pushdown-counts-as-exact");
+        self.is_exact &= criterion.is_some();
         criterion
     }
 

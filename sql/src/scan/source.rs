@@ -16,7 +16,6 @@ use vivarium_sql_engine::{
     Value,
 };
 use vivarium_storage::CollectionId;
-use vivarium_storage::runtime::mutant;
 
 /// A handle of an open transaction. Cheap to clone.
 #[derive(Clone)]
@@ -40,9 +39,7 @@ impl TableSource {
     /// Follows the transaction to its current schema and search path, after DDL, `SET` or a rollback to a savepoint.
     pub fn refresh(&mut self) {
         let Some(open) = &*lock(&self.transaction) else { return };
-        if !mutant("transaction-keeps-its-search-path") || !Arc::ptr_eq(open.catalog(), &self.schema.catalog) {
-            self.schema = self.context.schema(open);
-        }
+        self.schema = self.context.schema(open);
     }
 
     /// See [`Interactive::is_crowded_out`].

@@ -9,7 +9,6 @@ use crate::tables::{Column, Content, Start, Table, spelling};
 use vivarium_schema::interactive::{Grouped, GroupedQuery};
 use vivarium_schema::query::{AggregateRow, AggregationResult, RequiredStatistics};
 use vivarium_sql_engine::{GroupSummary, Measure, Numeric, Result, Row, Summarized, Summary, Type, Value};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, Value as Stored, ValueRef};
 
 /// The groups whose references are resolved in one batch.
@@ -146,7 +145,7 @@ pub(super) fn is_reference(column: &Column) -> bool {
 /// Whether equal values look the same: 1.0 and 1.00 do not, nor do 0 and -0.
 fn has_one_spelling(column: &Column) -> bool {
     let has_any_scale = column.sql.ty == Type::Numeric && scale(column).is_none();
-    !(spelling::is_spelled(column.sql.ty) || has_any_scale) || mutant("summary-ignores-spellings")
+    !(spelling::is_spelled(column.sql.ty) || has_any_scale)
 }
 
 fn scale(column: &Column) -> Option<u32> {

@@ -106,9 +106,7 @@ impl Session<'_> {
     /// Sends the rest of the output. The time that this takes does not count against the server's limit on statements.
     fn wait_for_reader(&mut self) -> Result<(), SessionError> {
         let (context, began) = (self.context.clone(), runtime::now());
-        if !mutant("slow-reader-keeps-its-slots") {
-            context.pause();
-        }
+        context.pause();
         context.backend.set_activity(Activity::Sending);
         let options = &context.port.options;
         let deadline = context.deadline().max(began + options.arrival_max.max(options.idle_in_transaction_max));
@@ -136,7 +134,7 @@ impl Session<'_> {
         if self.context.backend.is_terminated() {
             return Err(SessionError::Fatal(terminated()));
         }
-        if self.transaction.is_crowded_out() && !mutant("old-transactions-keep-any-memory") {
+        if self.transaction.is_crowded_out() {
             return Err(SessionError::Fatal(crowded_out()));
         }
         if runtime::now() < self.confirmed_at + CONFIRM_INTERVAL {

@@ -15,7 +15,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use vivarium_schema::interactive::Consistency;
 use vivarium_sql_engine::{Error, Result, SqlState};
-use vivarium_storage::runtime::mutant;
 
 /// The setting that lets statements which only read see an older snapshot.
 pub(super) const MAX_STALENESS: &str = "vivarium.max_staleness";
@@ -118,7 +117,7 @@ impl Context {
 
     /// Precedes whatever a replay could not undo. The error causes that replay.
     pub fn refuse_if_speculative(&self) -> Result<()> {
-        if self.is_speculative() && !mutant("sql-speculation-is-not-confirmed") { Err(unconfirmed()) } else { Ok(()) }
+        if self.is_speculative() { Err(unconfirmed()) } else { Ok(()) }
     }
 }
 

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use vivarium_consensus::Error as NodeError;
 use vivarium_schema::interactive::{Interactive, Mode, ReadMark};
 use vivarium_sql_engine::{Error, Result, Row, SqlState};
-use vivarium_storage::runtime::mutant;
 
 /// The errors that a row can cause by being absent from a snapshot, or by still being in it.
 const MISSES: [SqlState; 3] =
@@ -66,7 +65,7 @@ impl Session<'_> {
         let settings = self.context.settings().clone();
         let advisory_locks = self.context.session_locks();
         let next_portal = self.portals.next_number();
-        let mut may_miss = self.may_miss_rows() && !mutant("block-misses-newer-rows");
+        let mut may_miss = self.may_miss_rows();
         let warns = writing != Writing::Never && self.has_older_snapshot() && settings.asks_for_one_snapshot();
         loop {
             let needs_undo = writing == Writing::AtAnyTime || writing == Writing::AfterItsLocks && may_miss;

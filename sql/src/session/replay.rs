@@ -8,7 +8,7 @@ use super::statement::Statements;
 use super::{Session, SessionStep};
 use vivarium_schema::interactive::Attempts;
 use vivarium_sql_engine::{Error, SqlState};
-use vivarium_storage::runtime::{self, Instant, mutant};
+use vivarium_storage::runtime::{self, Instant};
 
 /// The steps count against the memory budget in whole units of this size.
 const COUNTED_BYTES: usize = 64 << 10;
@@ -75,9 +75,7 @@ impl Session<'_> {
         self.replay.take_if(|_| self.context.has_changed_session_locks());
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
-        if !mutant("sql-retry-repeats-output") {
-            self.wire.output.truncate(replay.output_bytes);
-        }
+        self.wire.output.truncate(replay.output_bytes);
         self.statements = replay.statements.clone();
         *self.context.settings() = replay.settings.clone();
         replay.bytes = 0;

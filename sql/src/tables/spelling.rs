@@ -6,7 +6,6 @@ use super::value::DAY_MICROS;
 use serde_json::Value as Json;
 use vivarium_schema::{scalar, untrusted_json};
 use vivarium_sql_engine::{Type, Utc, Value};
-use vivarium_storage::runtime::mutant;
 
 /// Whether some equal values of the type have different texts that their field does not keep.
 pub(crate) fn is_spelled(ty: Type) -> bool {
@@ -20,10 +19,7 @@ pub(crate) fn of(ty: Type, value: &Value) -> Option<String> {
 
 /// A stored value as its text spells it.
 pub(crate) fn applied(ty: Type, stored: Value, text: &str) -> Value {
-    Value::from_text(text, ty, &Utc)
-        .ok()
-        .filter(|spelled| is_equal(spelled, &stored) || mutant("stale-spelling-is-shown"))
-        .unwrap_or(stored)
+    Value::from_text(text, ty, &Utc).ok().filter(|spelled| is_equal(spelled, &stored)).unwrap_or(stored)
 }
 
 fn is_plain(value: &Value) -> bool {

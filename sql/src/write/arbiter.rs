@@ -8,7 +8,6 @@ use sqlparser::ast::{self, BinaryOperator, Expr, UnaryOperator};
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
 use vivarium_sql_engine::{Error, IndexInference, Result};
-use vivarium_storage::runtime::mutant;
 
 /// The index for a target whose names have been checked; `None` if no index can be meant.
 pub(super) fn infer<'t>(target: &IndexInference<'_>, catalog: &Catalog, table: &'t Table) -> Result<Option<&'t Index>> {
@@ -30,10 +29,7 @@ pub(super) fn infer<'t>(target: &IndexInference<'_>, catalog: &Catalog, table: &
     }
     let given = unqualified(target.predicate).map(|predicate| speller.conditions(&predicate)).unwrap_or_default();
     let own = |index: &Index| Some(speller.conditions(&parse_expression(&index.predicate.as_ref()?.full)?));
-    let is_implied = |index: &&Index| {
-        own(index).is_some_and(|own| !own.contains(&None) && own.is_subset(&given))
-            || mutant("conflict-target-ignores-its-predicate")
-    };
+    let is_implied = |index: &&Index| own(index).is_some_and(|own| !own.contains(&None) && own.is_subset(&given));
     let mut implied = candidates.into_iter().filter(is_implied);
     // PostgreSQL proves more, such as `a > 0` from `a > 1`.
     let first = implied.next().ok_or_else(|| {

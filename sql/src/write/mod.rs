@@ -37,7 +37,6 @@ use vivarium_schema::catalog::AccessOperation;
 use vivarium_sql_engine::{
     Column, Error, Execution, Expression, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, Row, SqlState, Value,
 };
-use vivarium_storage::runtime::mutant;
 
 /// The value that a statement sets in each column of a row; `None` where it sets none.
 pub(crate) type Cells = Vec<Option<Value>>;
@@ -103,7 +102,7 @@ impl Write {
             Action::Delete(query) => (query, None, self.returning.as_deref()),
         };
         let keys = schema.tables.tables.iter().flat_map(|table| &table.foreign_keys);
-        let keys = keys.filter(|key| key.target == table.collection && !mutant("write-skips-referenced-columns"));
+        let keys = keys.filter(|key| key.target == table.collection);
         let referenced = BTreeSet::from_iter(keys.flat_map(|key| &key.target_columns));
         let expressions = assigned.into_iter().flat_map(Assignments::expressions).chain(returned.unwrap_or_default());
         let mut read = BTreeSet::from_iter(expressions.flat_map(Expression::positions));

@@ -9,7 +9,6 @@ use crate::tables::Table;
 use sqlparser::ast::{self, SetExpr, Statement};
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, SqlState, Supplied};
-use vivarium_storage::runtime::mutant;
 
 /// The writes of one `WITH`. Each may hold as many rows as a statement.
 const WRITES_MAX: usize = 100;
@@ -141,9 +140,7 @@ impl WriteStatement {
     }
 
     pub fn run(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
-        if matches!(&self.parts[..], [(Part::Write(write), _)] if !write.reads_after_writing())
-            || mutant("subquery-reads-writes-of-its-statement")
-        {
+        if matches!(&self.parts[..], [(Part::Write(write), _)] if !write.reads_after_writing()) {
             return self.run_parts(source, execution);
         }
         source.change(Interactive::keep_earlier_writes);

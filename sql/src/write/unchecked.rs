@@ -13,7 +13,6 @@ use vivarium_schema::catalog::Collection;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Error, Result, SqlState, hint, identifier, object_name, parse};
 use vivarium_storage::CollectionId;
-use vivarium_storage::runtime::mutant;
 
 /// Whether an `ALTER TABLE` only disables or enables triggers.
 pub(crate) fn switches_triggers(alter: &AlterTable) -> bool {
@@ -62,7 +61,7 @@ pub(crate) fn take_switches(source: &TableSource) -> Result<Vec<Statement>> {
         Ok(switched)
     })?;
     let mut statements = Vec::new();
-    for (collection, is_disabled) in changed.into_iter().filter(|_| !mutant("disabled-triggers-end-at-commit")) {
+    for (collection, is_disabled) in changed {
         let Some(table) = source.schema.tables.of_collection(collection) else { continue };
         let verb = if is_disabled { "DISABLE" } else { "ENABLE" };
         let text = format!("ALTER TABLE {}.{} {verb} TRIGGER ALL", quote(&table.schema), quote(&table.name));

@@ -6,7 +6,6 @@ use super::column::{Column, EncodedValues, Unit, Values};
 use super::segment::{IdRange, Segment};
 use super::{Document, view};
 use crate::DocumentId;
-use crate::runtime::mutant;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -120,7 +119,7 @@ impl Column {
     fn has_values(&self, rows: &[usize], values: &EncodedValues) -> bool {
         let mut own = EncodedValues::default();
         rows.iter().for_each(|row| self.copy(self.codes[*row], &mut own));
-        own == *values || mutant("patch-shares-changed-column")
+        own == *values
     }
 
     fn patched(&self, rows: &Arrangement, new: &EncodedValues) -> Column {
@@ -217,7 +216,7 @@ fn patch_encoded(codes: &mut [u32], old: &EncodedValues, new: &EncodedValues) ->
 
 /// The codes from 1 to `last` that a row has, ascending.
 fn used_codes(codes: &[u32], last: usize) -> Vec<usize> {
-    let mut is_used = vec![mutant("patch-keeps-replaced-values"); last + 1];
+    let mut is_used = vec![false; last + 1];
     codes.iter().for_each(|code| is_used[*code as usize] = true);
     (1..=last).filter(|code| is_used[*code]).collect()
 }

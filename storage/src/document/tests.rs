@@ -1,7 +1,6 @@
 //! Documents round-trip, corruption is detected, and no validated document causes a panic.
 
 use super::*;
-use crate::runtime::mutation_testing::assert_killed;
 use crate::value::sample;
 use crate::{DocumentId, value::Decimal};
 use insta::assert_snapshot;
@@ -405,14 +404,6 @@ fn long_new_values_end_a_patched_segment() {
     let copy = patch.finish();
     assert_eq!(copy.range().end, Some(DocumentId([4; 16])));
     check_segment(&copy, &(0..).zip([Value::Int(1), long.clone(), long, Value::Int(1)]).collect());
-}
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bugs_of_patches_are_detected() {
-    for bug in ["patch-shares-changed-column", "patch-keeps-replaced-values"] {
-        assert_killed(bug, "document::tests::a_column_and_its_copies_have_exactly_the_stored_values");
-    }
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl Gaps {
             let (((_, first), _), ((_, last), _)) = within.first().zip(within.last())?;
             Some((Key::from(*first), key::successor(last)))
         };
-        if self.0.iter().all(|gap| written(gap).is_none()) || mutant("gap-hides-new-rows") {
+        if self.0.iter().all(|gap| written(gap).is_none()) {
             return;
         }
         sometimes("a write falls into a gap");

@@ -8,7 +8,6 @@ use super::shards::NO_DATABASE;
 use super::snapshot::Snapshot;
 use super::{Mutation, Space};
 use crate::KeyRange;
-use crate::runtime::mutant;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Whether the store has had a link tombstone since it was opened. A restored record may then meet its dead links.
@@ -31,7 +30,7 @@ impl NewRecords {
         let TombstonesSeen(seen) = &before.engine.tombstones_seen;
         match space {
             Space::Index if key.starts_with(&NO_DATABASE) => {
-                seen.store(!mutant("dead-link-counts-as-new"), Ordering::Relaxed);
+                seen.store(true, Ordering::Relaxed);
             }
             // A new chunk has the id of a record that may be old.
             Space::Document if crate::key::is_chunk(key) => {}

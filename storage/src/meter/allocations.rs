@@ -2,7 +2,6 @@
 //!
 //! The meter uses this number as a backstop for memory that no loop has charged. In a simulation the number is zero.
 
-use crate::runtime::mutant;
 use std::future::poll_fn;
 use std::pin::pin;
 use vivarium_allocator::{Count, count, replace_count};
@@ -36,9 +35,7 @@ impl Allocations {
     /// Notes the present size of the store's caches.
     pub fn note_caches(&mut self, cached_bytes: usize) {
         let first_cached_bytes = *self.first_cached_bytes.get_or_insert(cached_bytes);
-        if !mutant("cached-memory-counts-as-own") {
-            self.cache_growth_bytes = self.cache_growth_bytes.max(cached_bytes.saturating_sub(first_cached_bytes));
-        }
+        self.cache_growth_bytes = self.cache_growth_bytes.max(cached_bytes.saturating_sub(first_cached_bytes));
     }
 
     /// Counts from zero again. The peak stays.

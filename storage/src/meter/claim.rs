@@ -259,7 +259,7 @@ impl Claim {
             }
             self.checked_bytes = self.allocations.bytes;
         }
-        if !self.is_overrun(self.allocations.bytes) || mutant("backstop-never-ends-an-operation") {
+        if !self.is_overrun(self.allocations.bytes) {
             return Ok(());
         }
         let unclaimed_bytes = self.allocations.bytes.saturating_sub(self.granted);
@@ -386,7 +386,7 @@ pub async fn hold_allocations(cached_bytes: impl FnOnce() -> usize) -> Result<()
         }
         claim.allocations.note_caches(cached_bytes());
         claim.check_allocations()?;
-        Ok(mutant("allocations-are-not-claimed") || claim.try_grow())
+        Ok(claim.try_grow())
     };
     if CLAIM.try_with(try_hold).unwrap_or(Ok(true))? { Ok(()) } else { Box::pin(granted()).await }
 }
@@ -397,7 +397,7 @@ pub fn begin_commit() {
     let _ = CLAIM.try_with(|claim| {
         let mut claim = claim.borrow_mut();
         claim.count_allocations();
-        claim.is_committing = !mutant("backstop-ends-a-committed-operation");
+        claim.is_committing = true;
     });
 }
 

@@ -3,7 +3,6 @@
 //! The budgets count what is in use. A limit on the data segment also counts stacks and the allocator's free pages, so
 //! a process can reach that limit within its budgets, and a failed allocation would end it.
 
-use crate::runtime::mutant;
 use std::sync::OnceLock;
 
 /// From this fill on, a visitor's operation may not grow. The rest is left to users and to the node itself.
@@ -21,5 +20,5 @@ pub fn watch_process(fill_percent: fn() -> u64) {
 /// Whether the process has no room for an operation of this kind of caller to grow. It costs a system call.
 pub(super) fn is_full(is_visitor: bool) -> bool {
     let percent_max = if is_visitor { VISITOR_PERCENT_MAX } else { PERCENT_MAX };
-    FILL_PERCENT.get().is_some_and(|fill_percent| fill_percent() >= percent_max) && !mutant("process-is-never-full")
+    FILL_PERCENT.get().is_some_and(|fill_percent| fill_percent() >= percent_max)
 }

@@ -241,7 +241,7 @@ impl<'a> Reader<'a> {
             } else {
                 GroupLog::default
             });
-            if is_copy && !mutant("repeated-batch-applied-twice") {
+            if is_copy {
                 group.relocate(&item, location);
             } else if let Err(detail) = group.apply(&item, Some(location)) {
                 let detail = format!("group {} at offset {}: {detail}", found.group.0, found.span.start);

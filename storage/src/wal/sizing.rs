@@ -6,7 +6,6 @@
 use super::WalOptions;
 use super::record::BLOCK;
 use super::segment_set::SegmentSet;
-use crate::runtime::mutant;
 
 /// A growing segment is at most this part of the store.
 const STORE_SHARE: u64 = 8;
@@ -79,7 +78,7 @@ impl Sizing {
             return None;
         }
         let mut unkept = newest(segments).0.saturating_sub(self.segments_kept);
-        if self.bytes_min.is_none() || mutant("large-segment-purged-like-a-small-one") {
+        if self.bytes_min.is_none() {
             return Some(unkept);
         }
 

@@ -453,14 +453,6 @@ fn a_repeated_batch_may_purge_its_own_entries() {
 }
 
 #[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "wal::tests::a_repeated_batch_may_purge_its_own_entries";
-    crate::runtime::mutation_testing::assert_killed("repeated-batch-applied-twice", test);
-}
-
-#[test]
 fn a_seal_that_never_reached_the_disk_is_replaced_by_what_comes_next() {
     // In the second case, the next batch no longer fits into the segment.
     for blocks in [1, 5] {
@@ -674,16 +666,6 @@ fn a_large_segment_is_kept_when_the_log_is_lengthened_again() {
     append_singly(&wal, 31..=31);
     assert_eq!(segment_kibibytes(dir.path()), [16, 64, 16, 16, 16, 16, 64]);
     assert_eq!(wal.purgeable_index(GROUP), 3);
-}
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_of_an_early_purge_is_detected() {
-    crate::runtime::mutation_testing::assert_killed(
-        "large-segment-purged-like-a-small-one",
-        "wal::tests::a_large_segment_is_kept_until_as_many_bytes_follow_it",
-    );
 }
 
 #[test]

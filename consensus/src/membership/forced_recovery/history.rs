@@ -5,7 +5,6 @@
 use super::survivor::Survivor;
 use crate::{Error, Result};
 use bytes::Bytes;
-use vivarium_storage::runtime::mutant;
 
 /// Consecutive log entries.
 pub(super) struct History<'a> {
@@ -25,9 +24,7 @@ impl<'a> History<'a> {
         let furthest = survivors.iter().max_by_key(|each| each.position().index).expect("there is a survivor");
         let committed = furthest.position();
         // A log of a later term can still end in entries that were replaced by committed ones.
-        let agrees = |each: &&Survivor| {
-            each.term(committed.index) == Some(committed.term) || mutant("recovery-prefers-replaced-entries")
-        };
+        let agrees = |each: &&Survivor| each.term(committed.index) == Some(committed.term);
         let newest = survivors.iter().filter(agrees).max_by_key(|each| (each.last_term(), each.last_index()));
         let mut history = History { logs: vec![newest.expect("a log agrees with its own store")], furthest };
         while let Some(earlier) = survivors.iter().find(|each| history.is_preceded_by(each)) {

@@ -232,16 +232,3 @@ async fn entries_beyond_a_damaged_one_do_not_lead_to_a_newer_log() {
     let reason = refusal(&first, &[ahead.dir]).await;
     assert!(reason.starts_with("only other nodes have shards 0-31") && reason.contains("begin at 6"), "{reason}");
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    let test = "membership::forced_recovery::merge_tests::a_later_term_does_not_replace_committed_entries";
-    for bug in ["recovery-prefers-replaced-entries", "recovery-forgets-replicas"] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
-    }
-    let test = "membership::forced_recovery::merge_tests::\
-                an_interrupted_recovery_is_repeated_and_another_epoch_is_refused_whatever_the_clock_says";
-    vivarium_storage::runtime::mutation_testing::assert_killed("interrupted-recovery-counts-as-done", test);
-}

@@ -201,8 +201,7 @@ fn build_incoming(plan: &Plan<'_>, survivors: &[Survivor], options: &NodeOptions
 
 /// The write that gives all shards to `own`, and keeps the settings for the nodes that will join.
 fn rewrite_shard_map(store: &Store, own: u64) -> Result<Option<Mutation>> {
-    // A planted bug: the number of replicas is forgotten.
-    let is_kept = |map: &ShardMap| map.replicas != Replicas::All && !mutant("recovery-forgets-replicas");
+    let is_kept = |map: &ShardMap| map.replicas != Replicas::All;
     let Some(before) = ShardMap::read(&store.snapshot())?.filter(is_kept) else { return delete_shard_map(store) };
     let mut map = ShardMap::fully_replicated([own]);
     (map.replicas, map.is_paused) = (before.replicas, before.is_paused);

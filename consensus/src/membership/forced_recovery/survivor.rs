@@ -13,7 +13,6 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use vivarium_storage::engine::{Position, Shard, ShardSet};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::{GROUP, RecoveredGroup};
 use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Store, Wal};
 
@@ -105,8 +104,7 @@ impl Survivor {
     /// Storage errors.
     pub fn epoch(&self) -> Result<Epoch> {
         let before = self.folder.epoch_before_recovery((self.last_index(), self.last_term()))?;
-        // A planted bug: an interrupted recovery cannot be repeated.
-        Ok(before.filter(|_| !mutant("interrupted-recovery-counts-as-done")).unwrap_or(self.identity.epoch))
+        Ok(before.unwrap_or(self.identity.epoch))
     }
 
     /// The last entry in its store, which is committed.

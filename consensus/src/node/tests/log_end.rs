@@ -24,11 +24,3 @@ async fn a_snapshot_is_not_complete_through_a_commit_in_flight() {
     assert!(in_flight.iter().all(|claimed| *claimed < version), "{in_flight:?} were claimed without {version}");
     assert!(complete_through(node).await >= version);
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "node::tests::log_end::a_snapshot_is_not_complete_through_a_commit_in_flight";
-    runtime::mutation_testing::assert_killed("backup-claims-commit-in-flight", test);
-}

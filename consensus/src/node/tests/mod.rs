@@ -301,14 +301,6 @@ async fn a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_
     node.close().await.unwrap();
 }
 
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "node::tests::a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_it_blocks";
-    vivarium_storage::runtime::mutation_testing::assert_killed("callers-wait-for-blocked-reopening", test);
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_can_be_closed_at_any_point_of_reopening() {
     let dir = TempDir::new().unwrap();

@@ -117,8 +117,7 @@ impl Group {
                 }
             }
             if follower.active && pace.trial_ticks == 0 {
-                let is_voter = follower.voter && !(is_fed && mutant("promoted-learner-stays-fed"));
-                candidates.push(Candidate { node, is_voter, region: peer.region });
+                candidates.push(Candidate { node, is_voter: follower.voter, region: peer.region });
             }
         }
         candidates
@@ -130,9 +129,7 @@ impl Group {
         sources.keys().for_each(|node| raft.adjust_max_inflight_msgs(*node, 0));
         for node in self.feeds.assignment.sources.keys().copied().filter(|node| !sources.contains_key(node)) {
             // raft-rs keeps this limit for later terms.
-            if leads || !mutant("feed-outlives-its-leader") {
-                raft.adjust_max_inflight_msgs(node, MESSAGES_IN_FLIGHT_MAX);
-            }
+            raft.adjust_max_inflight_msgs(node, MESSAGES_IN_FLIGHT_MAX);
             // The learner may have received pages since it last acknowledged.
             if let Some(progress) = raft.mut_prs().get_mut(node).filter(|progress| leads && progress.matched < last) {
                 progress.become_probe();

@@ -67,13 +67,9 @@ impl Group {
     /// Appends and commits a page that follows the commit index. Raft replaces an uncommitted tail that differs.
     pub(in crate::raft) fn receive_page(&mut self, mut page: eraftpb::Message) {
         // Entries of a later term must not be acknowledged to the leader of this one, which may have others there.
-        let is_of_this_term = page.term == self.term() || mutant("page-of-another-term-accepted");
+        let is_of_this_term = page.term == self.term();
         if self.intake().is_none() || !is_of_this_term || page.index != self.committed_index() {
             return;
-        }
-        if mutant("page-counts-as-sign-of-leader") {
-            self.liveness.record_message(self.raw.raft.leader_id);
-            self.raw.raft.election_elapsed = 0;
         }
         page.msg_type = MessageType::MsgAppend;
         self.truncate_append(&mut page);
@@ -104,7 +100,7 @@ impl Group {
         if self.role() == Role::Leader {
             return self.feeds.requests.clear();
         }
-        let end = if mutant("page-includes-uncommitted") { self.last_index() } else { self.committed_index() };
+        let end = self.committed_index();
         let due = Vec::from_iter(
             self.feeds.requests.iter().map(|(to, after)| (*to, *after)).filter(|(_, after)| *after < end),
         );

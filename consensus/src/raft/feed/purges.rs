@@ -5,7 +5,6 @@
 
 use crate::raft::group::Group;
 use std::collections::VecDeque;
-use vivarium_storage::runtime::mutant;
 
 /// Two seconds: longer than the leader takes to stand in for a source, and shorter than a compaction waits.
 const DELAY_TICKS: u64 = 40;
@@ -30,7 +29,7 @@ impl Group {
     /// True if the purge up to `index` must wait until [`Group::tick_purges`] returns it.
     pub fn postpone_purge(&mut self, index: u64) -> bool {
         let purges = &mut self.feeds.purges;
-        let must_wait = purges.ticks < purges.needed_until && !mutant("log-purged-under-a-feed");
+        let must_wait = purges.ticks < purges.needed_until;
         purges.queue.extend(must_wait.then_some((purges.ticks + DELAY_TICKS, index)));
         must_wait
     }

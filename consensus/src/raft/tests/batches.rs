@@ -78,15 +78,3 @@ fn a_transfer_ends_a_batch_and_loses_none_of_it() {
     assert_eq!(cluster.node(followers[0]).group.role(), Role::Leader);
     assert!(cluster.nodes.values().all(|node| node.commands().len() == 3));
 }
-
-#[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("batch-ends-with-its-first-append", "a_batch_of_several_appends_waits_only_for_flow_control"),
-        ("deposed-leader-sends-its-batch", "a_leader_that_is_deposed_sends_nothing_of_its_batch"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("raft::tests::batches::{test}"));
-    }
-}

@@ -166,14 +166,6 @@ fn a_sole_voter_sends_nothing_to_its_learner_before_its_term_is_durable() {
 }
 
 #[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "raft::tests::disks::a_sole_voter_sends_nothing_to_its_learner_before_its_term_is_durable";
-    vivarium_storage::runtime::mutation_testing::assert_killed("leader-sends-before-its-term-is-durable", test);
-}
-
-#[test]
 fn a_removal_is_applied_only_once_its_commit_would_survive_a_crash() {
     let mut cluster = Cluster::new(2);
     let leader = cluster.elect();

@@ -154,17 +154,3 @@ fn a_large_probe_is_repeated_only_after_it_could_have_arrived() {
     }
     assert!(matches!(probes[..], [0, 10..16]), "{probes:?}");
 }
-
-#[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("asker-confirms-other-reads", "a_delayed_request_confirms_no_read_of_a_deposed_leader"),
-        ("asker-of-older-term-counts", "a_request_of_another_term_needs_a_round"),
-        ("learner-counts-as-asker", "the_request_of_a_learner_needs_a_round"),
-        ("probe-repeats-with-each-heartbeat", "a_large_probe_is_repeated_only_after_it_could_have_arrived"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("raft::tests::distance::{test}"));
-    }
-}

@@ -149,7 +149,6 @@ fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("leader-answers-from-older-round", "a_request_behind_a_round_in_flight_sees_the_commits_before_it"),
         ("reader-joins-begun-round", "a_followers_reader_waits_for_a_round_that_begins_after_it"),
-        ("late-read-index-discarded", "a_slow_answer_is_still_an_answer"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("raft::tests::rounds::{test}"));
     }

@@ -268,8 +268,7 @@ impl Replica {
         ];
         let held = holds.into_iter().flatten().min().filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
         let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.purgeable_index(self.id));
-        // A planted bug: entries are purged that the replicas of their shards have not applied.
-        let has_floor = self.context.address_book.has_floor() && !mutant("log-purged-past-shard-replicas");
+        let has_floor = self.context.address_book.has_floor();
         let index = if has_floor { index.min(self.context.log_holds.floor()) } else { index };
         if index > self.group.first_index() {
             let term = self.group.purged(index);

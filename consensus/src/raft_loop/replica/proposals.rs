@@ -55,7 +55,7 @@ impl Replica {
         }
         let version = self.next_version();
         // The replicas may have deleted the parts of an expired transaction.
-        if encoded.expires().is_some_and(|expires| version >= expires) && !mutant("expired-prepare-is-decided") {
+        if encoded.expires().is_some_and(|expires| version >= expires) {
             responder.respond(Err(Error::VersionGone { version: snapshot, oldest: version }));
             return Ok(());
         }

@@ -217,18 +217,12 @@ impl Routing<'_> {
             if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(patience))).await {
                 return outcome;
             }
-            // A planted bug: the work of a slow replica is given up.
-            if mutant("slow-replica-is-taken-for-dead") {
-                return Outcome::Response(None);
-            }
             match select(&mut asked, self.hedge(call)).await {
                 Either::Left((Outcome::Response(None), hedge)) => {
                     return hedge.await.map_or(Outcome::Response(None), Outcome::Hedged);
                 }
                 Either::Left((outcome, _)) => return outcome,
                 Either::Right((Some(found), _)) => return Outcome::Hedged(found),
-                // A planted bug: the others get one attempt, and then the slow replica uses up the read's time.
-                Either::Right((None, asked)) if mutant("failed-hedge-is-not-repeated") => return asked.await,
                 Either::Right((None, _)) => {}
             }
         }
@@ -331,8 +325,7 @@ fn add_page(found: &mut Found, node: u64, page: ReadPage, bytes_left: &mut usize
     let mut stop = None;
     if let ReadResult::Rows(rows) = &page.found {
         *bytes_left = bytes_left.saturating_sub(rows.iter().map(|row| row.cell.value.len()).sum());
-        // A planted bug: all pages are fetched, and the reader cuts its batch afterwards.
-        if *bytes_left == 0 && page.rest.is_some() && !mutant("replicas-ignore-bytes") {
+        if *bytes_left == 0 && page.rest.is_some() {
             stop = rows.last().map(|last| ReadResult::Stop { nth: last.nth, key: last.key.clone() });
         }
     }

@@ -123,13 +123,3 @@ async fn long_a_read_waits_for_a_live_replica_and_not_for_others() {
     assert!(matches!(failed, Err(Error::ShardsUnavailable(ShardSet::ALL))), "{failed:?}");
     assert!(now() < began + 2 * SILENCE_MAX);
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    let test = "shard_rpc::router::tests::a_slow_replica_is_asked_once_and_its_answer_is_used";
-    vivarium_storage::runtime::mutation_testing::assert_killed("slow-replica-is-taken-for-dead", test);
-    let test = "shard_rpc::router::tests::a_replica_that_failed_is_asked_again_while_another_is_silent";
-    vivarium_storage::runtime::mutation_testing::assert_killed("failed-hedge-is-not-repeated", test);
-}

@@ -80,11 +80,3 @@ async fn each_request_is_served_once_whatever_the_others_wait_for() {
     }
     assert_eq!(heard.asked.lock().unwrap().len(), 403);
 }
-
-#[test]
-#[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "transport::tests::batches::each_request_is_served_once_whatever_the_others_wait_for";
-    vivarium_storage::runtime::mutation_testing::assert_killed("batch-is-sent-twice", test);
-}

@@ -3,7 +3,6 @@
 use super::connection::halves;
 use super::frame::{FRAME_BYTES_MAX, Frame};
 use super::*;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// Node 1, which reaches node 2 over this link and has measured it; node 2, and what it has heard.
 async fn linked(delay: LinkDelay) -> (Transport, Transport, Arc<Recorder>) {
@@ -63,10 +62,4 @@ async fn a_long_frame_counts_as_a_ping_before_it_ends() {
     };
     let (sent, pings) = both(outgoing.write(&frame.bytes()), receiving).await;
     assert!(sent.is_ok() && pings >= 1, "{pings} pings");
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    assert_killed("long-frame-is-silence", "transport::tests::control::a_long_frame_counts_as_a_ping_before_it_ends");
 }

@@ -45,12 +45,3 @@ async fn a_node_refuses_writes_while_the_disk_of_another_is_full() {
     set(DiskSpace::Enough).await;
     change(node, Space::Index, "c", Some("1")).await.unwrap();
 }
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bugs_are_detected() {
-    for bug in ["reserve-not-kept", "disk-alarm-not-sent"] {
-        let test = "cluster::disk_space::a_node_refuses_writes_while_the_disk_of_another_is_full";
-        runtime::mutation_testing::assert_killed(bug, test);
-    }
-}

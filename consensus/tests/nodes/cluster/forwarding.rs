@@ -153,11 +153,3 @@ async fn commits_that_are_forwarded_together_keep_their_own_outcomes() {
         }
     }
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_is_detected() {
-    let test = "cluster::forwarding::commits_that_are_forwarded_together_keep_their_own_outcomes";
-    runtime::mutation_testing::assert_killed("duplicate-answered-at-commit", test);
-}

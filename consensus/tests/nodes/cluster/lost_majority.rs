@@ -90,11 +90,3 @@ async fn a_removed_member_and_a_lost_majority_are_named() {
     cluster.open(2).await;
     until("it has its majority again", || async { node.lost_majority().is_none() }).await;
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    let test = "cluster::lost_majority::a_removed_member_and_a_lost_majority_are_named";
-    vivarium_storage::runtime::mutation_testing::assert_killed("former-member-joins-again", test);
-}

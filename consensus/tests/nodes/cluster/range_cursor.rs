@@ -169,13 +169,3 @@ async fn a_local_batch_is_complete_and_conflicts_only_within_its_part_of_the_ran
         assert_eq!(matches!(committed, Err(Error::Conflict)), conflicts, "{written:?}");
     }
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    let test = "cluster::range_cursor::batches_from_shards_are_complete_and_fetch_few_pages";
-    for bug in ["replicas-ignore-bytes", "batch-passes-a-stopped-replica"] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
-    }
-}

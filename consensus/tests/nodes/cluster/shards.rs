@@ -278,19 +278,3 @@ async fn long_voters_are_exchanged_until_a_zone_can_fail() {
         all_read(&cluster, "second").await;
     }
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("last-shard-copy-removed-with-node", "the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed"),
-        ("log-purged-past-shard-replicas", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
-        ("snapshot-replaces-last-shard-copy", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
-        ("decision-without-prepare-quorum", "a_large_transaction_is_one_entry_while_a_shard_cannot_vote"),
-        ("decision-ignores-shard-map-change", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
-        ("expired-prepare-is-decided", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("cluster::shards::{test}"));
-    }
-}

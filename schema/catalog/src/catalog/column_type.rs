@@ -9,7 +9,7 @@ use crate::{Input, scalar};
 use serde::{Deserialize, Serialize};
 use vivarium_pattern::half;
 use vivarium_pattern::inet::Inet;
-use vivarium_storage::runtime::{Runtime, mutant};
+use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DocumentId, Value};
 
 /// The digits that every Decimal can hold.
@@ -155,7 +155,7 @@ impl Field {
         if let (Some(space), Value::Bytes(bytes)) = (self.vector, &value) {
             space.check(bytes)?;
         }
-        let Some((ty, modifiers)) = self.column_type().filter(|_| !mutant("column-type-not-enforced")) else {
+        let Some((ty, modifiers)) = self.column_type() else {
             return Ok(value);
         };
         let refusal = |what: &str| Err(format!("Its SQL type {} takes {what}.", ty.text(modifiers)));

@@ -5,7 +5,6 @@
 use super::encoder::without_tables;
 use super::{Catalog, TextDelta};
 use serde::{Deserialize, Serialize};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Version};
 
 /// How the JSON of a delta begins. That of a catalog begins with its version.
@@ -63,7 +62,7 @@ impl CatalogDelta {
             return None;
         }
         let replaced = previous.collections.not_in(&next.collections).into_iter().map(|each| each.id);
-        let removed = replaced.filter(|id| next.collection(*id).is_none() && !mutant("delta-keeps-a-dropped-table"));
+        let removed = replaced.filter(|id| next.collection(*id).is_none());
         let keeps_enums = previous.enums == next.enums;
         let mut catalog = without_tables(next);
         catalog.collections.extend(changed.into_iter().cloned());

@@ -54,7 +54,7 @@ impl EncodedCatalog {
 
     /// What `json` decodes to, if it is this one's. A sealed catalog is left to the decoder, which drops its keys.
     pub fn decoded(&self, json: &[u8]) -> Option<Arc<Catalog>> {
-        let is_same = self.json == json || mutant("last-encoded-catalog-is-served");
+        let is_same = self.json == json;
         (is_same && !self.catalog.is_sealed()).then(|| self.catalog.clone())
     }
 

@@ -4,7 +4,6 @@ use super::time::{DATE_TIME_MIN, MICROS_PER_DAY, MICROS_PER_SECOND, calendar, da
 use jiff::Timestamp;
 use jiff::tz::{TimeZone, TimeZoneTransition};
 use std::ops::Range;
-use vivarium_storage::runtime::mutant;
 
 const MICROS_PER_HOUR: i64 = MICROS_PER_DAY / 24;
 
@@ -89,7 +88,6 @@ impl Zone {
         let first = match bucket {
             // An hour that the clocks repeat is a bucket of its own.
             Bucket::Hour => around.start,
-            _ if mutant("day-always-has-24-hours") => local.start - offset,
             _ => self.first_reaching(local.start),
         };
         (first.max(DATE_TIME_MIN), around)

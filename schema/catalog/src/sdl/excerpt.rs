@@ -10,7 +10,6 @@ use crate::catalog::{Catalog, Collection, Collections, Field, key_values};
 use apollo_compiler::Name;
 use apollo_compiler::ast::{self, Definition, DirectiveList, ObjectTypeDefinition};
 use std::collections::BTreeSet;
-use vivarium_storage::runtime::mutant;
 
 /// The directives that read only their own type and the keys that its references lead to. DDL writes no others.
 const LOCAL_DIRECTIVES: [&str; 25] = [
@@ -98,14 +97,14 @@ impl<'a> Excerpt<'a> {
         let is_contained = has_only_tables(previous)
             && has_only_tables(&catalog)
             && previous.enums.iter().all(|each| catalog.enum_type(each.id) == Some(each))
-            && (near.all(|each| is_as_before(each, previous, &catalog)) || mutant("edit-keeps-old-neighbours"));
+            && near.all(|each| is_as_before(each, previous, &catalog));
         if !is_contained {
             return None;
         }
         catalog.collections.retain(is_changed);
         let mut kept = previous.collections.clone();
         kept.retain(|each| !is_changed(each));
-        if takes_name(previous, &catalog, &kept) && !mutant("edit-takes-a-name-twice") {
+        if takes_name(previous, &catalog, &kept) {
             return None;
         }
         kept.merge(std::mem::take(&mut catalog.collections));
@@ -129,8 +128,7 @@ fn needed<'d>(parts: &[&'d Part], changed: &BTreeSet<&str>) -> BTreeSet<&'d str>
         }
     }
     for object in objects(parts, |part| part.field_types.may_overlap(names)) {
-        if object.fields.iter().any(|it| is_changed(it.ty.inner_named_type())) && !mutant("edit-forgets-its-referrers")
-        {
+        if object.fields.iter().any(|it| is_changed(it.ty.inner_named_type())) {
             ahead.push(&object.name);
         }
     }
@@ -208,5 +206,5 @@ fn is_still_valid(collection: &Collection, previous: &Catalog, catalog: &Catalog
     };
     let mut references = collection.fields.iter().filter(|field| field.is_stored() && field.relation().is_some());
     let is_same = has_same_keys && (!reads_keys || references.all(has_same_values));
-    has_schema && (is_same || mutant("edit-misses-a-distant-key"))
+    has_schema && is_same
 }

@@ -3,7 +3,6 @@
 use super::point::Point;
 use super::region::Rectangle;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
 
 /// The edges of a run, and the runs of a stretch. A point is compared only with those that reach its latitude.
 const RUN: usize = 32;
@@ -57,10 +56,8 @@ impl Polygon {
         }
         let mut polygons = vec![Polygon::moved(rings, 0.0)];
         let (west, east) = polygons[0].rectangle.longitudes;
-        if !mutant("polygon-ends-at-the-antimeridian") {
-            polygons.extend((west < -180.0).then(|| Polygon::moved(rings, 360.0)));
-            polygons.extend((east > 180.0).then(|| Polygon::moved(rings, -360.0)));
-        }
+        polygons.extend((west < -180.0).then(|| Polygon::moved(rings, 360.0)));
+        polygons.extend((east > 180.0).then(|| Polygon::moved(rings, -360.0)));
         Ok(polygons)
     }
 

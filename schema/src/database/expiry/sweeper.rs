@@ -77,9 +77,7 @@ impl Sweeper {
         }
         let missing = self.outage.shards;
         match Box::pin(self.sweep(database)).await {
-            Err(TransactionError::Consensus(Error::ShardsUnavailable(shards)))
-                if !(shards - missing).is_empty() && !mutant("expiry-waits-for-missing-shard") =>
-            {
+            Err(TransactionError::Consensus(Error::ShardsUnavailable(shards))) if !(shards - missing).is_empty() => {
                 self.outage.shards = missing | shards;
                 Ok(Next::After(Duration::ZERO))
             }
@@ -213,8 +211,7 @@ impl Sweeper {
 impl Cursor {
     /// The first expiry in the queue.
     fn oldest(&self) -> Option<i64> {
-        // A planted bug: a record that cannot be deleted causes no lag.
-        self.skipped_expiry.filter(|_| self.skipped.is_some() && !mutant("lag-omits-undeletable-record")).or(self.head)
+        self.skipped_expiry.filter(|_| self.skipped.is_some()).or(self.head)
     }
 }
 

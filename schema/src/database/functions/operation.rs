@@ -206,9 +206,6 @@ fn check(ready: &PreparedOperation, purpose: &Purpose) -> Result<(), String> {
 
 fn classify(abort: TransactionError, is_admin: bool) -> Refusal {
     let abort = match abort {
-        TransactionError::Consensus(_) if mutant("function-catches-node-error") => {
-            return Refusal::Failed(FailedOperation { failures: abort.into_failure().all(), is_admin });
-        }
         TransactionError::Consensus(_) => return Refusal::Fatal(abort),
         TransactionError::Failed(failure) => *failure,
     };

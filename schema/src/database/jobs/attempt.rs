@@ -106,7 +106,7 @@ impl Database {
                 Ok(())
             }
             // It is no failure of the job, whose row stays as it is.
-            Err(abort) if is_disk_full(&abort) && !mutant("full-disk-delays-jobs") => Err(abort),
+            Err(abort) if is_disk_full(&abort) => Err(abort),
             Err(abort) => self.record_failure(place, None, abort).await,
         }
     }

@@ -61,10 +61,6 @@ impl Control {
         transaction: &mut Transaction,
         now: i64,
     ) -> Result<Option<i64>> {
-        if mutant("restored-copy-deletes-expired-data") {
-            return Ok(None);
-        }
-
         let restored_micros = match meta::get::<Control>(transaction, &key(database))? {
             Some(control) if control.cluster == node.status().cluster => control.restored_micros,
             Some(_) => Some(transaction.lineage()?.since.0),

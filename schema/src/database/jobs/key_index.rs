@@ -43,9 +43,7 @@ pub(super) async fn release(transaction: &mut Transaction, database: DatabaseId,
     let digests = digests(transaction, database, key).await?;
     for digest in &digests {
         let entry = digest.entry(database);
-        if !mutant("job-key-is-not-read") {
-            transaction.depend_on(Space::Meta, &entry);
-        }
+        transaction.depend_on(Space::Meta, &entry);
         if let Some(place) = transaction.peek(&entry)?.and_then(|cell| Place::parse(&cell.value))
             && !(place.state == row::JobState::Waiting && mutant("replaced-job-stays"))
         {

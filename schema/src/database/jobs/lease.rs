@@ -11,7 +11,7 @@ use crate::database::transact::Attempt;
 use crate::{Database, TransactionError};
 use std::pin::pin;
 use std::time::Duration;
-use vivarium_storage::runtime::{self, mutant, sometimes};
+use vivarium_storage::runtime::{self, sometimes};
 
 /// Each renewal doubles a lease, up to this length.
 const LEASE_MICROS_MAX: i64 = 60_000_000;
@@ -53,9 +53,7 @@ impl Database {
             if let Ok(answer) = runtime::timeout(pause, &mut answer).await {
                 break answer;
             }
-            if !mutant("lease-is-not-renewed") {
-                pause = self.renew(moves).await.map_or(RENEWAL_RETRY, half);
-            }
+            pause = self.renew(moves).await.map_or(RENEWAL_RETRY, half);
         };
         // The outcome of the last renewal is unknown, and the next one finds the row.
         if lock(moves).len() > 1 {
@@ -93,9 +91,7 @@ pub async fn claim_in(attempt: &mut Attempt<'_>, place: &Place, moves: &Moves) -
         return Ok(Claim::Leased(moved, Box::new(job)));
     }
     for moved in lock(moves).iter() {
-        if let Some(job) = moved.read(transaction, database.id())?
-            && !mutant("claim-forgets-own-commit")
-        {
+        if let Some(job) = moved.read(transaction, database.id())? {
             return Ok(Claim::Leased(moved.clone(), Box::new(job)));
         }
     }

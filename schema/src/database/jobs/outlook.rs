@@ -10,7 +10,6 @@ use crate::database::expiry::Clock;
 use crate::{Database, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, RangeCursor, Result, Transaction};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId, Space};
 
 /// Counting reads every key.
@@ -68,8 +67,7 @@ pub(in crate::database) async fn next_due(
     snapshot: &mut Transaction,
     now: i64,
 ) -> Result<Option<i64>> {
-    // A planted bug: jobs do not open their database.
-    if Control::pause_of((node, database), snapshot)?.is_some() || mutant("closed-database-misses-its-job") {
+    if Control::pause_of((node, database), snapshot)?.is_some() {
         return Ok(None);
     }
     if has_stranded(snapshot, database, now).await? {

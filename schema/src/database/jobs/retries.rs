@@ -115,7 +115,7 @@ impl Job {
         now: i64,
     ) {
         let Work::Delivery { retries, context, .. } = &mut self.work else { return };
-        let run = if mutant("give-up-is-told-again") { retries.on_give_up.clone() } else { retries.on_give_up.take() };
+        let run = retries.on_give_up.take();
         let Some(run) = run.filter(|_| !mutant("give-up-is-not-told")) else { return };
         sometimes("a function learns that its request was given up");
         let may_have_succeeded = retries.unknown.is_some_and(|unknown| unknown > 0);

@@ -8,7 +8,6 @@ use crate::database::request::fingerprint::hash;
 use serde::{Deserialize, Serialize};
 use std::iter::successors;
 use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId};
 
 /// A span ends where times were missed: in an outage, or when the clock has jumped.
@@ -49,7 +48,7 @@ impl Done {
     }
 
     fn pass(&self, schedule: &Schedule, mut run: Run) -> Run {
-        for &(first, last) in self.0.iter().filter(|_| !mutant("schedule-forgets-its-runs")) {
+        for &(first, last) in &self.0 {
             if (first..=last).contains(&run.due_micros) {
                 run = schedule.first_run(last);
             }

@@ -4,7 +4,7 @@ use crate::Database;
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::plan::tree::Root;
 use std::time::Duration;
-use vivarium_storage::runtime::{self, mutant};
+use vivarium_storage::runtime;
 
 /// Timers do not follow a clock that is corrected, so a wait looks at the clock this often.
 const RECHECK: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ impl ClockStep {
     }
 
     pub(super) fn is_present(self, database: &Database) -> bool {
-        (self.start..self.end).contains(&now(database)) || mutant("live-result-outlasts-its-step")
+        (self.start..self.end).contains(&now(database))
     }
 
     /// Resolves when the clock has left it, forwards or backwards. Without a step, never.

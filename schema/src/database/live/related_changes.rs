@@ -129,7 +129,7 @@ impl<'a> RelatedChanges<'a> {
         for (source, range) in self.link_ranges(database) {
             pages.push((source, transaction.link_changes(&range, after, limit).await?));
         }
-        if !self.expiring.is_empty() && !mutant("stream-ignores-horizons") {
+        if !self.expiring.is_empty() {
             pages.push((Source::Horizons, Horizons::changes(transaction, database, after, limit).await?));
         }
         for (source, found) in pages {
@@ -210,7 +210,7 @@ impl<'a> RelatedChanges<'a> {
     fn link_ranges(&self, database: DatabaseId) -> Vec<(Source, KeyRange)> {
         let mut ranges = Vec::new();
         for (at, dependency) in self.dependencies.iter().enumerate() {
-            for (index, inverse) in dependency.links().into_iter().filter(|_| !mutant("stream-ignores-links")) {
+            for (index, inverse) in dependency.links() {
                 let links =
                     dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(database, index)]);
                 ranges.extend(links.map(|range| (Source::Linked(at, index), range)));

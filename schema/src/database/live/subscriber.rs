@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, mutant};
+use vivarium_storage::runtime;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -86,7 +86,7 @@ pub(super) async fn retrying<T, F: Future<Output = Result<T, Interruption>>>(
     loop {
         let began = runtime::now();
         match attempt().await {
-            Err(interruption) if interruption.lacks_shards && !mutant("subscription-waits-for-missing-shard") => {
+            Err(interruption) if interruption.lacks_shards => {
                 if runtime::now() - *lacks_shards_since.get_or_insert(began) >= CUT_OFF_AFTER {
                     return Err(interruption);
                 }

@@ -9,7 +9,7 @@ use crate::field_path::collect;
 use crate::filter::{Condition, Derivation, Filter, Hop, Leg, Measure, Route, Source, Way};
 use crate::view::View;
 use std::collections::BTreeMap;
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 
 /// What a commit did to the records and links of a route.
@@ -92,7 +92,6 @@ impl WayBack<'_> {
         let mut found = Ids::new();
         for measure in measures {
             match &measure.source {
-                Source::Own(_) if mutant("stream-misses-changed-amount") => {}
                 Source::Own(path) => found.extend(self.differing(collection, Probe::Values(path), changes).await?),
                 Source::Derived(derivation) => found.extend(self.of_derivation(derivation, changes).await?),
                 Source::Id => {}
@@ -153,10 +152,10 @@ impl WayBack<'_> {
                 // The first step finds the records whose own step has changed.
                 let mut frontier = self.along(&reach.step, found.clone(), changes).await?;
                 let none = RouteChanges::default();
-                let most = if mutant("stream-misses-moved-subtree") { Some(1) } else { reach.most };
                 for depth in 1.. {
                     frontier.retain(|id| found.insert(*id));
-                    if frontier.is_empty() || found.len() > HOLDERS_MAX || most.is_some_and(|most| depth >= most) {
+                    if frontier.is_empty() || found.len() > HOLDERS_MAX || reach.most.is_some_and(|most| depth >= most)
+                    {
                         break;
                     }
                     frontier = self.along(&reach.step, frontier, &none).await?;

@@ -161,7 +161,6 @@ impl Start<'_> {
     async fn begin_within(&self, version: Version, age: Duration) -> Result<OpenTransaction, Error> {
         let deadline = self.deadline.min(runtime::now() + VERSION_WAIT);
         let consistency = match commit::begin(self.database.node(), Consistency::AtLeast(version), deadline).await {
-            Ok(transaction) if mutant("bound-ignored-with-version") => return Ok(transaction),
             Ok(_) if self.bounds_staleness() => Consistency::Within(age.min(REVOCATION_LAG_MAX)),
             Ok(_) => Consistency::Within(age),
             Err(Error::DeadlineExceeded) => Consistency::Strong,

@@ -6,7 +6,6 @@
 use super::{Request, Response, response};
 use crate::{ApiError, Code};
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};
-use vivarium_storage::runtime::mutant;
 
 const BY_ADMIN: u8 = 1;
 const CLIENT_LEFT: u8 = 2;
@@ -74,7 +73,7 @@ impl Request {
     /// while its commit is in flight: only the execution learns that outcome.
     pub fn cancelled(&self) -> Option<Response> {
         let state = self.cancellation.0.load(SeqCst);
-        if state & CANCELLED == 0 || (state & COMMITTING != 0 && !mutant("cancel-abandons-commit")) {
+        if state & CANCELLED == 0 || state & COMMITTING != 0 {
             return None;
         }
         let is_mutation = self.is_mutation();

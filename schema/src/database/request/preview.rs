@@ -78,7 +78,7 @@ impl Mutation<'_> {
         transaction: &mut Transaction,
     ) -> Result<(), TransactionError> {
         let effects = self.effects_with_triggers(execution, transaction).await?;
-        if effects.token(&Provisional::of_token(token)) == token || mutant("stale-preview-commits") {
+        if effects.token(&Provisional::of_token(token)) == token {
             return Ok(());
         }
         let message = "The mutation would now write something else than its preview showed. Nothing was written: \
@@ -109,7 +109,7 @@ impl Mutation<'_> {
     ) -> Result<Sequences, TransactionError> {
         let catalog = &self.ready.caller.schema.catalog;
         let fields = catalog.collections.iter().flat_map(|each| each.fields.iter().map(move |field| (each.id, field)));
-        let numbered = fields.filter(|(_, field)| field.auto_increment.is_some() && !mutant("preview-draws-numbers"));
+        let numbered = fields.filter(|(_, field)| field.auto_increment.is_some());
         let numbered = numbered.map(|(collection, field)| (collection, field.id)).collect();
         Ok(real.with_uncommitted(transaction, catalog.version, numbered).await?)
     }

@@ -133,7 +133,7 @@ impl BufferedChange {
 
     /// Refuses reads of the collections whose migration is postponed.
     pub(crate) fn refuse_unmigrated(&self, database: DatabaseId, reads: &ReadSet) -> Result<(), SchemaRefusal> {
-        let read = self.migrated.among(database, reads).filter(|_| !mutant("unmigrated-records-are-read"));
+        let read = self.migrated.among(database, reads);
         read.map_or(Ok(()), |name| Err(super::held::uses_migrated(name)))
     }
 
@@ -213,7 +213,7 @@ impl BufferedChange {
             }
         };
         catalog_store::put_edited_catalog(transaction, id, (base, catalog), encoded).await?;
-        if !self.migrations.is_empty() && !mutant("transaction-forgets-its-migrations") {
+        if !self.migrations.is_empty() {
             let migrations = Vec::from_iter(self.migrations.iter().map(|migration| &**migration));
             catalog_history::add_migrations(transaction, id, self.base.version, &migrations)?;
         }

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Maximum obsolete catalogs that one schema change deletes. Each change adds one.
@@ -96,7 +95,7 @@ async fn prune(transaction: &mut Transaction, database: DatabaseId, served: &Cel
         last_from(transaction, database, oldest).await?
     };
     let Some((from, cell)) = needed else { return Ok(()) };
-    let link = DeltaLink::of(&cell.value).filter(|_| !mutant("pruning-breaks-a-chain"));
+    let link = DeltaLink::of(&cell.value);
     let range = KeyRange { end: key(database, link.map_or(from, |link| link.base)), ..all(database) };
     for (key, _) in transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: PRUNED_MAX }).await? {
         transaction.delete(Space::Meta, Key::from(&*key));

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet, Transaction};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version, key};
 
 /// The rows that the last commit reads again. A migration tool reads its own table, which has a row for each migration.
@@ -184,8 +184,7 @@ impl HeldWrites {
         }
         for (_, key, _) in self.writes.iter_mut().filter(|(space, ..)| *space == Space::Index) {
             let index = key::index_id(key).map_err(NodeError::from)?;
-            let index = if mutant("held-entries-keep-their-index-ids") { index } else { numbers[&index] };
-            key[..OWNER_BYTES].copy_from_slice(&key::index(self.database.id(), index));
+            key[..OWNER_BYTES].copy_from_slice(&key::index(self.database.id(), numbers[&index]));
         }
         Ok(self)
     }
@@ -208,9 +207,7 @@ impl HeldWrites {
     /// Whether all that was read is unchanged. It joins the read set of `transaction`.
     async fn is_current(&self, transaction: &mut Transaction) -> Result<bool, NodeError> {
         for Read { space, range, rows } in &self.reads {
-            if versions(transaction, *space, range, rows.len()).await? != *rows
-                && !mutant("held-writes-are-not-validated")
-            {
+            if versions(transaction, *space, range, rows.len()).await? != *rows {
                 return Ok(false);
             }
         }

@@ -9,7 +9,6 @@ use crate::migrate::{Migration, Violation, record_name};
 use crate::view::{KeyReader, relation_prefix};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, Value, key};
 
 /// Adds to `given` the values that each record gets.
@@ -42,8 +41,7 @@ pub(super) async fn convert(
                 let needed = if conversion.values.is_empty() { held.len() } else { 1 };
                 let given = |at: usize| held.iter().filter(|it| !it[at].is_null()).count();
                 let is_dangling = |at: &usize| found[*at].is_null() && given(*at) >= needed;
-                if let Some(at) = (0..records.len()).find(is_dangling).filter(|_| !mutant("dangling-key-becomes-null"))
-                {
+                if let Some(at) = (0..records.len()).find(is_dangling) {
                     return Err(dangling(migration, conversion, (collection, records[at].0)));
                 }
                 vec![found]

@@ -17,7 +17,7 @@ use crate::sdl::SchemaError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node, Transaction};
-use vivarium_storage::runtime::{self, BoxFuture, mutant};
+use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
@@ -84,7 +84,7 @@ pub(super) fn finish<'f>(
                 match delete_dropped(&mut backfill, database, &pending).await {
                     Ok(()) => mark_done(node, database, version).await?,
                     // The change has taken effect. `resume_interrupted` deletes the rest once there is room.
-                    Err(BackfillError::Consensus(NodeError::DiskFull { .. })) if !mutant("drop-waits-for-room") => {
+                    Err(BackfillError::Consensus(NodeError::DiskFull { .. })) => {
                         return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
                     }
                     Err(error) => superseded(error)?,
@@ -92,7 +92,7 @@ pub(super) fn finish<'f>(
                 continue;
             };
             let writes = writes.filter(|writes| build.held_writes == Some(writes.token));
-            if build.held_writes.is_some() && writes.is_none() && !mutant("change-ends-without-its-writes") {
+            if build.held_writes.is_some() && writes.is_none() {
                 await_or_give_up(node, database, version, (&pending, build)).await?;
                 continue;
             }

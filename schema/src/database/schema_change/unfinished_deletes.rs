@@ -8,7 +8,6 @@ use crate::horizon::Horizons;
 use crate::migrate::Migration;
 use std::collections::BTreeMap;
 use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId};
 
 /// Checks each of the catalogs that follow `previous`. The transaction conflicts with a delete that commits before it.
@@ -21,7 +20,7 @@ pub(super) async fn check(
     let mut interrupted = Vec::from_iter(previous.collections.iter().filter(|each| each.has_large_cascade));
     let stores_computed = later.iter().any(|target| stores_computed_values(previous, target));
     interrupted.retain(|each| stores_computed || later.iter().any(|next| !keeps_cascade(previous, next, each.id)));
-    if interrupted.is_empty() || mutant("schema-change-interrupts-large-cascade") {
+    if interrupted.is_empty() {
         return Ok(());
     }
 

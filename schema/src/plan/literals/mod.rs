@@ -29,7 +29,7 @@ use blame::{Blame, Sites};
 use samples::{Optional, Samples};
 use std::collections::BTreeSet;
 use vivarium_storage::DatabaseId;
-use vivarium_storage::runtime::{Runtime, mutant};
+use vivarium_storage::runtime::Runtime;
 
 /// No key that is made from it is ever read.
 const DATABASE: DatabaseId = DatabaseId(0);
@@ -60,8 +60,8 @@ impl Rehearsal<'_> {
         let sites = Sites::of(self.prepared, self.text);
         let Refusal { offset, message } = [true, false].into_iter().find_map(|boolean| {
             let when_set = self.refusals(&sites, Optional::Set, boolean);
-            if when_set.is_empty() || mutant("literal-is-refused-beside-a-variable") {
-                return when_set.into_iter().next();
+            if when_set.is_empty() {
+                return None;
             }
             let when_unset = self.refusals(&sites, Optional::Unset, boolean);
             when_set.into_iter().find(|refusal| when_unset.contains(refusal))

@@ -12,7 +12,6 @@ use apollo_compiler::validation::{Valid, WithErrors};
 use apollo_compiler::{ExecutableDocument, Name, Schema};
 use std::collections::BTreeSet;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
 
 /// A text of this length without fragments is not worth measuring, unless it has more objects, which may lack fields.
 const SHORT_BYTES: usize = 4 << 10;
@@ -41,7 +40,7 @@ pub(in crate::plan) fn validate(
 ) -> Result<Valid<ExecutableDocument>, Refusal> {
     let invalid = |failed| Refusal::Invalid(Box::new(failed));
     let is_short = text.len() <= SHORT_BYTES && text.matches('{').count() <= SHORT_BRACES_MAX;
-    if is_short && !text.contains("...") || mutant("documents-are-not-measured") {
+    if is_short && !text.contains("...") {
         return ast.to_executable_validate(schema).map_err(invalid);
     }
 

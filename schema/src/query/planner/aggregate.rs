@@ -56,8 +56,6 @@ impl AggregatePlan {
         let planner =
             &Planner { policy: planner.policy.filter(|_| !mutant("aggregate-plan-ignores-rules")), ..*planner };
         let has_nodes = groups.as_ref().is_some_and(|groups| !groups.nodes.is_empty());
-        let filter = requirements.filter.filter(|_| !(has_nodes && mutant("group-nodes-ignore-where")));
-        let requirements = &Requirements { filter, ..*requirements };
         let fields = fields_to_read(&keys, &aggregations);
         // An index entry does not show whether the record that it refers to is hidden or erased.
         let is_masked = |id: &FieldId| {

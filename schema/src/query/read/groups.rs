@@ -246,9 +246,7 @@ impl<'b> Aggregator<'b> {
             elements.push(self.key.clone());
         }
         elements.sort_unstable();
-        if !mutant("repeated-element-counts-twice") {
-            elements.dedup();
-        }
+        elements.dedup();
         elements
     }
 

@@ -10,7 +10,6 @@ use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{IndexRef, Record};
 use std::collections::VecDeque;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, KeyRange, key};
 
 /// The entries of each range in the first piece, and the factor by which pieces grow.
@@ -74,7 +73,7 @@ impl Pieces {
             for entry in entries {
                 self.ids.push(entry.id()?);
             }
-            if !range.is_empty() && !mutant("piece-ends-its-range") {
+            if !range.is_empty() {
                 self.ranges.push_back(range);
             }
         }

@@ -22,7 +22,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::DocumentId;
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
 
 /// How a record matches a search.
 #[derive(Clone, Debug)]
@@ -57,13 +56,7 @@ impl Reader<'_> {
         };
         for (at, mut part) in self.parts(list, distinct.as_deref()).await?.into_iter().enumerate() {
             let (parts, parent) = (std::slice::from_mut(&mut part), distinct.as_ref().map(|parents| parents[at]));
-            let Found { corrections: corrected, mut carried } = if mutant("expired-record-is-a-candidate") {
-                let view = self.view.reborrow().including_expired();
-                let mut reader = Reader { view, analysis: None, deadline: self.deadline, memory: self.memory.clone() };
-                Box::pin(reader.find(parts, parent)).await?
-            } else {
-                self.find(parts, parent).await?
-            };
+            let Found { corrections: corrected, mut carried } = self.find(parts, parent).await?;
             if let Some(nearest) = nearest.next() {
                 carried = [plan.search.fuse(&mut part.hits, &nearest)?, carried].concat();
             }

@@ -106,10 +106,7 @@ impl Reader<'_> {
         let append = |position: usize| {
             let value = at[position].as_ref().map_or(ValueRef::Null, |record| match key.leaf {
                 OrderLeaf::Id => ValueRef::Uuid(record.id),
-                OrderLeaf::Random(seed) => {
-                    let drift = if mutant("random-order-follows-the-scan") { position as i64 } else { 0 };
-                    ValueRef::Int(shuffled(seed + drift, record.id))
-                }
+                OrderLeaf::Random(seed) => ValueRef::Int(shuffled(seed, record.id)),
                 OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
                     own_value(record.document(), &embedded, field)
                 }

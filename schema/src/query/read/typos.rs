@@ -38,7 +38,7 @@ impl Reader<'_> {
             return Ok(());
         }
         let typos = self.rare_typos(parts, parent).await?;
-        if typos.is_empty() || mutant("one-record-ends-a-correction") {
+        if typos.is_empty() {
             return Ok(());
         }
         // Their own postings are read again with those of the corrections.
@@ -168,7 +168,7 @@ impl Reader<'_> {
     ) -> Result<Vec<Posting>, TransactionError> {
         let search = &*part.plan.search;
         let mut elsewhere = Candidates::default();
-        if let Some((wider, is_indexed)) = part.plan.typo_scope.as_deref().filter(|_| !mutant("filter-makes-a-typo")) {
+        if let Some((wider, is_indexed)) = part.plan.typo_scope.as_deref() {
             let parents = parent.as_ref().map(std::slice::from_ref);
             for source in Box::pin(self.sources((wider, *is_indexed), search, parents)).await? {
                 Box::pin(self.add_candidates((wider, search), &source, vocabulary, &mut elsewhere)).await?;

@@ -151,9 +151,5 @@ fn a_catalog_that_another_release_may_have_made_is_compiled_whole() {
 
 killed_by! {
     quickly in "api::compiler::";
-    edit_forgets_its_referrers: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
-    edit_keeps_old_neighbours: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
-    edit_misses_a_distant_key: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
-    edit_takes_a_name_twice: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
     unchanged_types_escape_the_name_check: "edits_have_the_catalogs_and_the_errors_of_whole_texts",
 }

@@ -58,20 +58,11 @@ mod planted_bugs {
         in "derived::";
         fold_includes_hidden_relatives: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
         reach_passes_hidden_record: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
-        every_ignores_inner_where: "values::relatives_are_narrowed_counted_and_aggregated",
-        cursor_ignores_inner_where: "values::relatives_are_narrowed_counted_and_aggregated",
         join_forgets_the_order: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
         groups_show_hidden_relatives: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
         kept_value_misses_a_relative: "kept::writes_during_the_change_reach_the_kept_values",
-        diamond_counts_twice: "relations::computed_relations_filter_choose_chain_and_recur",
-        filter_precedes_choice_of_first: "relations::computed_relations_filter_choose_chain_and_recur",
         response_has_value_of_rule: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",
         role_has_sum_of_closed_field: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",
-        fold_misses_own_writes: "live::a_mutation_reads_its_own_writes_and_conflicts_with_those_of_others",
-        fold_records_no_reads: "live::a_mutation_reads_its_own_writes_and_conflicts_with_those_of_others",
-        memo_outlives_a_write: "cost::a_write_ends_what_the_operation_remembers",
         undecided_relative_counts_as_false: "overflow::what_cannot_be_computed_matches_no_filter_and_no_rule",
-        stream_misses_changed_amount: "live::subscriptions_and_the_past_follow_the_relatives",
-        stream_misses_moved_subtree: "live::subscriptions_and_the_past_follow_the_relatives",
     }
 }

@@ -13,11 +13,7 @@ mod planted_bugs {
         expiry_uses_local_clock: "horizon::old_versions_keep_the_horizon_of_their_time",
         sweeper_deletes_prolonged_record: "sweeper::a_record_that_is_prolonged_during_a_round_survives",
         index_count_includes_expired: "horizon::reads_are_the_same_before_and_after_the_deletion",
-        horizon_outlives_its_record: "large_cascade::one_mutation_sees_its_delete_and_may_use_the_id_again",
-        schema_change_interrupts_large_cascade: "large_cascade::no_schema_change_interrupts_an_unfinished_delete",
         deleted_user_signs_in: "large_cascade::an_unfinished_delete_is_absent_for_writes_and_accounts",
-        restored_copy_deletes_expired_data: "restore_hold::a_corrected_lifetime_brings_back_what_the_backup_let_expire",
-        cascade_stops_at_known_records: "large_cascade::its_result_is_that_of_a_plain_delete",
     }
 }
 

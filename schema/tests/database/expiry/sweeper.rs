@@ -90,14 +90,6 @@ async fn a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other() {
     assert_eq!((stored(db).await, db.expiry_status().await.unwrap().has_backlog), (0, false));
 }
 
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_of_the_lag_is_found() {
-    let test = "expiry::sweeper::a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other";
-    vivarium_storage::runtime::mutation_testing::assert_killed("lag-omits-undeletable-record", test);
-}
-
 #[tokio::test]
 async fn a_record_that_is_prolonged_during_a_round_survives() {
     let (Host { main: db, .. }, admin, mut prolonged) = (&Host::open(SCHEMA).await, &Session::admin(), 0);

@@ -425,14 +425,6 @@ fn actions_and_the_queue_share_the_concurrency_of_a_destination() {
 }
 
 #[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_of_an_action_without_a_slot_is_detected() {
-    let test = "functions::actions::actions_and_the_queue_share_the_concurrency_of_a_destination";
-    runtime::mutation_testing::assert_killed("action-takes-no-slot", test);
-}
-
-#[test]
 fn a_request_that_has_waited_for_a_slot_obeys_a_pause() {
     run(async {
         let host = open_with_one_slot().await;

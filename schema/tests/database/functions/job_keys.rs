@@ -189,7 +189,6 @@ mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "functions::job_keys::";
         replaced_job_stays: "only_the_last_job_of_a_key_runs",
-        job_key_is_not_read: "concurrent_calls_leave_one_job",
         job_key_is_not_blinded: "a_key_cannot_be_read_or_guessed_without_the_master_key",
     }
 }

@@ -201,12 +201,3 @@ fn a_live_query_follows_its_clock_without_a_commit() {
         assert!(db.live_metrics().evaluations <= evaluations + 3, "one for each step, and the third's own");
     });
 }
-
-mod planted_bugs {
-    crate::fixtures::planted_bugs::killed_by! {
-        in "functions::time::";
-        job_at_a_time_moves: "a_job_at_a_time_stays_there_when_the_clock_is_set_back",
-        schedule_forgets_its_runs: "no_time_of_a_schedule_runs_again_after_the_clock_was_ahead",
-        live_result_outlasts_its_step: "a_live_query_follows_its_clock_without_a_commit",
-    }
-}

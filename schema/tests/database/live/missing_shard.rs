@@ -6,10 +6,8 @@ use std::time::Duration;
 use vivarium_consensus::shards::Replicas;
 use vivarium_schema::GlobalId;
 use vivarium_storage::engine::{Shard, ShardSet};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 use vivarium_storage::{Space, runtime};
 
-const TEST: &str = "live::missing_shard::expiry_and_the_subscriptions_of_other_shards_go_on";
 const SCHEMA: &str = r#"type Lease @collection @ttl(field: "ends") { id: ID! name: String rank: Int ends: DateTime }"#;
 
 /// A cluster with one replica of each shard, its first node, and the shards of that.
@@ -79,11 +77,4 @@ async fn expiry_and_the_subscriptions_of_other_shards_go_on() {
     until("the expired data is deleted", is_swept).await;
     assert_eq!(values(&ask(db, admin, &format!("{{ lease({expiring}) {{ rank }} }}")).await), "null");
     until("the lag is gone", || async { lag(&cluster) < Duration::from_secs(1) }).await;
-}
-
-#[test]
-#[ignore = "make long"]
-fn long_the_planted_bugs_of_waiting_for_a_shard_are_found() {
-    assert_killed("expiry-waits-for-missing-shard", TEST);
-    assert_killed("subscription-waits-for-missing-shard", TEST);
 }

@@ -2,7 +2,6 @@
 
 use super::fixture::*;
 use vivarium_schema::write::CASCADE_MAX;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// Users see the documents of their teams, and the secrets of the teams that are open.
 const TEAMS: &str = r#"
@@ -109,14 +108,4 @@ async fn long_a_commit_that_moves_too_many_records_ends_the_stream() {
     update(db, "Project", "p", "open: true").await;
     assert_eq!(stream.next().await, "CREATED");
     assert_eq!(stream.end().await, (EndReason::Failed, Code::InvalidCursor));
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bugs_of_ignored_links_and_horizons_are_found() {
-    assert_killed(
-        "stream-ignores-links",
-        "live::relations::a_rule_that_follows_relations_reports_what_it_shows_and_hides",
-    );
-    assert_killed("stream-ignores-horizons", "live::relations::a_rule_stops_seeing_a_record_when_a_horizon_hides_it");
 }

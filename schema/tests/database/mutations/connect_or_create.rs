@@ -140,6 +140,5 @@ mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "mutations::connect_or_create::";
         connect_or_create_links_hidden_record: "the_rules_of_upserts_and_of_links_apply",
-        found_record_not_linked: "links_lead_to_found_and_to_created_records",
     }
 }

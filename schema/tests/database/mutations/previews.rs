@@ -141,13 +141,3 @@ async fn changes_beyond_the_list_are_counted() {
     assert_eq!(shown["changes"].as_array().unwrap().len(), 2_000);
     assert_eq!(shown["omitted"], json!([{ "collection": "Row", "kind": "CREATED", "count": 3 }]));
 }
-
-mod planted_bugs {
-    use crate::fixtures::planted_bugs::killed_by;
-
-    killed_by! {
-        in "mutations::previews::";
-        preview_draws_numbers: "a_preview_shows_what_triggers_add_and_leaves_nothing",
-        stale_preview_commits: "a_commit_that_would_differ_from_its_preview_is_refused",
-    }
-}

@@ -2,7 +2,6 @@
 
 use crate::live::fixture::{Database, Host, Server, Session, ask, subscribe_as, user, values, write};
 use vivarium_schema::plan::Limits;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const SCHEMA: &str = r#"
 type User @collection @account(login: "name") @history(retain: "P1D") { id: ID! name: String! @unique team: String }
@@ -85,10 +84,4 @@ async fn an_index_for_a_part_of_the_order_is_not_chosen_where_scans_are_refused(
     let query =
         "{ posts(first: 2 where: { status: { gte: 1 } } orderBy: [{ at: DESC }, { title: ASC }]) { nodes { at } } }";
     assert_eq!(values(&ask(&server.database, &Session::admin(), query).await), "399 399");
-}
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    assert_killed("only-first-relatives-are-tested", "queries::feeds::the_last_of_many_relatives_counts");
 }

@@ -227,12 +227,3 @@ async fn groups_by_relatives_are_live_and_have_a_past() {
     let past = ask(db, &Session::admin(), &format!(r#"query @asOf(version: "{then}") {{ {field} }}"#)).await;
     assert_eq!(values(&past), "null 1 north 1");
 }
-
-mod planted_bugs {
-    crate::fixtures::planted_bugs::killed_by! {
-        in "queries::groups::";
-        day_always_has_24_hours: "a_bucket_begins_at_its_first_instant_in_the_zone",
-        repeated_element_counts_twice: "a_record_is_once_in_the_group_of_each_element",
-        group_nodes_ignore_where: "nodes_are_the_first_visible_records_of_each_group",
-    }
-}

@@ -97,10 +97,3 @@ fn the_errors_for_defer_and_stream_say_what_to_do_instead() {
         assert!(error["message"].as_str().unwrap().contains(advice), "{error}");
     }
 }
-
-mod planted_bugs {
-    crate::fixtures::planted_bugs::killed_by! {
-        in "queries::parts_and_shuffles::";
-        random_order_follows_the_scan: "a_seed_gives_one_order_on_all_pages_and_to_all_callers",
-    }
-}

@@ -1,7 +1,6 @@
 //! A transaction stores a catalog as a delta, and all readers find what they would in a whole one.
 
 use super::cluster::soon;
-use crate::fixtures::planted_bugs::killed_by;
 use crate::live::fixture::{Database, Host, Session, Version, age_history, apply, ask, create, values};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -159,10 +158,4 @@ async fn a_chain_is_kept_until_its_last_delta_is_obsolete() {
     age_history(&host.main).await;
     apply(&host.main, &with_field(&sdl, "T102", "a: Int b: Int")).await;
     assert_eq!(archived(), 1);
-}
-
-killed_by! {
-    quickly in "schema_change::deltas::";
-    delta_keeps_a_dropped_table: "every_reader_follows_a_chain_of_deltas",
-    pruning_breaks_a_chain: "a_chain_is_kept_until_its_last_delta_is_obsolete",
 }

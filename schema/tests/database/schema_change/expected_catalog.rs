@@ -2,7 +2,6 @@
 
 use crate::auth::fixture::Host;
 use crate::fixtures::node::run;
-use crate::fixtures::planted_bugs::killed_by;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::Session;
@@ -32,9 +31,4 @@ fn a_node_serves_its_own_catalog_only_while_that_is_the_stored_one() {
         host.main.apply_schema(&other, ApplyOptions::default()).await.unwrap();
         assert_eq!(host.main.catalog().await.unwrap().sdl, other);
     });
-}
-
-killed_by! {
-    quickly in "schema_change::expected_catalog::";
-    last_encoded_catalog_is_served: "a_node_serves_its_own_catalog_only_while_that_is_the_stored_one",
 }

@@ -2,7 +2,6 @@
 
 use crate::auth::fixture::{Host, ask, mutate};
 use crate::fixtures::node::run;
-use crate::fixtures::planted_bugs::killed_by;
 use serde_json::json;
 use std::future::poll_fn;
 use std::task::Poll;
@@ -48,9 +47,4 @@ fn a_change_whose_transaction_is_gone_is_rolled_back() {
         held(&host).await.commit_with(AFTER, options()).await.unwrap();
         assert_eq!(state().await, (AFTER.to_owned(), json!(1)));
     });
-}
-
-killed_by! {
-    quickly in "schema_change::held_writes::";
-    change_ends_without_its_writes: "a_change_whose_transaction_is_gone_is_rolled_back",
 }

@@ -28,7 +28,6 @@ mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "search::places::";
         circle_ends_at_the_antimeridian: "a_circle_crosses_the_antimeridian",
-        polygon_ends_at_the_antimeridian: "boxes_and_polygons_cross_the_antimeridian",
     }
 }
 

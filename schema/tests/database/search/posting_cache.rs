@@ -12,8 +12,6 @@ mod planted_bugs {
         in "search::posting_cache::";
         posting_list_misses_writes: "the_caches_change_no_search",
         posting_list_lacks_own_writes: "the_caches_change_no_search",
-        posting_list_not_in_read_set: "a_live_search_follows_cached_lists_and_columns",
-        looked_up_rows_not_in_read_set: "a_live_search_follows_cached_lists_and_columns",
     }
 }
 

@@ -5,7 +5,6 @@ use super::*;
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "search::ranking::";
-        expired_record_is_a_candidate: "an_expired_record_changes_no_score",
         empty_word_range_is_not_recorded: "a_live_search_sees_new_words_and_corrections",
     }
 }

@@ -11,14 +11,6 @@ const ITEMS: &str = r#"
       id: ID! name: String! @search shelf: Int about: String @search(language: "en")
     }"#;
 
-mod planted_bugs {
-    crate::fixtures::planted_bugs::killed_by! {
-        in "search::typing::";
-        one_record_ends_a_correction: "a_word_that_is_far_rarer_than_its_neighbour_is_corrected_after_its_own_records",
-        filter_makes_a_typo: "typos_are_decided_without_the_filter_and_reported",
-    }
-}
-
 /// Records with these names, each on the shelf of its position.
 async fn items(schema: &str, names: &[&str]) -> Host {
     let host = Host::open(schema).await;

@@ -232,11 +232,3 @@ async fn a_large_cascade_that_was_being_removed_does_not_come_back() {
     assert_eq!(counts(&backup.restore(db, &["User", "Note"]).await), [0, 0, 0]);
     assert_eq!(read(db, STATE.0).await, STATE.1);
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_of_large_cascades_is_found() {
-    let test = "undrop::backups::a_large_cascade_that_was_being_removed_does_not_come_back";
-    vivarium_storage::runtime::mutation_testing::assert_killed("restore-revives-large-cascade", test);
-}

@@ -7,7 +7,7 @@ use vivarium_consensus::{DiskSpace, Error as NodeError};
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::reinstate::Restores;
 use vivarium_storage::Space;
-use vivarium_storage::runtime::{mutant, timeout};
+use vivarium_storage::runtime::timeout;
 
 const USERS: usize = 4;
 const TAGS: usize = 7;
@@ -109,7 +109,7 @@ async fn without_room_for_deletes_a_drop_answers_and_its_rows_go_later() {
     fill_blog(db).await;
     let (documents, untagged) = (|| host.cells(Space::Document, &[]).len(), without(BLOG, &["Tag"]));
     host.node().set_disk_space(DiskSpace::Exhausted);
-    let patience = std::time::Duration::from_secs(if mutant("drop-waits-for-room") { 1 } else { 60 });
+    let patience = std::time::Duration::from_secs(60);
     timeout(patience, apply(db, &untagged)).await.expect("the drop answers");
 
     let indexed = untagged.replace("text: String", "text: String @index");

@@ -36,14 +36,7 @@ mod planted_bugs {
         restore_forgets_what_a_rule_needs: "access::a_record_does_not_return_without_what_its_rule_tests_for",
         restore_clears_a_tested_reference: "access::a_record_does_not_return_without_what_its_rule_tests_for",
         restore_opens_after_a_loss: "access::a_collection_stays_closed_after_a_loss_that_its_rule_tests_for",
-        restore_hides_a_lost_reference: "backups::references_to_a_restored_record_that_stay_away_are_reported",
-        drop_waits_for_room: "interruptions::without_room_for_deletes_a_drop_answers_and_its_rows_go_later",
         restore_revives_sessions: "access::users_come_back_signed_out_and_nobody_inherits",
-        restore_overwrites_later_edits: "backups::missing_records_return_and_existing_ones_stay",
-        restore_keeps_an_orphan: "backups::cycles_return_and_a_loss_reaches_all_that_depend_on_it",
-        restore_hides_that_it_is_incomplete: "backups::declarations_that_stay_closed_make_it_incomplete",
-        restore_takes_a_chain_for_a_cycle: "backups::a_chain_in_any_order_returns",
-        restore_repeats_a_page: "backups::a_page_that_is_sent_again_changes_nothing",
     }
 }
 

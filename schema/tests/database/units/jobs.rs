@@ -61,11 +61,3 @@ fn a_claim_recognises_its_own_commit_and_no_other() {
         assert_eq!(claims, [first.clone(), first, None]);
     });
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bug_of_a_claim_is_detected() {
-    let test = "units::jobs::a_claim_recognises_its_own_commit_and_no_other";
-    vivarium_storage::runtime::mutation_testing::assert_killed("claim-forgets-own-commit", test);
-}

@@ -15,7 +15,6 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::mutant;
 
 pub(super) const MAGIC: &[u8; 15] = b"vivarium log 1\n";
 
@@ -114,8 +113,7 @@ impl LogReader {
     /// may have a commit from before [`LogReader::through`] that the log lacks, if a node's clock was ahead.
     pub fn covered(&self, next_start: Option<Version>) -> Version {
         let is_refuted = next_start.is_some_and(|next| self.last_version() < next && next <= self.through());
-        // A planted bug: a clock that was ahead hides a gap.
-        if is_refuted && !mutant("backup-trusts-clock-across-gap") { self.last_version() } else { self.through() }
+        if is_refuted { self.last_version() } else { self.through() }
     }
 
     /// The version of the last commit in the frames read so far.

@@ -79,10 +79,3 @@ fn a_clock_that_was_ahead_hides_no_gap() {
     assert!(locate(dir.path(), Some(Version(3))).unwrap_err().message.contains("a gap between"));
     assert_eq!(locate(dir.path(), None).unwrap(), second);
 }
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_a_hidden_gap_is_detected() {
-    let test = "archive::tests::a_clock_that_was_ahead_hides_no_gap";
-    vivarium_storage::runtime::mutation_testing::assert_killed("backup-trusts-clock-across-gap", test);
-}

@@ -128,8 +128,7 @@ impl<E: Encryption> Follower<E> {
         };
         self.newest = Some(span.generation.clone());
         let log = Log { opened: span, writer };
-        // A planted bug: the older log ends, and may be deleted, although it has the newest moment.
-        if self.log.is_none() || mutant("backup-prunes-before-catching-up") {
+        if self.log.is_none() {
             self.hand_over(log);
         } else {
             self.successor = Successor::CatchingUp(Box::new(log));

@@ -26,7 +26,7 @@ use std::io::{self, Read};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::sometimes;
 
 /// The requests to a store. A key begins with its bucket and a slash. Every failure is
 /// [`ErrorKind::StoreUnavailable`] or [`ErrorKind::StoreRefused`], also inside the I/O error of a download.
@@ -145,9 +145,7 @@ impl Object {
 
     /// Stores an object that never changes. It may be repeated with the same bytes.
     pub fn create(&self, bytes: &[u8]) -> Result<()> {
-        // A planted bug: of two writers, both believe that their frame is stored.
-        if self.store.put(&self.key, bytes, Existing::Keep)? == Outcome::Stored || mutant("backup-ignores-other-writer")
-        {
+        if self.store.put(&self.key, bytes, Existing::Keep)? == Outcome::Stored {
             return Ok(());
         }
         if self.read(bytes.len() + 1)?.is_some_and(|stored| stored == bytes) {

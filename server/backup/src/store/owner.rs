@@ -4,7 +4,6 @@
 
 use super::{Existing, Object, Outcome};
 use crate::{Error, ErrorKind, Location, Result};
-use vivarium_storage::runtime::mutant;
 
 const NAME: &str = "owner";
 /// Ample for the id of a cluster.
@@ -33,8 +32,7 @@ pub fn claim(dir: &Location, cluster: &str) -> Result<()> {
         owner = marker.read(BYTES_MAX)?;
     }
     let owner = String::from_utf8_lossy(owner.as_deref().unwrap_or_default());
-    // A planted bug: the backups of one cluster displace those of another.
-    if owner == cluster || mutant("backup-ignores-other-cluster") {
+    if owner == cluster {
         return Ok(());
     }
     let message = format!(

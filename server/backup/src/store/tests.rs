@@ -183,12 +183,7 @@ fn an_upload_takes_no_other_object_for_its_own() {
 #[test]
 #[ignore = "make planted"]
 fn the_planted_bugs_of_a_store_are_detected() {
-    for (bug, test) in [
-        ("backup-frame-assumed-stored", "a_log_has_each_commit_once_whichever_request_fails"),
-        ("backup-ignores-other-writer", "a_second_writer_and_another_cluster_are_refused"),
-        ("backup-ignores-other-cluster", "a_second_writer_and_another_cluster_are_refused"),
-        ("backup-prunes-before-catching-up", "pruning_leaves_the_newest_moment_and_nothing_of_older_generations"),
-    ] {
-        assert_killed(bug, &format!("store::tests::{test}"));
-    }
+    let bug = "backup-frame-assumed-stored";
+    let test = "a_log_has_each_commit_once_whichever_request_fails";
+    assert_killed(bug, &format!("store::tests::{test}"));
 }

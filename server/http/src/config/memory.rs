@@ -4,7 +4,6 @@
 
 use super::Settings;
 use vivarium_consensus::CONFLICT_WINDOW_BYTES_MAX;
-use vivarium_storage::runtime::mutant;
 
 /// The least memory that the defaults fit into. They shrink no further.
 pub const MEMORY_BYTES_MIN: u64 = 256 << 20;
@@ -94,7 +93,7 @@ impl MemoryBudgets {
         // A margin lets the user raise one setting without lowering another.
         let available = memory - OTHER_BYTES - memory / 16 - large.hashes;
         let wanted = large.total() - OTHER_BYTES - large.hashes;
-        if wanted <= available || mutant("memory-defaults-do-not-shrink") {
+        if wanted <= available {
             let spare = available.saturating_sub(wanted);
             return MemoryBudgets { cache: (memory / CACHE_SHARE).clamp(large.cache, large.cache + spare), ..large };
         }

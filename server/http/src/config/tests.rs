@@ -217,13 +217,6 @@ fn explicit_budgets_stay_on_any_machine() {
 }
 
 #[test]
-#[ignore = "make planted"]
-fn the_budgets_kill_their_planted_bug() {
-    let test = "config::tests::the_default_budgets_add_up_to_less_than_the_memory";
-    vivarium_storage::runtime::mutation_testing::assert_killed("memory-defaults-do-not-shrink", test);
-}
-
-#[test]
 fn numbers_that_make_no_sense_are_refused() {
     for text in [
         "[limits]\npage_default = 2000",

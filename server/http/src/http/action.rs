@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 use tracing::Instrument;
 use vivarium_schema::{Database, Request, Response};
 use vivarium_storage::meter::BodyClaim;
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::BoxFuture;
 
 /// A client that prefers it is told after this time that its action is running. Its later writes wait for that long.
 const ACCEPTED_AFTER: Duration = Duration::from_millis(250);
@@ -100,7 +100,7 @@ pub fn accepted(answer: Response, media: ResponseMediaType, request_id: &str) ->
 
 impl Watch {
     async fn drive(self, mut action: BoxFuture<'static, Response>, sender: oneshot::Sender<Response>) {
-        let outlives_client = self.request.is_mutation() && !mutant("action-ends-with-its-client");
+        let outlives_client = self.request.is_mutation();
         let answer = loop {
             if let Ok(answer) = timeout(CHECK_INTERVAL, &mut action).await {
                 break answer;

@@ -19,7 +19,6 @@ use vivarium_schema::access::USER;
 use vivarium_schema::database::MAIN;
 use vivarium_schema::{Database, untrusted_json};
 use vivarium_storage::meter::{BodyClaim, BodyOwner, Sender};
-use vivarium_storage::runtime::mutant;
 
 /// A body up to this size never waits: the number of requests bounds the total.
 pub const UNCOUNTED_BYTES: usize = 16 << 10;
@@ -80,7 +79,7 @@ pub async fn read_counted(
 ) -> Result<Bytes, BodyError> {
     let announced = announced_bytes(request, bytes_max)?;
     let body = request.take_body();
-    if announced.is_some_and(|bytes| bytes <= UNCOUNTED_BYTES) || mutant("bodies-are-not-counted") {
+    if announced.is_some_and(|bytes| bytes <= UNCOUNTED_BYTES) {
         return read_now(body, bytes_max, context.service.options().http.arrival_max()).await;
     }
     Box::pin(read_large(context, caller, body, announced, bytes_max)).await
@@ -91,7 +90,7 @@ pub fn owner(context: &RequestContext<'_>, caller: &Caller) -> BodyOwner {
     if guard::is_public(caller) {
         return visitor(context);
     }
-    let is_user = caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted");
+    let is_user = caller.principal.roles.contains(USER);
     let sender = if is_user { Sender::User } else { Sender::Program };
     BodyOwner::new(sender, caller.database.as_ref().map_or(MAIN, Database::id), caller.principal.name.clone())
 }
@@ -161,7 +160,7 @@ async fn read_large(
         match timeout(SLOW, &mut rest).await {
             Ok(arrived) => arrived,
             Err(_) => {
-                let is_trusted = owner.sender() == Sender::Program && !mutant("slow-body-keeps-its-memory");
+                let is_trusted = owner.sender() == Sender::Program;
                 claim.set(if is_trusted { 0 } else { expected });
                 rest.await
             }

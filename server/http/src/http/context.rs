@@ -179,7 +179,7 @@ impl<'a> RequestContext<'a> {
 
     /// A path of this server as clients reach it, for links.
     pub fn public_path(&self, path: &str) -> String {
-        let prefix = if mutant("links-leave-the-path-prefix") { "" } else { &self.service.options().http.path_prefix };
+        let prefix = &self.service.options().http.path_prefix;
         format!("{prefix}{path}")
     }
 

@@ -16,7 +16,6 @@ use vivarium_schema::Code;
 use vivarium_schema::memory::{Limit, MemoryBudget, Reservation};
 use vivarium_schema::shared_pool::{Portion, SharedPool};
 use vivarium_storage::fair_queue::Class;
-use vivarium_storage::runtime::mutant;
 
 /// Smaller responses are not counted: the connection limit bounds their total.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
@@ -112,7 +111,7 @@ pub async fn attach(mut response: Response, stalls: &Arc<WriteStalls>, client: O
     let Some(reservation) = response.extensions_mut().remove::<SharedReservation>() else { return response };
     let bytes = response.take_body().into_bytes().await.expect("what is in memory can be read");
     let bytes = hold(bytes, Some(reservation));
-    if bytes.len() <= PIECE_BYTES || mutant("unread-response-is-not-counted") {
+    if bytes.len() <= PIECE_BYTES {
         response.set_body(bytes);
     } else {
         response.headers_mut().insert(header::CONTENT_LENGTH, bytes.len().into());

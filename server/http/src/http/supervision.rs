@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use vivarium_schema::{OperationKind, Request, Response};
-use vivarium_storage::runtime::mutant;
 
 /// A query ends no earlier than this when its client hangs up. TCP does not tell such a client from one that only
 /// closes its sending side and still reads, as `nc` does.
@@ -64,7 +63,7 @@ impl Supervision<'_> {
         let mut unanswered = Unanswered { listed: Some(listed), slow: service.options().slow() };
         // A mutation outlives its client, which may count on it without waiting for the answer.
         let is_query = request.read_only || request.kind() == Some(OperationKind::Query);
-        let client = self.context.client.filter(|_| is_query && !mutant("query-outlives-its-client"));
+        let client = self.context.client.filter(|_| is_query);
         let answer = loop {
             if let Ok(answer) = timeout(CHECK_INTERVAL, &mut execution).await {
                 break answer;

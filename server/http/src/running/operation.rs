@@ -228,7 +228,7 @@ fn without_word_literals(statement: &str) -> String {
 /// The document on one line, without literals.
 fn document(request: &Request) -> String {
     let scanned = &request.query[..request.query.floor_char_boundary(SCANNED_BYTES_MAX)];
-    let stripped = if mutant("slow-log-keeps-literals") { scanned.to_owned() } else { strip_literals(scanned) };
+    let stripped = strip_literals(scanned);
     Vec::from_iter(stripped.split_whitespace()).join(" ")
 }
 

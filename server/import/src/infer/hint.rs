@@ -2,7 +2,6 @@
 
 use crate::read::{DateOrder, ReadOptions, datetime, number};
 use vivarium_catalog::catalog::Scalar;
-use vivarium_storage::runtime::mutant;
 
 /// Different words that may stand for a missing value; a column with more is text.
 const WORDS_MAX: usize = 2;
@@ -100,7 +99,7 @@ impl Notations {
 
     /// Whether the cells look like numbers, but are as likely addresses, versions or phone numbers.
     pub fn are_codes(&self) -> bool {
-        let is_fixed = matches!(self.groups, Groups::Fixed(_)) && !mutant("infer-takes-codes-for-numbers");
+        let is_fixed = matches!(self.groups, Groups::Fixed(_));
         is_fixed && !self.is_text && self.numbers > 0 && self.dates == 0
     }
 

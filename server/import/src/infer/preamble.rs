@@ -4,7 +4,6 @@
 
 use super::titles::DataTitles;
 use crate::read::{ReadOptions, SampleRow};
-use vivarium_storage::runtime::mutant;
 
 /// Records that may stand above a header.
 const ABOVE_MAX: usize = 50;
@@ -69,7 +68,7 @@ impl Preamble {
         // Notes may be as wide as the table. A blank line ends them, or else the values begin.
         let ends_names = |at: usize| (first..at).all(|above| equal.contains(&above)) && self.has_only_values_below(at);
         let later = equal.iter().rev().copied().find(|at| *at > first && (self.is_apart(*at) || ends_names(*at)));
-        later.filter(|_| !mutant("infer-proposes-the-first-wide-line")).into_iter().chain([first]).collect()
+        later.into_iter().chain([first]).collect()
     }
 
     /// Whether a record follows a blank line, and begins the last block of several records.

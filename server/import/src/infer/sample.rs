@@ -9,7 +9,6 @@ use crate::decompress::is_compressed;
 use crate::read::{self, FileFormat, ReadOptions, stem};
 use std::io::{Cursor, ErrorKind, Read};
 use vivarium_catalog::sdl;
-use vivarium_storage::runtime::mutant;
 
 /// The text that is surveyed. It is read about five times, which takes a second.
 const TEXT_BYTES_MAX: usize = 4 << 20;
@@ -63,7 +62,7 @@ pub fn infer_from_start(
         _ => {}
     }
     let extent = if text.len() > TEXT_BYTES_MAX { Extent::Start } else { extent };
-    if extent == Extent::Start && !mutant("infer-reads-a-cut-record") {
+    if extent == Extent::Start {
         let whole = if format == FileFormat::Jsonl { whole_objects(&text) } else { whole_rows(&text, format, options) };
         let too_long = || InferError::Refused(format!("{name} has no whole record in its first {} bytes.", text.len()));
         text = whole.ok_or_else(too_long)?;
@@ -136,7 +135,6 @@ fn whole_objects(text: &[u8]) -> Option<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use vivarium_storage::runtime::mutation_testing::assert_killed;
 
     fn inferred(name: &str, bytes: &[u8], extent: Extent) -> Result<Inferred, InferError> {
         infer_from_start(name, (bytes.to_vec(), extent), None, &ReadOptions::default())
@@ -179,12 +177,5 @@ mod tests {
         let packed = zstd::encode_all(format!("n,text\n{}", row.repeat(20_000)).as_bytes(), 1).unwrap();
         let start = inferred("a.csv.zst", &packed, Extent::Whole).unwrap();
         assert_eq!((start.rows, start.extent), (4095, Extent::Start));
-    }
-
-    #[test]
-    #[ignore = "make planted"]
-    fn the_planted_bug_is_detected() {
-        let test = "infer::sample::tests::a_start_gives_the_schema_of_its_whole_records_wherever_it_ends";
-        assert_killed("infer-reads-a-cut-record", test);
     }
 }

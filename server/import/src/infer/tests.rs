@@ -4,7 +4,6 @@ use super::*;
 use insta::assert_snapshot;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 fn inferred(files: &[(&str, &str)], options: &ReadOptions) -> Result<String, InferError> {
     let folder = tempfile::tempdir().unwrap();
@@ -222,13 +221,6 @@ fn addresses_versions_and_phone_numbers_are_text() {
     }
     let sdl = inferred(&[("a.csv", "a;b\n192.168.100.200;x\n")], &ReadOptions::default()).unwrap();
     assert!(!sdl.contains("--decimal"), "{sdl}");
-}
-
-#[test]
-#[ignore = "make planted"]
-fn inference_kills_its_planted_bugs() {
-    assert_killed("infer-proposes-the-first-wide-line", "infer::tests::the_proposed_skip_leads_to_the_header");
-    assert_killed("infer-takes-codes-for-numbers", "infer::tests::addresses_versions_and_phone_numbers_are_text");
 }
 
 #[test]

@@ -5,7 +5,6 @@
 use super::columns::Targets;
 use super::omissions::Omissions;
 use serde_json::{Map, Value};
-use vivarium_storage::runtime::mutant;
 
 const TYPE: &str = "__typename";
 /// With conflict detection, a deleted item stays in its table with this mark.
@@ -73,7 +72,7 @@ impl Model {
                 ));
             }
         }
-        if value(DELETED) == Some(&Value::Bool(true)) && !mutant("import-revives-deleted-items") {
+        if value(DELETED) == Some(&Value::Bool(true)) {
             omissions.deleted += 1;
             return Ok(None);
         }

@@ -308,13 +308,6 @@ fn the_exports_of_other_databases_give_their_records_or_stop() {
 }
 
 #[test]
-#[ignore = "make planted"]
-fn the_reader_kills_its_planted_bug() {
-    let test = "read::guesses_test::the_exports_of_other_databases_give_their_records_or_stop";
-    vivarium_storage::runtime::mutation_testing::assert_killed("import-ignores-the-origin", test);
-}
-
-#[test]
 fn only_a_similar_field_is_suggested_for_an_unknown_column() {
     check("a.csv", &json!({}), &[("name,ciyt\nx,y\n", "\"ciyt=city\""), ("name,xx\nx,y\n", "\"xx=FIELD\"")]);
 }

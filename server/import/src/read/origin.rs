@@ -9,7 +9,6 @@ use super::columns::Targets;
 use super::omissions::Omissions;
 use super::{fauna, firestore};
 use serde_json::{Map, Value};
-use vivarium_storage::runtime::mutant;
 
 type Members = Map<String, Value>;
 
@@ -47,9 +46,6 @@ impl Origin {
     /// # Errors
     /// What the file is, if it cannot be imported.
     pub fn of(first: &Members, targets: &Targets) -> Result<Origin, String> {
-        if mutant("import-ignores-the-origin") {
-            return Ok(Origin::Plain);
-        }
         let holds_objects = |name: &str| {
             let target = targets.find(name).ok().flatten();
             target.is_some_and(|it| matches!(it.kind, CellType::Json | CellType::Spatial | CellType::Members(_)))

@@ -9,7 +9,6 @@ use super::options::InputError;
 use super::tokens::{Member, NAME_BYTES_MAX, member, token, value};
 use serde_json::{Map, Value};
 use std::io;
-use vivarium_storage::runtime::mutant;
 
 /// How deep within objects the records are looked for.
 const DEPTH_MAX: usize = 4;
@@ -375,7 +374,6 @@ impl Shape {
         let has_field = |names: &[String]| names.iter().any(|name| targets.has(name));
         let has_records = self.lists == 0 && has_field(&self.inner_names) && !has_field(&self.names);
         match path {
-            _ if mutant("import-takes-keyed-objects-for-one") => return None,
             [.., last] if last == COLLECTIONS => return None,
             [.., outer, _] if outer == COLLECTIONS => self.levels = 1,
             _ if may_wrap_list && !self.inner_names.iter().any(is_field) => return None,

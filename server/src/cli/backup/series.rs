@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 use vivarium_backup::{Contents, Encryption, Location, store};
 use vivarium_schema::counted;
-use vivarium_storage::runtime::{Runtime, mutant};
+use vivarium_storage::runtime::Runtime;
 
 /// UTC, in a form that sorts by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
@@ -99,9 +99,7 @@ impl Series {
     /// # Errors
     /// `Refused` for a backup of one database in a series of all, and for one of another cluster in an object store.
     pub fn admit(&self, contents: &Contents) -> Result<(), CliError> {
-        // A planted bug: a backup of one database displaces full ones.
-        let is_checked = self.is_of_all_databases && !mutant("partial-backup-joins-full-series");
-        let Some(name) = contents.database.as_ref().filter(|_| is_checked) else {
+        let Some(name) = contents.database.as_ref().filter(|_| self.is_of_all_databases) else {
             return Ok(store::claim(&self.dir, &contents.cluster)?);
         };
         let message = format!(

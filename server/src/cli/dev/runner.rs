@@ -13,7 +13,6 @@ use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
-use vivarium_storage::runtime::mutant;
 
 /// How long the command has to end after a signal, before it is killed.
 const GRACE: Duration = Duration::from_secs(10);
@@ -85,7 +84,7 @@ impl Processes {
     }
 
     fn running(&self) -> Vec<Pid> {
-        let mut running = if mutant("dev-leaves-orphans") { Vec::new() } else { descendants() };
+        let mut running = descendants();
         if !self.has_first_ended() && !running.contains(&self.first) {
             running.push(self.first);
         }

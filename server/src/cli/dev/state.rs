@@ -10,7 +10,6 @@ use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use vivarium_storage::runtime::mutant;
 
 /// This file marks the folder as ours, and is its lock.
 const IGNORE: &str = ".gitignore";
@@ -92,7 +91,7 @@ impl State {
             fs::write(path(IGNORE), IGNORE_TEXT).map_err(failure)?;
         }
         let is_ours = fs::read(path(IGNORE)).is_ok_and(|text| text.starts_with(IGNORE_TEXT.as_bytes()));
-        if !is_ours && !mutant("dev-takes-a-foreign-folder") {
+        if !is_ours {
             let message = format!(
                 "`vivarium dev` did not make the folder {}, and needs that name for its data. Nothing was changed. \
                  Move the folder elsewhere.",
@@ -159,14 +158,14 @@ impl State {
 
 fn settle_seed() -> io::Result<()> {
     let before = path(BEFORE_SEED);
-    if is_seeded() || !before.exists() || mutant("failed-seed-stays") {
+    if is_seeded() || !before.exists() {
         return remove(&before);
     }
     remove(&project::data()).and_then(|()| fs::rename(before, project::data()))
 }
 
 fn settle_reset() -> io::Result<()> {
-    if path(OLD_DATA).exists() && !mutant("refused-reset-deletes") {
+    if path(OLD_DATA).exists() {
         remove(&project::data())?;
         remove(&path(SEEDED))?;
         fs::rename(path(OLD_DATA), project::data())?;

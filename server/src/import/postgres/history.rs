@@ -7,7 +7,6 @@ use super::slot;
 use crate::terminal::{CliError, Exit};
 use serde::{Deserialize, Serialize};
 use vivarium_sql::dump::Lsn;
-use vivarium_storage::runtime::mutant;
 
 /// The log that a position is in.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
@@ -92,7 +91,7 @@ impl Mark {
 impl Overlap {
     /// For a slot that has `confirmed` this much. The slot is on the source's disk, so the log up to there is the same.
     pub fn new(history: &History, applied: Lsn, confirmed: Lsn) -> Overlap {
-        let last = history.last.clone().filter(|_| !mutant("follower-trusts-positions"));
+        let last = history.last.clone();
         Overlap { applied, is_marked: last.is_some(), awaited: last.filter(|last| last.lsn > confirmed) }
     }
 

@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 use vivarium_schema::bulk::{Action, CLEAR_MAX};
 use vivarium_sql::dump::{IMPORTED_ID_MAX, Name, Shape, TableMapping};
 use vivarium_storage::DocumentId;
-use vivarium_storage::runtime::mutant;
 
 /// The pause after a recount. It doubles while a table changes during each of them.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
@@ -43,7 +42,7 @@ impl Replay<'_> {
     /// # Errors
     /// When the numbers differ, or either server fails.
     pub fn recount(&mut self) -> Result<(), CliError> {
-        if self.survey.suspects().is_empty() || mutant("follower-never-recounts") {
+        if self.survey.suspects().is_empty() {
             return Ok(());
         }
         self.catch_up()?;

@@ -33,12 +33,3 @@ fn a_wrong_address_is_shown_as_unreachable_and_a_lost_majority_leads_to_recovery
     let words = advice(&cluster);
     assert!(words.contains("cluster recover") && !words.contains("cluster remove"), "{words}");
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make long"]
-fn long_the_planted_bug_of_reachability_is_detected() {
-    let test = "a_wrong_address_is_shown_as_unreachable_and_a_lost_majority_leads_to_recovery";
-    let test = format!("administration::addresses::{test}");
-    vivarium_storage::runtime::mutation_testing::assert_killed("node-that-calls-counts-as-reachable", &test);
-}

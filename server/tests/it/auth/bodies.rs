@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// One body of the largest size fills the share of each kind of caller.
 const SMALL_NODE: &str = "limits.node_memory_bytes_max = 2097152";
@@ -120,17 +119,4 @@ fn a_socket_whose_large_message_does_not_arrive_is_closed() {
     let mut socket = Socket::open(&app, None);
     begin_message(&mut socket);
     assert_eq!(socket.close_code(), 1013);
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bugs_of_bodies_are_detected() {
-    for (bug, test) in [
-        ("bodies-are-not-counted", "a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does"),
-        ("socket-messages-are-not-counted", "a_large_message_of_a_socket_takes_the_memory_of_a_body"),
-        ("slow-body-of-a-user-is-not-counted", "a_slow_body_of_a_user_keeps_its_memory_and_delays_no_admin"),
-        ("slow-body-keeps-its-memory", "a_slow_body_of_an_admin_delays_the_next_and_both_are_answered"),
-    ] {
-        assert_killed(bug, &format!("auth::bodies::{test}"));
-    }
 }

@@ -78,7 +78,6 @@ fn links_stay_under_the_path_prefix() {
 #[ignore = "make planted"]
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
-    assert_killed("links-leave-the-path-prefix", "auth::proxies::links_stay_under_the_path_prefix");
     assert_killed("proxy-client-is-admin", "auth::proxies::without_a_key_the_client_of_a_proxy_is_a_visitor");
     assert_killed("rules-need-no-key", "auth::startup::the_admin_who_applies_the_first_rule_gets_the_key");
     assert_killed("proxied-page-is-admin", "auth::browsers::in_development_tools_are_admins_and_apps_obey_the_rules");

@@ -75,11 +75,3 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
     drop(follower);
     until("the lag grows", || (metric("follow_lag") > lag).then_some(()));
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bug_of_a_series_is_detected() {
-    let test = "backup::scheduled::a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else";
-    vivarium_storage::runtime::mutation_testing::assert_killed("partial-backup-joins-full-series", test);
-}

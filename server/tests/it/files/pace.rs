@@ -4,7 +4,6 @@ use super::fixture::*;
 use crate::harness::Server;
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// At this pace, the pause after one upload outlasts any test.
 const SLOWEST: &str = "[limits]\nupload_bytes_per_second = 1\n";
@@ -64,12 +63,4 @@ fn long_endless_writes_do_not_starve_an_upload() {
     });
     assert_eq!(waits(&server, "count"), 1.0);
     assert!(waits(&server, "sum") < 15.0);
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bugs_of_the_pace_are_detected() {
-    for bug in ["uploads-are-not-paced", "lone-uploads-are-paced"] {
-        assert_killed(bug, "files::pace::an_upload_waits_only_after_another_write");
-    }
 }

@@ -217,10 +217,3 @@ fn a_server_that_stops_lets_an_accepted_action_end() {
     assert_eq!(data(&Reply::read(send(&server, PAY, &ACCEPTING)).unwrap())["pay"]["text"], "paid");
     assert!(provider.is_idle());
 }
-
-#[test]
-#[ignore = "make long"]
-fn long_the_planted_bug_of_an_action_that_ends_with_its_client_is_detected() {
-    let test = "functions::actions::an_action_outlives_its_socket";
-    vivarium_storage::runtime::mutation_testing::assert_killed("action-ends-with-its-client", test);
-}

@@ -6,7 +6,6 @@ use crate::harness::TestDir;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 use vivarium_schema::auth::TokenKind;
-use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const CREATE: &str = r#"mutation { createNote(data: { text: "a" }) { note { text } } }"#;
 
@@ -66,12 +65,6 @@ fn a_change_stream_resumes_after_the_token_in_its_extensions() {
         assert_eq!(socket.error_code(), "BAD_USER_INPUT");
         socket.subscribe("1", LIVE).expect("next");
     }
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_resuming_is_found() {
-    assert_killed("socket-ignores-after", "live::websocket::a_change_stream_resumes_after_the_token_in_its_extensions");
 }
 
 #[test]

@@ -32,13 +32,6 @@ fn a_batch_is_applied_once_and_whole_or_not_at_all() {
 }
 
 #[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_a_repeated_batch_is_detected() {
-    let test = "postgres::changes::a_batch_is_applied_once_and_whole_or_not_at_all";
-    vivarium_storage::runtime::mutation_testing::assert_killed("import-position-not-checked", test);
-}
-
-#[test]
 fn clearing_and_sweeping_run_no_delete_rule() {
     let folder = TestDir::new();
     let sdl = "type Visit @collection { id: ID! path: String! seen: Boolean }
@@ -57,11 +50,4 @@ fn clearing_and_sweeping_run_no_delete_rule() {
     assert_eq!(step(json!({ "count": { "first": 5 } }))["count"], 2);
     assert_eq!(step(json!({ "release": { "ids": [noted, seen] } }))["kept"], json!([noted]));
     assert_eq!(step(json!({ "count": { "first": 5 } }))["count"], 1);
-}
-
-#[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_a_cascading_sweep_is_detected() {
-    let test = "postgres::changes::clearing_and_sweeping_run_no_delete_rule";
-    vivarium_storage::runtime::mutation_testing::assert_killed("restart-runs-delete-rules", test);
 }

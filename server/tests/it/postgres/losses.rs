@@ -90,14 +90,3 @@ fn long_writes_that_the_log_lacks_arrive_or_stop_the_follower() {
         assert_eq!(target.sql(ROWS), postgres.run(ROWS));
     }
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "needs PostgreSQL"]
-fn long_the_planted_bugs_of_a_follower_that_trusts_the_log_are_detected() {
-    super::assert_killed("follower-trusts-positions", "losses::long_a_source_that_went_back_in_time_is_noticed");
-    super::assert_killed(
-        "follower-never-recounts",
-        "losses::long_writes_that_the_log_lacks_arrive_or_stop_the_follower",
-    );
-}

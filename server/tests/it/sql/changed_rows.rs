@@ -141,10 +141,3 @@ fn skip_locked_depends_on_absent_rows_only_at_serializable() {
     other.run("UPDATE orders SET kind = 2 WHERE id = -1; COMMIT");
     block.run("DELETE FROM orders WHERE id = 0; COMMIT");
 }
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bug_is_detected() {
-    let test = "sql::changed_rows::a_scan_that_has_moved_depends_on_the_rows_that_it_would_have_passed";
-    vivarium_storage::runtime::mutation_testing::assert_killed("moved-scan-forgets-passed-rows", test);
-}

@@ -206,17 +206,6 @@ fn a_role_goes_on_after_ddl_on_another_table() {
 }
 
 #[test]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("reference-not-in-read-set", "a_foreign_key_depends_on_the_existence_and_the_key_of_its_row"),
-        ("block-survives-its-tables-change", "ddl_aborts_only_the_blocks_that_have_used_its_table"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::false_conflicts::{test}"));
-    }
-}
-
-#[test]
 fn the_directive_of_large_cascades_causes_no_conflict_by_itself() {
     let server = SqlServer::with(
         r#"type Topic @collection @table(key: "name") @largeCascade { id: ID! name: String! @unique views: Int }

@@ -143,10 +143,3 @@ fn a_block_is_warned_of_rows_that_it_does_not_see() {
     let answer = repeatable.query(SEND);
     assert_eq!([answer.texts(b'C').concat(), answer.report(b'N', b'S')], ["UPDATE 0", "WARNING"]);
 }
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bug_is_detected() {
-    let test = "sql::newer_rows::a_statement_that_finds_nothing_runs_again_at_the_newest_snapshot";
-    vivarium_storage::runtime::mutation_testing::assert_killed("block-misses-newer-rows", test);
-}

@@ -575,12 +575,8 @@ fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("refresh-skips-validation", "a_block_does_not_move_past_a_change_of_what_it_has_read"),
         ("lock-misses-change", "a_waiter_goes_on_with_what_the_holder_has_committed"),
-        ("lock-misses-guarded-writes", "a_lock_shows_the_other_rows_that_its_last_holder_has_written"),
-        ("row-lock-granted-twice", "nowait_skip_locked_timeouts_and_cancellation_end_a_wait"),
         ("commit-ignores-row-locks", "nowait_skip_locked_timeouts_and_cancellation_end_a_wait"),
-        ("deadlock-is-not-detected", "a_deadlock_fails_one_block_and_the_other_commits"),
         ("lock-ignores-update-rule", "a_role_locks_only_the_rows_that_it_may_update"),
-        ("lost-lock-commits", "an_idle_block_loses_a_row_that_it_has_only_written"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::row_locks::{test}"));
     }

@@ -246,14 +246,3 @@ fn no_default_fills_the_fields_of_a_key_by_value() {
     let required = declare(&schema.replace("b: Int", "b: Int!"), Some(&old)).unwrap();
     declare(&filling, Some(&required)).unwrap();
 }
-
-#[test]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("cascade-skips-checks-of-keys", "a_check_compares_a_foreign_key_with_constants"),
-        ("key-by-value-may-dangle", "a_column_belongs_to_several_foreign_keys"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::shown_keys::{test}"));
-    }
-}

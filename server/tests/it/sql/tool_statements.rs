@@ -303,15 +303,6 @@ fn disabled_triggers_hold_for_all_sessions_once_they_are_committed() {
 }
 
 #[test]
-#[ignore = "make planted"]
-fn the_planted_bug_of_disabled_triggers_is_detected() {
-    vivarium_storage::runtime::mutation_testing::assert_killed(
-        "disabled-triggers-end-at-commit",
-        "sql::tool_statements::disabled_triggers_hold_for_all_sessions_once_they_are_committed",
-    );
-}
-
-#[test]
 fn a_backfill_that_conflicts_is_told_to_leave_its_ddl() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)");

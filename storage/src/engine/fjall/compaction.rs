@@ -6,7 +6,6 @@
 use super::filter::IS_MERGING;
 use super::{Bytes, Droppable, Table, Tables, View};
 use crate::disk::allocated_bytes;
-use crate::runtime::mutant;
 use crate::{Error, KeyRange, Result, Version};
 use fjall::{AbstractTree, SeqNo, Slice};
 use std::io::ErrorKind;
@@ -245,7 +244,7 @@ impl Tables {
         {
             let before = std::mem::replace(&mut bytes, allocated_bytes(keyspace.path()));
             idle_polls = if bytes == before { idle_polls + 1 } else { 0 };
-            if idle_polls == 0 && !mutant("slow-flush-counts-as-stall") {
+            if idle_polls == 0 {
                 self.activity.advance();
             }
             std::thread::park_timeout(HALT_INTERVAL);

@@ -8,7 +8,6 @@ use crate::Version;
 use crate::engine::cell::history_end;
 use crate::engine::erasure::Erasures;
 use crate::engine::retention::Retained;
-use crate::runtime::mutant;
 use fjall::compaction::filter::{CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict};
 use std::cell::Cell;
 use std::io::ErrorKind;
@@ -62,7 +61,7 @@ impl Factory for Filters {
         "ended history"
     }
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        let is_closing = (IS_MERGING.get() && !mutant("stop-waits-for-merge")).then(|| self.is_closing.clone());
+        let is_closing = IS_MERGING.get().then(|| self.is_closing.clone());
         Box::new(Filter { table: self.table, droppable: Droppable::current(&self.droppable), is_closing })
     }
 }

@@ -8,7 +8,7 @@ use super::{Table, Tables};
 use crate::disk::{allocated_bytes, io, write_atomically};
 use crate::engine::journal_repair::{TRAILER, journals};
 use crate::engine::keyspaces::sync_folders;
-use crate::runtime::{mutant, sometimes};
+use crate::runtime::sometimes;
 use crate::zeros::data_len;
 use crate::{Error, Result};
 use fjall::AbstractTree;
@@ -74,10 +74,8 @@ impl Tables {
             self.touch()?;
         }
         for table in Table::ALL {
-            if table != Table::Document || !mutant("journal-emptied-before-flush") {
-                self.seal(table)?;
-                self.flush(table)?;
-            }
+            self.seal(table)?;
+            self.flush(table)?;
         }
         if self.journal().hole.is_some() {
             return Ok(true);
@@ -104,7 +102,7 @@ impl Tables {
     /// Makes an emptied journal ready for the next batch, with which the filler becomes durable.
     pub(super) fn fill_journal(&self) -> Result<()> {
         let mut journal = self.journal();
-        if let Some(hole) = journal.hole.as_ref().filter(|_| !mutant("journal-hole-left-open")) {
+        if let Some(hole) = journal.hole.as_ref() {
             hole.fill().map_err(io("write", &hole.path))?;
         }
         journal.hole = None;

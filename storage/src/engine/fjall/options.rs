@@ -2,7 +2,6 @@
 
 use super::{JOURNAL_BYTES_MAX, Table, TableOptions, translate};
 use crate::Result;
-use crate::runtime::mutant;
 use fjall::config::{BlockSizePolicy, CompressionPolicy, HashRatioPolicy, PartitioningPolicy};
 use fjall::{AbstractTree, CompressionType, KeyspaceCreateOptions, SeqNo};
 use lsm_tree::{Guard, SequenceNumberCounter};
@@ -27,12 +26,10 @@ pub(super) fn of(table: Table, options: &TableOptions) -> KeyspaceCreateOptions 
     let mut keyspace = KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
     // On all levels: files with ascending keys reach the last one without being rewritten. An unpartitioned filter or
     // index that does not fit the cache is read again for each key.
-    if !mutant("filters-and-indexes-unpartitioned") {
-        keyspace = keyspace
-            .filter_block_partitioning_policy(PartitioningPolicy::all(true))
-            .index_block_partitioning_policy(PartitioningPolicy::all(true))
-            .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
-    }
+    keyspace = keyspace
+        .filter_block_partitioning_policy(PartitioningPolicy::all(true))
+        .index_block_partitioning_policy(PartitioningPolicy::all(true))
+        .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
     if table == Table::Document {
         keyspace = keyspace.data_block_size_policy(BlockSizePolicy::all(DOCUMENT_BLOCK_BYTES));
     }
@@ -47,9 +44,6 @@ pub(super) fn of(table: Table, options: &TableOptions) -> KeyspaceCreateOptions 
 
 /// Gives the keyspaces of a closed store the options of [`of`], atomically. They decide only how new files are written.
 pub(super) fn upgrade(dir: &Path) -> Result<()> {
-    if mutant("filters-and-indexes-unpartitioned") {
-        return Ok(());
-    }
     store_policies(dir, ON_ALL_LEVELS).map_err(|error| translate(error.into(), dir))
 }
 

@@ -7,7 +7,6 @@
 
 use super::Tables;
 use crate::Result;
-use crate::runtime::mutant;
 use fjall::{AbstractTree, Keyspace};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -62,9 +61,6 @@ impl Tables {
     }
     /// Deletes the replaced memtables and files that no view reads, also those that are newer than the oldest view.
     pub(super) fn drop_unread(&self) -> Result<()> {
-        if mutant("old-view-keeps-later-memtables") {
-            return Ok(());
-        }
         let mut kept = Vec::new();
         for keyspace in self.keyspaces.iter().filter(|keyspace| keyspace.tree.version_free_list_len() > 0) {
             kept.extend(self.keep_only_read(keyspace).map_err(|error| self.translate(error.into()))?);
@@ -87,7 +83,7 @@ impl Tables {
                 // The views need a whole list all the same. In a folder without files there is nothing to delete.
                 outcome = list.maintenance(&keyspace.path().join("none"), sequence).and(Err(error));
             }
-            let is_new = list.len() < length && !mutant("newer-view-reads-older-tables");
+            let is_new = list.len() < length;
             if list.len() > 1 && (is_new || read.is_empty()) {
                 read.push((sequence, list.get_version_for_snapshot(sequence)));
             }

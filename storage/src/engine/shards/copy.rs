@@ -130,8 +130,7 @@ impl Store {
         chunk.validate()?;
         let outcome = self.rewrite(|snapshot, skipped, rewrite| {
             let holdings = snapshot.holdings();
-            // A planted bug: a chunk is accepted although the writes since its position were discarded.
-            let is_recent = skipped.reaches_back_to(chunk.index) || mutant("stale-chunk-accepted");
+            let is_recent = skipped.reaches_back_to(chunk.index);
             if chunk.shards != holdings.copying || chunk.from != holdings.copied || !is_recent {
                 return Ok(ChunkOutcome::Stale);
             }
@@ -201,10 +200,7 @@ impl ShardChunk {
             // that version.
             let is_unchanged = |value: &[u8]| cells.get(key).is_some_and(|cell| *cell.value == *value);
             match mutation.value.as_deref() {
-                Some(value)
-                    if space == Space::Index
-                        && is_unchanged(value)
-                        && !mutant("copy-rewrites-unchanged-index-entry") => {}
+                Some(value) if space == Space::Index && is_unchanged(value) => {}
                 Some(value) => drop(cells.insert(key, Cell::for_write(*version, value))),
                 None => drop(cells.remove(key)),
             }

@@ -5,7 +5,6 @@
 
 use crate::engine::earlier::Merged;
 use crate::engine::{Bytes, Cell, Scan, ScanRows};
-use crate::runtime::mutant;
 use crate::{Error, Key, Result, Snapshot, Space, Version};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -91,8 +90,7 @@ impl EarlierPairs {
     /// # Errors
     /// [`Error::HistoryGone`].
     pub fn of(snapshot: &Snapshot, at: Version) -> Result<EarlierPairs> {
-        // A planted bug: a replica returns its newest pairs.
-        if at >= snapshot.version() || mutant("replica-returns-newest-pairs") {
+        if at >= snapshot.version() {
             return Ok(EarlierPairs::default());
         }
         let state = snapshot.engine.pair_history.state();

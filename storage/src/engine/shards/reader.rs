@@ -124,8 +124,7 @@ impl ShardReader<'_> {
                     }
                 }
             }
-            // A planted bug: only the rows that are returned end a page.
-            bytes += if mutant("skipped-rows-do-not-end-a-page") { 0 } else { stretch.passed * PASSED_ROW_BYTES };
+            bytes += stretch.passed * PASSED_ROW_BYTES;
             (left.range, stretch_rows) = (stretch.rest, stretch_rows.saturating_mul(4));
         }
         let rest = Scan { limit: scan.limit - rows.len(), ..left };

@@ -136,7 +136,7 @@ impl Compactor {
             let first_bytes = *history.first_bytes.get_or_insert(size);
             let is_urgent = size > doubled(history.kept_bytes.unwrap_or(first_bytes));
             let is_due = moved > 0 && size > bytes_max || self.is_worth_merging(tables, ended, size);
-            if is_due && (is_urgent || self.keeps_up(tables, table) || mutant("history-merge-halts-writes")) {
+            if is_due && (is_urgent || self.keeps_up(tables, table)) {
                 is_smaller |= self.merge_if_possible(store, table)?;
             }
         }
@@ -152,7 +152,7 @@ impl Compactor {
             (snapshot.erasures.clone(), !snapshot.erasures.is_empty() && !snapshot.may_gain_erased_rows())
         };
         erasures.release();
-        let has_old_columns = !mutant("column-file-outlives-compaction") && !columns(store).delete_files();
+        let has_old_columns = !columns(store).delete_files();
         store.sync()?;
         // A merge keeps the versions that an older snapshot reads: of an erased record, or of a keyring.
         let begun = tables.newest_view();
@@ -203,7 +203,7 @@ impl Compactor {
     fn remove_waste(&mut self, store: &Store, table: Table) -> Result<()> {
         let (tables, state) = (tables(store), &mut self.tables[table as usize]);
         let (scans, samples) = store.inner.engine.scan_samples.take(table);
-        if samples.is_empty() || mutant("old-versions-walked-for-ever") {
+        if samples.is_empty() {
             return Ok(());
         }
         let weight = (scans / samples.len() as u64).max(1);
@@ -266,7 +266,7 @@ impl Compactor {
             is_smaller |= empty_journal(store)?;
             release(store)?;
         }
-        if self.is_quiet && !mutant("quiet-store-keeps-memtables") {
+        if self.is_quiet {
             free_memtables(store)?;
         }
         Ok(is_smaller)
@@ -275,7 +275,7 @@ impl Compactor {
     /// A busy table may be half garbage, and a quiet one a quarter.
     fn is_worth_merging(&self, tables: &Tables, garbage_bytes: u64, bytes: u64) -> bool {
         let bytes_min = if self.is_quiet { bytes / 4 } else { (bytes / 2).max(tables.memtable_bytes()) };
-        garbage_bytes >= bytes_min.max(GARBAGE_BYTES_MIN) && !mutant("garbage-waits-for-writes")
+        garbage_bytes >= bytes_min.max(GARBAGE_BYTES_MIN)
     }
 
     /// Whether a merge would end before the writes to its table have to wait for it.
@@ -319,7 +319,7 @@ impl Compactor {
             Some(room) if !is_held => tables.live_rows_fit(&store.snapshot().view, table, room)?,
             _ => false,
         };
-        if !fits && !mutant("compaction-ignores-free-space") {
+        if !fits {
             tracing::warn!(table = table.name(), bytes = extent.bytes, "the disk has no room to compact a table");
             return Ok(false);
         }

@@ -3,7 +3,7 @@
 use super::Store;
 use super::compactor::{Compactor, shorten_journal};
 use crate::engine::fjall::closed;
-use crate::runtime::{BoxFuture, buggify, mutant};
+use crate::runtime::{BoxFuture, buggify};
 use crate::{Error, Result, Version};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -106,7 +106,7 @@ impl Store {
         self.inner.engine.caches.segments.delete_files();
         self.sync()?;
         let is_long = tables.journal_bytes() >= JOURNAL_BYTES_MIN || buggify("buggify: a short journal is emptied");
-        if is_long && self.has_room_to_flush() && !mutant("clean-stop-leaves-journal") {
+        if is_long && self.has_room_to_flush() {
             self.empty_journal()?;
         }
         Ok(())
@@ -116,9 +116,6 @@ impl Store {
         let tables = &self.inner.engine.tables;
         let attempt = || self.exclusively(|| tables.empty_journal());
         let wait = || tables.wait_until(&mut || tables.has_sole_journal());
-        if mutant("applier-waits-for-old-journals") {
-            return self.exclusively(|| Ok(tables.empty_journal()? || wait()?));
-        }
         Ok(attempt()? || wait()? && attempt()?)
     }
     /// Asks for the compaction of history tables in which enough has ended.
@@ -140,7 +137,7 @@ impl Store {
         let (before, tables) = (self.snapshot(), &self.inner.engine.tables);
         // After a failed commit the tables may hold a batch that was never published.
         let is_sound = applier.stopped.is_none();
-        if is_sound && before.view.sequence() < tables.newest_view() && !mutant("quiet-store-keeps-old-files") {
+        if is_sound && before.view.sequence() < tables.newest_view() {
             *self.published() = Arc::new(before.on_view(tables.view()));
         }
     }

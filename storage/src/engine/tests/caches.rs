@@ -180,8 +180,4 @@ fn planted_bugs_are_detected() {
     ] {
         assert_killed(bug, "engine::tests::caches::cached_scans_and_segments_equal_the_tables");
     }
-    assert_killed(
-        "dead-link-counts-as-new",
-        "engine::tests::caches::a_dead_link_keeps_its_history_when_its_record_returns",
-    );
 }

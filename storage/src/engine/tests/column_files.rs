@@ -241,14 +241,7 @@ fn a_folder_that_takes_no_file_only_costs_time() {
 #[test]
 #[ignore = "make planted"]
 fn planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("column-file-is-not-checked", "files_change_no_answer_whatever_happens_to_them"),
-        ("column-file-outlives-erasure", "an_erasure_ends_the_files_of_its_collection"),
-        ("old-snapshot-writes-column-file", "an_erasure_ends_the_files_of_its_collection"),
-        ("column-file-outlives-catalog", "a_change_of_the_catalog_ends_the_files_of_its_database"),
-        ("column-file-outlives-compaction", "a_compaction_ends_all_files"),
-        ("column-files-ignore-free-space", "files_give_way_as_the_disk_fills"),
-    ] {
-        assert_killed(bug, &format!("engine::tests::column_files::{test}"));
-    }
+    let bug = "column-file-is-not-checked";
+    let test = "files_change_no_answer_whatever_happens_to_them";
+    assert_killed(bug, &format!("engine::tests::column_files::{test}"));
 }

@@ -10,7 +10,6 @@ use crate::filter::{
     Test,
 };
 use std::sync::Arc;
-use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Value, meter};
 
 /// A to-many relation, and the `where` that narrows its records.
@@ -129,9 +128,7 @@ impl Compiler<'_> {
         }
         let narrowing = listed.narrowing.as_ref().map(copy);
         let (kind, filter) = match (quantifier, narrowing, filter) {
-            (Quantifier::Every, Some(_), Some(filter)) if !mutant("every-ignores-inner-where") => {
-                (self.narrowed(listed)?, filter)
-            }
+            (Quantifier::Every, Some(_), Some(filter)) => (self.narrowed(listed)?, filter),
             (Quantifier::Every, _, Some(filter)) | (_, None, Some(filter)) | (_, Some(filter), None) => {
                 (listed.kind.clone(), filter)
             }

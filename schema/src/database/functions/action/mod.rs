@@ -220,7 +220,6 @@ impl Action {
 fn check_not_paused(database: &Database, transaction: &mut Transaction) -> Result<(), TransactionError> {
     let reason = match Control::pause(database, transaction)? {
         None => return Ok(()),
-        Some(_) if mutant("paused-database-runs-actions") => return Ok(()),
         Some(Pause::Restored) => "this database is a restored copy",
         Some(_) => "the jobs of this database are paused",
     };

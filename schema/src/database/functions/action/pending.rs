@@ -143,7 +143,7 @@ impl<'a> Pending<'a> {
 
     fn send_or_hold(&mut self, number: usize, request: Outgoing) {
         let database = &self.action.asked.database;
-        if !database.destination_limits(&request.destination).counts_actions || mutant("action-takes-no-slot") {
+        if !database.destination_limits(&request.destination).counts_actions {
             return self.send(number, request, None);
         }
         let slots = database.destination_slots(&request.destination);

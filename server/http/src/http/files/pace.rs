@@ -12,7 +12,7 @@ use vivarium_consensus::Node;
 use vivarium_schema::Database;
 use vivarium_storage::engine::CommitCounts;
 use vivarium_storage::fair_queue::{FairQueue, Party, Share};
-use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// Smaller uploads cost the log no more than other writes may.
 const PACED_BYTES_MIN: usize = 64 << 10;
@@ -51,7 +51,7 @@ pub fn wait<'a>(
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let Some(bytes_per_second) = NonZeroU64::new(database.limits().upload_bytes_per_second) else { return };
-        if bytes < PACED_BYTES_MIN || mutant("uploads-are-not-paced") {
+        if bytes < PACED_BYTES_MIN {
             return;
         }
         let began = runtime::now();
@@ -96,7 +96,7 @@ impl Pace {
 
     /// Admits an upload, or tells when to ask again.
     fn admit(&mut self, bytes: u64, counts: CommitCounts, now: Instant) -> Result<(), Duration> {
-        if counts.other_commits != self.counts.other_commits || mutant("lone-uploads-are-paced") {
+        if counts.other_commits != self.counts.other_commits {
             self.quiet_at = now + QUIET;
         }
         let applied = self.pause(counts.file_bytes.saturating_sub(self.counts.file_bytes));

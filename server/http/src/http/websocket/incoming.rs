@@ -19,7 +19,6 @@ use tokio::time::{Sleep, timeout};
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use vivarium_storage::meter::{BodyClaim, BodyOwner};
-use vivarium_storage::runtime::mutant;
 
 /// The size of the library's read buffer. A multiple of four, so that each fragment can have the mask of its frame.
 pub const FRAGMENT_BYTES_MAX: usize = 512;
@@ -112,7 +111,7 @@ impl Incoming {
         let is_final = header.is_final && length == bytes;
         if matches!(header.opcode, OpCode::Data(_)) && bytes <= bytes_max {
             let known_bytes = self.message_bytes + bytes;
-            if known_bytes > UNCOUNTED_BYTES as u64 && !mutant("socket-messages-are-not-counted") {
+            if known_bytes > UNCOUNTED_BYTES as u64 {
                 ready!(
                     self.poll_memory(context, if header.is_final { known_bytes.min(bytes_max) } else { bytes_max })
                 )?;

@@ -10,7 +10,6 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_schema::{Code, EndReason, Request, ResumeToken};
-use vivarium_storage::runtime::mutant;
 
 pub const SUBPROTOCOL: &str = "graphql-transport-ws";
 pub const PONG: &str = r#"{"type":"pong"}"#;
@@ -171,7 +170,7 @@ fn resumed(operation: Operation, payload: &str) -> Result<Box<Request>, HttpErro
         || HttpError::bad_request("extensions.after must be the token or the version of the last message received.");
     let Payload { extensions } = serde_json::from_str(payload).map_err(|_| malformed())?;
     let after = extensions.and_then(|extensions| extensions.after);
-    let after = after.filter(|after| !after.is_empty() && !mutant("socket-ignores-after"));
+    let after = after.filter(|after| !after.is_empty());
     let resume_after = after.map(|after| ResumeToken::parse(&after).ok_or_else(malformed)).transpose()?;
     Ok(Box::new(Request { resume_after, ..Request::from(operation) }))
 }

@@ -10,7 +10,6 @@ use crate::client::Client;
 use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use std::time::{Duration, Instant};
-use vivarium_storage::runtime::mutant;
 
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
@@ -139,8 +138,7 @@ impl Check {
             .nodes
             .iter()
             .filter_map(|node| Some((node.node.as_str(), self.applied_index.saturating_sub(node.applied()?))));
-        // A planted bug: a node counts however far it is behind.
-        lags.filter(|(_, lag)| *lag > 0 && !mutant("check-ignores-lag"))
+        lags.filter(|(_, lag)| *lag > 0)
     }
 
     fn voters(&self) -> usize {

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 use vivarium_storage::engine::{Shard, ShardSet};
-use vivarium_storage::runtime::mutant;
 
 const SHARDS: &str = "{ shards { replicas paused settled underReplicated unavailable
   nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes writtenRows appliedIndex } } }";
@@ -173,7 +172,7 @@ impl Layout {
             let remedy = if !(set(holds) & unavailable).is_empty() {
                 ". It cannot be removed before its shards are back; if all their replicas are lost, restore a backup"
                     .to_owned()
-            } else if has_lost_majority && !mutant("remove-is-advised-without-majority") {
+            } else if has_lost_majority {
                 String::new()
             } else {
                 format!(". If it is lost for good, run `vivarium cluster remove {node}`")
@@ -203,8 +202,7 @@ impl ShardNode {
             (!self.copying.is_empty()).then(|| format!("copying {}{arrived}", self.copying.len())),
             (!self.deleting.is_empty()).then(|| format!("deleting {}", self.deleting.len())),
         ];
-        // A planted bug: a node that responds is ok.
-        let alarms = membership.disk_alarms(&self.node).filter(|_| !mutant("stalled-node-is-shown-as-ok"));
+        let alarms = membership.disk_alarms(&self.node);
         let states: Vec<String> = states.into_iter().flatten().chain(alarms).collect();
         if states.is_empty() { "ok".to_owned() } else { states.join(", ") }
     }

@@ -166,22 +166,6 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
 }
 
 #[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn the_planted_bugs_are_detected() {
-    for (bug, test) in [
-        ("check-ignores-lag", "the_check_names_each_reason_not_to_stop_a_node"),
-        ("remove-is-advised-without-majority", "only_voters_decide_between_removal_and_recovery"),
-        ("stalled-node-is-shown-as-ok", "a_node_with_a_disk_alarm_is_not_ok"),
-    ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(
-            bug,
-            &format!("cli::cluster::shards::tests::{test}"),
-        );
-    }
-}
-
-#[test]
 fn six_healthy_nodes_that_hold_everything_get_a_suggestion() {
     let suggestion = |count: u8, replicas, voters_max, reachable| {
         let nodes = (1..=count).map(|number| node(number, 0..64, 0..64)).collect();

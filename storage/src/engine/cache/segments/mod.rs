@@ -10,7 +10,6 @@ mod tracked;
 
 use crate::document::{IdRange, Projection, Segment};
 use crate::engine::{ErasedRecord, StoreOptions, catalog_database};
-use crate::runtime::mutant;
 use crate::{CollectionId, DatabaseId, DocumentId, FieldId, Snapshot, Version, key};
 use folder::{ColumnFile, ColumnFolder};
 use state::{Evicted, Found, State};
@@ -165,9 +164,9 @@ impl SegmentCache {
     /// Takes a key of the metadata that the commits up to `version` wrote. An erasure ends the files of its collection.
     /// A change of a catalog, which may drop or encrypt fields, ends those of its database.
     pub(super) fn metadata_written(&self, key: &[u8], version: Version) {
-        if let Some(record) = ErasedRecord::of_marker(key).filter(|_| !mutant("column-file-outlives-erasure")) {
+        if let Some(record) = ErasedRecord::of_marker(key) {
             self.state().drop_files(&prefix((record.database, record.collection)), version);
-        } else if let Some(database) = catalog_database(key).filter(|_| !mutant("column-file-outlives-catalog")) {
+        } else if let Some(database) = catalog_database(key) {
             self.state().drop_files(&database.0.to_be_bytes(), version);
         }
     }

@@ -147,7 +147,7 @@ impl State {
     pub fn admits(&mut self, of: &Evicted, file: &ColumnFile) -> bool {
         let is_allowed = self.collections.get(&of.prefix).is_some_and(|tracked| {
             of.version >= tracked.since
-                && (of.version >= tracked.files_since || mutant("old-snapshot-writes-column-file"))
+                && of.version >= tracked.files_since
                 && tracked.overlapping(of.segment.range()).next().is_none()
         });
         let room =
@@ -248,7 +248,7 @@ impl State {
         let tracked = self.collections.get_mut(&prefix)?;
         let Entry { place, version, .. } = tracked.pop_last(tier, &mut self.usage)?;
         // It may have a record that was erased and created again, of which only the last write is remembered.
-        if version < tracked.files_since && !mutant("old-snapshot-writes-column-file") {
+        if version < tracked.files_since {
             return None;
         }
         // A segment that needed a forgotten write was removed with it, so this one also shows `since`.
@@ -272,6 +272,6 @@ impl State {
     }
 
     fn file_room(&self) -> u64 {
-        self.file_bytes_max.min(if mutant("column-files-ignore-free-space") { u64::MAX } else { self.disk_share_bytes })
+        self.file_bytes_max.min(self.disk_share_bytes)
     }
 }

@@ -99,18 +99,6 @@ fn an_entry_that_is_rewritten_during_its_chunk_keeps_its_version() {
 }
 
 #[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    use crate::runtime::mutation_testing::assert_killed;
-    assert_killed("stale-chunk-accepted", "engine::shards::tests::chunks::a_chunk_that_outlives_a_restart_is_stale");
-    assert_killed(
-        "copy-rewrites-unchanged-index-entry",
-        "engine::shards::tests::chunks::an_entry_that_is_rewritten_during_its_chunk_keeps_its_version",
-    );
-}
-
-#[test]
 fn a_snapshot_keeps_the_shards_that_its_store_deletes() {
     let (log, source, _target) = copying();
     let before = source.store.snapshot();

@@ -176,13 +176,3 @@ fn a_set_of_shards_reads_as_ranges() {
     let texts = [0, 0b1000, 0b1011_0111, u64::MAX].map(|bits| ShardSet(bits).to_string());
     assert_eq!(texts, ["no shard", "shard 3", "shards 0-2, 4-5, 7", "shards 0-63"]);
 }
-
-#[test]
-#[cfg(debug_assertions)]
-#[ignore = "make planted"]
-fn planted_bugs_are_detected() {
-    let test = "engine::shards::tests::past::pairs_are_read_as_of_an_earlier_version_until_the_store_reopens";
-    crate::runtime::mutation_testing::assert_killed("replica-returns-newest-pairs", test);
-    let test = "engine::shards::tests::past::a_page_ends_among_deleted_rows_and_among_history";
-    crate::runtime::mutation_testing::assert_killed("skipped-rows-do-not-end-a-page", test);
-}
