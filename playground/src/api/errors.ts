@@ -12,6 +12,11 @@ export interface GraphQLFault {
   path?: (string | number)[];
   extensions?: {
     code?: string;
+    /** Tells an error from others with its code. */
+    kind?: string;
+    /** Of `INVALID_VARIABLE`: the variable's path, and the rest of the message. */
+    variable?: string;
+    problem?: string;
     retryable?: boolean;
     requestId?: string;
     inputPath?: (string | number)[];

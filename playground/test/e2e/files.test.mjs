@@ -71,7 +71,7 @@ describe('files', () => {
     await choose(page, 'people.csv', Buffer.from(`${lines.join('\r\n')}\r\n`, 'latin1'));
     await page.getByText('Is this right: jose@example.com;José;3/4/2024;hi?').waitFor();
     await watched.accessible('a question');
-    await page.getByRole('button', { name: 'Use this encoding' }).click();
+    await page.getByRole('button', { name: /^Western European/ }).click();
     await page.getByRole('button', { name: /^Day first/ }).click();
     await previewed(page, '2024-04-03');
     assert.equal(await page.getByLabel('Field for E-Mail').inputValue(), 'email');

@@ -104,15 +104,21 @@ test('a refused commit says all that is wrong, each at its change and with its f
   put(create('new-1'));
   put(create('new-2'));
   const fault = (name: string) => ({
-    message: `The variable $data1.${name} does not fit. It is no ${name}.`,
-    extensions: { code: 'BAD_USER_INPUT', fields: [name] },
+    message: 'Any wording.',
+    extensions: {
+      code: 'BAD_USER_INPUT',
+      kind: 'INVALID_VARIABLE',
+      variable: `data1.${name}`,
+      problem: `is no ${name}.`,
+      fields: [name],
+    },
   });
   const taken = { message: 'This name is taken.', path: ['e0'], extensions: { code: 'UNIQUE_VIOLATION' } };
   answer({ errors: [fault('email'), fault('birthday'), taken] });
   expect(await commit()).toBe(false);
   expect(refused.value).toMatchObject([
-    { at: 1, fields: ['email'], message: 'It is no email.' },
-    { at: 1, fields: ['birthday'], message: 'It is no birthday.' },
+    { at: 1, fields: ['email'], message: 'The value is no email.' },
+    { at: 1, fields: ['birthday'], message: 'The value is no birthday.' },
     { at: 0, message: 'This name is taken.' },
   ]);
   drop('new-2');

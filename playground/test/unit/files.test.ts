@@ -41,7 +41,8 @@ test('what the server asks is shown without the advice for the command line', ()
     line: null,
   } as const;
   expect(plain(encoding.message)).toBe('Line 2 is not UTF-8. Is this right: José?');
-  expect(likely(encoding)).toBe('windows-1252');
+  expect(choicesOf(encoding)[0]?.options).toEqual({ encoding: 'windows-1252' });
+  expect(likely(encoding)).toBe('');
   expect(answered(encoding, 'latin1')).toEqual({ encoding: 'latin1' });
   expect(choicesOf({ ...encoding, option: 'dateOrder' }).map(one => one.options)).toEqual([
     { dateOrder: 'dmy' },

@@ -18,7 +18,7 @@ import {
   TOO_LARGE,
 } from '../../api/files';
 import type { Collection } from '../../collection';
-import { schema } from '../../state/server';
+import { collections, schema } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { FILE_ENDINGS, useFileDrop } from '../../ui/file-drop';
 import { useStateOf } from '../../ui/useStateOf';
@@ -125,7 +125,9 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     if (file) void start(file, options, agreed);
   };
   const isOver = done !== undefined && !done.question;
-  const names = (flag: string) => (done?.rejects ?? preview?.rows)?.some(row => row.reason?.includes(flag));
+  const fields = collections.value.find(one => one.name === collection.name)?.fields ?? [];
+  const lists = fields.filter(field => field.list || field.kind === 'many').map(field => field.name);
+  const isListRejected = (done?.rejects ?? preview?.rows)?.some(row => row.reason && lists.includes(row.field ?? ''));
   return (
     <Dialog label={`Import ${recordsOf(collection)}`} ignoresBackdrop={file !== undefined} onClose={onClose}>
       <div class="body import" role="region" aria-label="Import" tabIndex={0}>
@@ -166,7 +168,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
             </button>
           </p>
         )}
-        {!question && names('--list-separator') && <Ask question={LISTS} say={say} />}
+        {!question && isListRejected && !options.listSeparator && <Ask question={LISTS} say={say} />}
         {preview && !isOver && unknown.length > 0 && (
           <p class="note warn-note" role="alert">
             <span class="grow">
@@ -197,7 +199,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
           <Outcome done={done} save={() => saveRejected(file, preview, done, options)} />
         )}
       </div>
-      {preview && (!isOver || names('--on-conflict')) && (
+      {preview && (!isOver || done.rejected > 0) && (
         <div class="import-options">
           <label>
             If a record exists with other values

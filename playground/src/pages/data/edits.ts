@@ -315,17 +315,16 @@ export function settle(query: string): number {
   return settled;
 }
 
-/** How a message begins that is about a value: the edit that it is of has a number in the variable's name. */
-const OF_VARIABLE = /^The variable \$[a-z]+(\d+)\S* does not fit\. /i;
-
+/** A root field and a variable both end with the place of their edit: `e1`, `data1.price`. */
 function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
-  const place = /^e(\d+)$/.exec(String(path?.[0] ?? ''))?.[1] ?? OF_VARIABLE.exec(message)?.[1];
+  const invalid = extensions?.kind === 'INVALID_VARIABLE' ? extensions : undefined;
+  const place = /^[a-z]+(\d+)/.exec(String(path?.[0] ?? invalid?.variable))?.[1];
   return {
     at: place === undefined ? undefined : Number(place),
     code: extensions?.code,
     fields: extensions?.fields,
     stack: extensions?.stack,
-    message: message.replace(OF_VARIABLE, ''),
+    message: invalid ? `The value ${invalid.problem}` : message,
   };
 }
 

@@ -39,6 +39,12 @@ const CHOICES: Partial<Record<keyof ReadOptions, Choice[]>> = {
     { name: 'Tab', options: { delimiter: 'tab' } },
     { name: 'Bar', options: { delimiter: '|' } },
   ],
+  encoding: [
+    { name: 'Western European (windows-1252)', options: { encoding: 'windows-1252' } },
+    { name: 'UTF-16, little-endian', options: { encoding: 'utf-16le' } },
+    { name: 'UTF-16, big-endian', options: { encoding: 'utf-16be' } },
+    { name: 'UTF-8, and reject invalid lines', options: { encoding: 'utf-8' } },
+  ],
   listSeparator: [
     { name: 'At commas', options: { listSeparator: ',' } },
     { name: 'At semicolons', options: { listSeparator: ';' } },
@@ -84,7 +90,6 @@ export function answerText(option: keyof ReadOptions, options: ReadOptions): str
 
 /** What somebody may write as an answer, with what is likely. */
 export function likely({ option, message }: Question): string {
-  if (option === 'encoding') return /--encoding ([\w-]+)/.exec(message)?.[1] ?? 'windows-1252';
   if (option === 'timeZone') return Intl.DateTimeFormat().resolvedOptions().timeZone;
   if (option === 'records') return /--records '?([^\s,']+)/.exec(message)?.[1] ?? '';
   return option === 'skip' ? '1' : '';

@@ -32,10 +32,11 @@ export function Ask({ question, choices = choicesOf(question), say }: Props) {
           {choice.name}
         </button>
       ))}
-      {question.option && question.option !== 'columns' && choices.length === 0 && (
+      {question.option && question.option !== 'columns' && (choices.length === 0 || question.option === 'encoding') && (
         <>
           <input
             aria-label={NAMES[question.option] ?? question.option}
+            required={question.option === 'encoding'}
             value={text}
             onInput={event => setText(event.currentTarget.value)}
           />
