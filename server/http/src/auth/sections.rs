@@ -3,7 +3,7 @@
 //! Invariant: a JWT for one database of a pattern is refused by the others, because each audience has the database's name.
 
 use super::ServiceSettings;
-use super::jwt::{IssuerSettings, Issuers};
+use super::jwt::Issuers;
 use super::mail;
 use super::oauth::{self, Provider};
 use super::passkey::PasskeySettings;
