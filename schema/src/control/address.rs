@@ -2,6 +2,7 @@
 //! or gives their password if the schema does not verify logins.
 
 use super::Accounts;
+use super::account_record::AccountRecords;
 use super::mail::invalid_mail;
 use super::proof::Proof;
 use super::sign_up::check_login;
@@ -98,7 +99,9 @@ impl<'f> Accounts<'f> {
                             transaction.delete(Space::Index, entry);
                         }
                     }
-                    self.database.change_login(&mut attempt.transaction, user.document, login).await?;
+                    AccountRecords::of(self.database)
+                        .change_login(&mut attempt.transaction, user.document, login)
+                        .await?;
                     attempt.fire_triggers_as(user.document).await
                 })
             })
@@ -122,7 +125,7 @@ impl Attempt<'_> {
         {
             self.release_address(holder).await?;
         }
-        self.database.change_login(&mut self.transaction, account.user.id.document, &new).await?;
+        AccountRecords::of(self.database).change_login(&mut self.transaction, account.user.id.document, &new).await?;
         // The account still has its record from before the change, so this evicts if that was unverified.
         account = self.prove_address(account, Proof::NewAddress { session: own }).await?.account;
         self.finish_change(account, own, &new).await
@@ -149,7 +152,7 @@ impl Attempt<'_> {
             return Err(ApiError::new(Code::Forbidden, message).into());
         }
 
-        self.database.change_login(&mut self.transaction, account.user.id.document, new).await?;
+        AccountRecords::of(self.database).change_login(&mut self.transaction, account.user.id.document, new).await?;
         self.finish_change(account, own, new).await
     }
 

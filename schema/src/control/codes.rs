@@ -1,6 +1,7 @@
 //! Signing in and up with a mailed code or link. Known and unknown addresses act alike until one is redeemed.
 
 use super::Accounts;
+use super::account_record::AccountRecords;
 use super::proof::Proved;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::{Digest, Entered, Mail, Secret, check_address, invalid_proof};
@@ -72,7 +73,7 @@ impl<'f> Accounts<'f> {
                     attempt.transaction.check_room_for(MetaKind::Credential)?;
                     let is_barred = match attempt.account_by_login(login).await? {
                         Some(account) => account.state.blocked || attempt.belongs_to_issuer(&account),
-                        None => !self.database.is_sign_up_open(attempt.schema.clone()),
+                        None => !AccountRecords::of(self.database).is_sign_up_open(attempt.schema.clone()),
                     };
                     // Issued for a barred user too, so that wrong codes take as long as for any other.
                     let mail = mails.issue(&mut attempt.transaction, login, self.database.node().runtime());

@@ -1,5 +1,6 @@
 //! Calls that manage keys, accounts and the audit log. Each is one transaction, which also authenticates its caller.
 
+mod account_record;
 mod accounts;
 mod address;
 mod audit_log;

@@ -4,13 +4,13 @@
 //! It deletes no record. An account that is marked as unproved loses only its address, and the owner gets a new one.
 
 use super::Accounts;
+use super::account_record::{AccountRecords, NewRecord};
 use super::accounts::refuse_blocked;
 use crate::auth::account::{Account, Kept};
 use crate::auth::normalize_login;
 use crate::auth::sign_in_mails::SignInMails;
 use crate::auth::user::User;
 use crate::commit::TransactOptions;
-use crate::database::account_record::NewRecord;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -98,7 +98,7 @@ impl Attempt<'_> {
         if kept != Kept::Password || !mutant("verification-evicts-nobody") {
             account.evict(&mut self.transaction, kept)?;
         }
-        self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;
+        AccountRecords::of(self.database).mark_verified(&mut self.transaction, account.user.id.document).await?;
         Ok(Proved { account, is_created: false })
     }
 
@@ -133,14 +133,14 @@ impl Attempt<'_> {
         holder.save(&mut self.transaction);
 
         let login = self.catalog.account.and_then(|account| account.login).expect("the user has a login");
-        self.database.clear_unique_field(&mut self.transaction, &holder.user, login).await
+        AccountRecords::of(self.database).clear_unique_field(&mut self.transaction, &holder.user, login).await
     }
 
     /// Removes a user's JWT subject, which is a way into the account like an identity.
     async fn evict_subject(&mut self, user: &User) -> Result<(), TransactionError> {
         match self.catalog.account.and_then(|account| account.subject) {
             Some(subject) if user.subject(&self.catalog).is_some() => {
-                self.database.clear_unique_field(&mut self.transaction, user, subject).await
+                AccountRecords::of(self.database).clear_unique_field(&mut self.transaction, user, subject).await
             }
             _ => Ok(()),
         }

@@ -10,6 +10,7 @@
 //! Invariant: if the schema verifies logins, a taken address gets the answer that a free one gets.
 
 use super::Accounts;
+use super::account_record::{AccountRecords, NewRecord, new_user};
 use super::accounts::refuse_blocked;
 use super::mail::invalid_verification;
 use super::proof::Proof;
@@ -18,7 +19,6 @@ use crate::auth::pending_sign_ups::{PendingSignUps, SignUpForm};
 use crate::auth::user::logins_unindexed;
 use crate::auth::{Mail, MailKind, Secret, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
 use crate::catalog::{ChangeKind, SignInMethod};
-use crate::database::account_record::{NewRecord, new_user};
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, TransactionError};
@@ -108,7 +108,7 @@ impl Attempt<'_> {
         let account = self.create_unverified_user(record).await?;
         if self.verifies_logins() {
             let document = account.user.id.document;
-            self.database.mark_verified(&mut self.transaction, document).await?;
+            AccountRecords::of(self.database).mark_verified(&mut self.transaction, document).await?;
             self.fire_triggers_as(document).await?;
         }
         Ok(account)
@@ -117,7 +117,7 @@ impl Attempt<'_> {
     /// Creates a user, who is also the caller of this commit's triggers, and returns its empty account.
     async fn create_unverified_user(&mut self, record: NewRecord<'_>) -> Result<Account, TransactionError> {
         let document = self.database.node().runtime().document_id();
-        self.database.create_account(&mut self.transaction, document, record).await?;
+        AccountRecords::of(self.database).create_account(&mut self.transaction, document, record).await?;
 
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");

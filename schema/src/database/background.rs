@@ -3,8 +3,8 @@
 //! Invariant: between rounds the loop holds neither the database nor its node. Only a task's own members can keep a
 //! folder open.
 
-use super::functions::lock;
-use super::request::operation::catch_panic;
+use super::catch_panic::catch_panic;
+use super::lock::lock;
 use super::{Database, Inner, MAIN};
 use crate::TransactionError;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -1,8 +1,8 @@
 //! Key-value requests without GraphQL: each is one linearizable transaction, which is retried on conflict.
 
 use super::Database;
-use super::authorize::Authorization;
-use super::request::fingerprint::{Fingerprint, hash};
+use super::access::authorize::Authorization;
+use super::hash::{Fingerprint, hash};
 use super::request::mutate;
 use super::transact::{Attempt, Committed};
 use crate::auth::Scope;

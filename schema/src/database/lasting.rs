@@ -1,8 +1,8 @@
 //! What a node keeps of a database while that is closed: all that is not a cache.
 
 use super::functions::Log;
-use super::index_usage::IndexUsage;
 use super::schema_change::SchemaOwner;
+use super::state::index_usage::IndexUsage;
 use super::{Counters, Database};
 use crate::write::Sequences;
 use std::sync::atomic::{AtomicBool, AtomicU64};

@@ -1,42 +1,32 @@
 //! One database: the entry point for every request and every control-plane call.
+//!
+//! Its modules are layers, which `tests/database/layers.rs` lists. This file holds the parts of all of them.
 
-mod access_report;
-pub(crate) mod account_record;
-pub(crate) mod agenda;
-mod authenticate;
-pub(crate) mod authorize;
+pub(crate) mod access;
 pub(crate) mod background;
-mod caller_cache;
-mod compiled_api;
-mod compiled_schema;
-mod counters;
-mod encryption;
-pub(crate) mod erasure;
+mod catch_panic;
 mod expiry;
+mod failure;
 mod files;
 pub(crate) mod functions;
-pub(crate) mod index_usage;
+mod hash;
 pub(crate) mod jobs;
 mod kv;
 pub(crate) mod lasting;
-mod leftovers;
 mod live;
-mod loggable;
-mod memory_use;
-mod outage;
+pub(crate) mod lock;
+pub(crate) mod maintenance;
+mod member_keys;
+mod metered;
 mod past;
-mod plan_cache;
-mod quota;
 pub(crate) mod registry;
 pub(crate) mod request;
+mod retention;
 mod sandbox;
 pub(crate) mod schema_change;
-mod size;
-mod sweep;
+pub(crate) mod state;
 pub(crate) mod transact;
-mod verify;
-#[cfg(madsim)]
-mod witness;
+mod words;
 
 use crate::auth::Authenticator;
 use crate::catalog::{DeltaLink, EncodedCatalog};
@@ -48,11 +38,11 @@ use crate::view::VectorCache;
 use crate::write::Sequences;
 use crate::{ApiError, Catalog, Session, TransactionError, blind_keys, commit};
 use arc_swap::ArcSwap;
-use compiled_schema::CompiledSchema;
 use lasting::Lasting;
 use registry::Registration;
 use request::{operation, response};
 use schema_change::ActiveChanges;
+use state::compiled_schema::CompiledSchema;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
@@ -64,10 +54,7 @@ use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{Cell, DatabaseId, Space, Version, runtime};
 
 pub use crate::plan::as_of::Moment;
-pub use access_report::AccessReport;
-pub use counters::Counters;
-pub use encryption::EncryptionStatus;
-pub use erasure::ErasureCount;
+pub use access::access_report::AccessReport;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use files::{Download, FileToken};
 pub use functions::{
@@ -76,18 +63,21 @@ pub use functions::{
 #[cfg(madsim)]
 pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions, started_exports};
 pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};
-pub use index_usage::IndexUse;
 pub use jobs::{
     Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply, paused_queue_of,
 };
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
-pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};
 pub use live::{ConnectedSession, EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
-pub use memory_use::{CacheEntries, SharedMemory};
+pub use maintenance::encryption::EncryptionStatus;
+pub use maintenance::erasure::ErasureCount;
+pub use maintenance::leftovers::{ClearHistory, PurgedCollection, RemovedValues};
+pub use maintenance::verify::{IndexInfo, VerifyReport, verify};
 pub use registry::{CopyOrigin, CopyState, DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::response::naming_timeout;
 pub use request::warning_log::log_response_warnings;
+#[cfg(madsim)]
+pub use request::witness::{Draws, Witness, WitnessedCommit};
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 pub use sandbox::{RuleMatch, Sandbox, Writer};
 #[doc(hidden)]
@@ -96,10 +86,10 @@ pub use schema_change::{
     Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaOwner,
     SchemaVersion, apply, resume,
 };
-pub use size::Size;
-pub use verify::{IndexInfo, VerifyReport, verify};
-#[cfg(madsim)]
-pub use witness::{Draws, Witness, WitnessedCommit};
+pub use state::counters::Counters;
+pub use state::index_usage::IndexUse;
+pub use state::memory_use::{CacheEntries, SharedMemory};
+pub use state::size::Size;
 
 /// How long [`Database::catalog`] waits for a leader.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(30);
@@ -140,7 +130,7 @@ struct Shared {
     requests: Arc<RequestMemory>,
     /// The part of `memory` for vector caches.
     vector_memory: MemoryBudget,
-    plans: plan_cache::PlanMemory,
+    plans: state::plan_cache::PlanMemory,
     engines: functions::Engines,
     outbox: jobs::Outbox,
     failures: background::Failures,
@@ -336,7 +326,7 @@ impl Database {
             engines: functions::Engines::new(&limits, &memory),
             requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),
-            plans: plan_cache::PlanMemory::new(&limits),
+            plans: state::plan_cache::PlanMemory::new(&limits),
             memory,
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
@@ -384,7 +374,7 @@ impl Database {
                 self.repeat(schema_change::Resumption::default()),
                 self.repeat(expiry::Deletion),
                 self.repeat(jobs::Lanes::default()),
-                self.repeat(sweep::Sweep),
+                self.repeat(maintenance::sweep::Sweep),
             ]
         });
     }
@@ -415,7 +405,10 @@ impl Database {
     }
 
     /// The compiled schema of a transaction's snapshot. Recompiled when the catalog has changed.
-    async fn compiled_schema(&self, transaction: &mut Transaction) -> vivarium_consensus::Result<Arc<CompiledSchema>> {
+    pub(crate) async fn compiled_schema(
+        &self,
+        transaction: &mut Transaction,
+    ) -> vivarium_consensus::Result<Arc<CompiledSchema>> {
         let current = self.inner.compiled_schema.load_full();
         let version = transaction.catalog_version(self.id());
         let has_key_arrived = || blind_keys::unlock_available(transaction, self.id(), &current.catalog);

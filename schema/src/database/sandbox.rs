@@ -3,7 +3,7 @@
 //!
 //! Invariant: a write goes through the same planner, writer and triggers as a request.
 
-use super::authorize::Authorization;
+use super::access::authorize::Authorization;
 use super::functions::Reported;
 use super::request::bound_mutation::BoundMutation;
 use super::request::execution::Execution;

@@ -1,6 +1,6 @@
 //! Watches for which no task waits: one that fires puts its database into a set.
 
-use crate::database::functions::lock;
+use crate::database::lock::lock;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};

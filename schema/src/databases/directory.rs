@@ -5,9 +5,9 @@
 use super::Hosted;
 use super::alarm::{Alarm, Alarms};
 use crate::Database;
-use crate::database::agenda::Agenda;
-use crate::database::functions::lock;
 use crate::database::lasting::Lasting;
+use crate::database::lock::lock;
+use crate::database::maintenance::agenda::Agenda;
 use crate::database::registry::{self, DatabaseInfo, Entries, MAIN, MAIN_NAME, Quotas};
 use crate::meta::Marker;
 use std::collections::{BTreeMap, BTreeSet};

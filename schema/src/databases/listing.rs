@@ -2,8 +2,8 @@
 
 use super::Databases;
 use crate::auth::Scope;
-use crate::database::agenda::{Agenda, stored_catalog};
 use crate::database::lasting::Lasting;
+use crate::database::maintenance::agenda::{Agenda, stored_catalog};
 use crate::database::{Counters, DatabaseInfo, JobStatus, MAIN, MAIN_NAME};
 use crate::meta::Marker;
 use crate::name_pattern::matches;

@@ -44,7 +44,7 @@ pub use write::Inserted;
 use crate::catalog::Collection;
 use crate::commit::OpenTransaction;
 use crate::database::Database;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::functions::Reported;
 use crate::database::request::begin::REVOCATION_LAG_MAX;
 use crate::database::request::execution::Execution;

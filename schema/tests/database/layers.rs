@@ -1,4 +1,4 @@
-//! The modules of `schema` and `consensus` are layers: each uses only those of the rows below its own.
+//! The modules of `schema`, of its `database` and of `consensus` are layers: each uses only those of the rows below its own.
 
 use regex::Regex;
 use std::collections::BTreeMap;
@@ -22,6 +22,19 @@ const SCHEMA: &[&str] = &[
     "transaction_error",
 ];
 
+/// The modules of `schema/src/database/`. Those that a `+` joins use each other, because triggers and functions run GraphQL
+/// inside a commit.
+const DATABASE: &[&str] = &[
+    "maintenance",
+    "kv lasting live sandbox",
+    "expiry+files+functions+jobs+past+request+schema_change+transact",
+    "access",
+    "state background",
+    "metered registry",
+    "failure",
+    "catch_panic hash lock member_keys retention words",
+];
+
 const CONSENSUS: &[&str] = &[
     "node",
     "rebalance",
@@ -41,33 +54,41 @@ const CONSENSUS: &[&str] = &[
 ];
 
 struct Layers {
-    /// The row of each module.
-    rows: BTreeMap<String, usize>,
-    /// The module of each name that `lib.rs` exports.
+    /// The path of the module that contains them.
+    root: &'static str,
+    /// The row of each module, and its position in that. Modules that may use each other share both.
+    rows: BTreeMap<String, (usize, usize)>,
+    /// The module of each name that the root exports.
     exports: BTreeMap<String, String>,
 }
 
 impl Layers {
-    fn new(rows: &[&str], lib: &str) -> Layers {
-        let rows = rows.iter().enumerate().flat_map(|(at, row)| row.split(' ').map(move |name| (name.to_owned(), at)));
+    fn new(root: &'static str, table: &[&str], lib: &str) -> Layers {
+        let mut rows = BTreeMap::new();
+        for (row, groups) in table.iter().enumerate() {
+            for (position, group) in groups.split(' ').enumerate() {
+                rows.extend(group.split('+').map(|name| (name.to_owned(), (row, position))));
+            }
+        }
+
         let mut exports = BTreeMap::new();
         for found in Regex::new(r"use (\w+)(?:::| as )([^;]*);").unwrap().captures_iter(lib) {
             for name in found[2].split(|letter: char| !letter.is_alphanumeric() && letter != '_') {
                 exports.insert(name.to_owned(), found[1].to_owned());
             }
         }
-        Layers { rows: rows.collect(), exports }
+        Layers { root, rows, exports }
     }
 
-    /// The modules that a file must not use, but does. `file` is relative to `src/`.
+    /// The modules that a file must not use, but does. `file` is relative to the root's folder.
     fn violations(&self, file: &str, text: &str) -> Vec<String> {
         let module = file.split(['/', '.']).next().unwrap();
         let Some(own) = self.rows.get(module) else { return vec![format!("{module} has no row")] };
         let depth = file.trim_end_matches("/mod.rs").split('/').count();
         let mut violations = Vec::new();
-        for name in names_of_the_root(text, depth) {
+        for name in names_of_the_root(text, self.root, depth) {
             let used = if self.rows.contains_key(&name) { &name } else { self.exports.get(&name).unwrap_or(&name) };
-            if used != module && self.rows.get(used).is_some_and(|row| row <= own) {
+            if self.rows.get(used).is_some_and(|place| place != own && place.0 <= own.0) {
                 violations.push(format!("{file} uses {used}"));
             }
         }
@@ -75,15 +96,21 @@ impl Layers {
     }
 }
 
-/// What the code before a file's tests takes from the crate's root, which is `depth` modules above it.
-fn names_of_the_root(text: &str, depth: usize) -> Vec<String> {
+/// What the code before a file's tests takes from the root, which is `depth` modules above it.
+fn names_of_the_root(text: &str, root: &str, depth: usize) -> Vec<String> {
     let code = text.split("\nmod tests {").next().unwrap();
     let code = Vec::from_iter(code.lines().filter(|line| !line.trim_start().starts_with("//"))).join("\n");
+    let after = |prefix: &str| {
+        Vec::from_iter(code.match_indices(prefix).flat_map(|(at, _)| first_segments(&code[at + prefix.len()..])))
+    };
+
     let mut names = Vec::new();
-    for root in ["crate::".to_owned(), "super::".repeat(depth)] {
-        for (at, _) in code.match_indices(&root) {
-            names.extend(first_segments(&code[at + root.len()..]));
-        }
+    for prefix in [format!("{root}::"), "super::".repeat(depth)] {
+        names.extend(after(&prefix));
+    }
+    // The crate exports the types of an inner root too.
+    if root != "crate" {
+        names.extend(after("crate::").into_iter().filter(|name| name.starts_with(char::is_uppercase)));
     }
     names
 }
@@ -111,9 +138,9 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
-/// The text of each file of a crate, without those of its tests.
-fn sources(name: &str) -> BTreeMap<String, String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../{name}/src"));
+/// The text of each file below a folder of the repository, without those of its tests.
+fn sources(folder: &str) -> BTreeMap<String, String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../{folder}"));
     let mut sources = BTreeMap::new();
     for path in files(&root) {
         let file = path.strip_prefix(&root).unwrap().to_str().unwrap();
@@ -127,18 +154,22 @@ fn sources(name: &str) -> BTreeMap<String, String> {
 
 #[test]
 fn no_import_goes_up() {
-    for (name, rows) in [("schema", SCHEMA), ("consensus", CONSENSUS)] {
-        let mut sources = sources(name);
-        let layers = Layers::new(rows, &sources.remove("lib.rs").unwrap());
+    for (folder, root, file, rows) in [
+        ("schema/src", "crate", "lib.rs", SCHEMA),
+        ("schema/src/database", "crate::database", "mod.rs", DATABASE),
+        ("consensus/src", "crate", "lib.rs", CONSENSUS),
+    ] {
+        let mut sources = sources(folder);
+        let layers = Layers::new(root, rows, &sources.remove(file).unwrap());
         assert!(sources.len() > layers.rows.len());
         let violations = Vec::from_iter(sources.iter().flat_map(|(file, text)| layers.violations(file, text)));
-        assert_eq!(violations, [""; 0], "in {name}");
+        assert_eq!(violations, [""; 0], "in {folder}");
     }
 }
 
 #[test]
 fn an_import_that_goes_up_is_found_in_every_spelling() {
-    let layers = Layers::new(&["high", "low beside", "base"], "pub use high::{Handle, Other};");
+    let layers = Layers::new("crate", &["high", "low beside", "base"], "pub use high::{Handle, Other};");
     for text in [
         "use crate::high::Handle;",
         "use crate::{base::{a, b},\n high};",
@@ -155,9 +186,19 @@ fn an_import_that_goes_up_is_found_in_every_spelling() {
 }
 
 #[test]
+fn a_folder_has_layers_of_its_own_and_a_group_may_be_a_cycle() {
+    let layers = Layers::new("crate::inner", &["high", "one+other beside"], "pub use high::Handle;");
+    for text in ["use crate::inner::high;", "use crate::Handle;", "use super::Handle;"] {
+        assert_eq!(layers.violations("one.rs", text), ["one.rs uses high"], "{text}");
+    }
+    assert_eq!(layers.violations("one.rs", "use super::beside;"), ["one.rs uses beside"]);
+    assert_eq!(layers.violations("one.rs", "use super::other;\nuse crate::high;"), [""; 0]);
+}
+
+#[test]
 fn only_its_own_folder_adds_methods_to_a_database() {
     let implementation = Regex::new(r"(?m)^impl(<[^>]*>)? (\w+::)*Database\b").unwrap();
-    let mut files = sources("schema");
+    let mut files = sources("schema/src");
     files.retain(|_, text| implementation.is_match(text));
     assert!(files.contains_key("database/mod.rs"));
     files.retain(|file, _| !file.starts_with("database/"));

@@ -2,12 +2,13 @@
 //!
 //! Invariant: an engine's permit and memory are given back only when the engine is gone or reset, also if it was abandoned.
 
+use super::PAYLOAD_BYTES_MAX;
 use super::meter::{Meter, exceeded};
 use super::pool::Pool;
 use super::scheduler::{Abandoned, Origin, Scheduler};
 use super::tx::Tx;
-use super::{PAYLOAD_BYTES_MAX, lock};
 use crate::database::MAIN;
+use crate::database::lock::lock;
 use crate::memory::Reservation;
 use crate::plan::Limits;
 use crate::{ApiError, Code, Database, TransactionError};

@@ -1,14 +1,15 @@
 //! `@hook`: a request from outside, which counts only once its function has verified its sender.
 
+use super::JSON_BYTES_MAX;
 use super::call::Invocation;
 use super::encoding::Fields;
 use super::outgoing::checked_headers;
 use super::secret::Credentials;
 use super::tx::Purpose;
-use super::{JSON_BYTES_MAX, lock};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
+use crate::database::catch_panic::catch_panic;
+use crate::database::lock::lock;
 use crate::database::request::execution::Execution;
-use crate::database::request::operation::catch_panic;
 use crate::database::request::response;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};

@@ -1,7 +1,7 @@
 //! What functions write to the console, and their failures: in the server's log, and the newest lines in memory.
 
-use super::lock;
 use crate::Database;
+use crate::database::lock::lock;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 

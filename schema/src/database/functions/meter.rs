@@ -1,6 +1,7 @@
 //! The limits that all calls of one attempt share, and what they have used of them.
 
-use super::{JSON_BYTES_MAX, PAYLOAD_BYTES_MAX, lock};
+use super::{JSON_BYTES_MAX, PAYLOAD_BYTES_MAX};
+use crate::database::lock::lock;
 use crate::plan::Limits;
 use crate::{ApiError, Code};
 use std::sync::Mutex;

@@ -35,13 +35,14 @@ mod trigger;
 mod tx;
 
 use super::Database;
+use crate::database::lock::lock;
 use crate::memory::{Limit, MemoryBudget};
 use crate::name_pattern::ByDatabase;
 use crate::plan::Limits;
 use arc_swap::ArcSwapOption;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 use vivarium_storage::fair_queue::{Class, Party};
 
@@ -170,9 +171,4 @@ impl Database {
     pub(super) fn destination_limits(&self, destination: &str) -> DestinationLimits {
         self.endpoints().unwrap_or_default().limits(destination)
     }
-}
-
-/// No holder of these locks leaves a state half changed.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,9 +1,10 @@
 //! A module's source: checked when it is applied, and compiled once on each node that calls it.
 
+use super::Meter;
 use super::engine::{Claim, Engine};
-use super::{Meter, lock};
 use crate::catalog::Module;
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
+use crate::database::lock::lock;
 use crate::javascript::{LazySourceMap, SourceMap, split_map_url};
 use crate::plan::Limits;
 use crate::sdl::SchemaError;

@@ -5,7 +5,7 @@
 
 use super::Outgoing;
 use super::encoding::{Field, Fields, GivenSecret, Part, SecretSlot, text};
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
 use crate::file::{Content, FILES_MAX, File};
 use crate::hex;
 use serde_json::Value;

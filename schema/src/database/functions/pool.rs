@@ -3,8 +3,8 @@
 //! Invariant: a kept engine has no host and no permit, and counts in the pool's share of the node's memory. It is reset,
 //! unless it is parked for a call that still waits. Any of them may be dropped at any time.
 
-use super::lock;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
+use crate::database::lock::lock;
 use crate::memory::{Limit, MemoryBudget, Reservation};
 use crate::{Database, TransactionError};
 use std::collections::VecDeque;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a step that is abandoned gives up its core and keeps its engine, so there are no more threads than engines.
 
-use super::lock;
+use crate::database::lock::lock;
 use crate::plan::Limits;
 use crate::{ApiError, Code};
 use std::collections::BTreeMap;

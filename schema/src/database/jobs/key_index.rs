@@ -4,7 +4,7 @@
 //! cancels a job conflicts with its run. A key may be personal data: where rows are sealed, its digest needs a data key.
 
 use super::row::{self, Place};
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
 use crate::meta;
 use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::cipher::{DataKey, Generation};

@@ -6,7 +6,7 @@
 use super::attempt::{check_room_for_retry, now};
 use super::control::Control;
 use super::row::{Job, Place, Work};
-use crate::database::functions::lock;
+use crate::database::lock::lock;
 use crate::database::transact::Attempt;
 use crate::{Database, TransactionError};
 use std::pin::pin;

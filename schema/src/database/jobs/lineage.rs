@@ -4,7 +4,7 @@
 //! `Idempotency-Key`, and the runs of a schedule for two times never share one.
 
 use super::row::{Job, Work};
-use crate::database::request::fingerprint::{Fingerprint, hash};
+use crate::database::hash::{Fingerprint, hash};
 use std::collections::BTreeMap;
 use vivarium_consensus::Transaction;
 use vivarium_storage::{DatabaseId, DocumentId};

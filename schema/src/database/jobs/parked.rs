@@ -3,7 +3,7 @@
 //! They are known only in the leader's memory: recording the failure would need that room, or that key.
 
 use super::row::Place;
-use crate::database::functions::lock;
+use crate::database::lock::lock;
 use crate::{Code, Database, TransactionError};
 use std::collections::BTreeSet;
 use std::sync::Mutex;

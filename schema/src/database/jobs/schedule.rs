@@ -4,7 +4,7 @@
 
 use super::row::{Job, Work};
 use crate::catalog::{Run, Schedule, Times};
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
 use serde::{Deserialize, Serialize};
 use std::iter::successors;
 use vivarium_consensus::Transaction;

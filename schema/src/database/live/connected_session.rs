@@ -8,7 +8,7 @@ use super::subscriber::{Checked, Subscriber, begin_recent, retrying};
 use super::subscription_registry::SESSION_BYTES;
 use super::{Subscription, start_or_refuse};
 use crate::commit::OpenTransaction;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::request::begin::REVOCATION_LAG_MAX;
 use crate::database::request::operation;
 use crate::shared_pool::Portion;

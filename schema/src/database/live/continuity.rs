@@ -6,10 +6,10 @@
 
 use super::footprint::{Footprint, Viewer};
 use super::subscriber::Subscriber;
-use crate::database::authorize::Authorization;
-use crate::database::past::{describe, too_old};
-use crate::database::request::fingerprint::hash;
+use crate::database::access::authorize::Authorization;
+use crate::database::hash::hash;
 use crate::database::request::prepared_operation::PreparedOperation;
+use crate::database::retention::{describe, too_old};
 use crate::database::schema_change::Archived;
 use crate::view::{Record, View};
 use crate::{ApiError, Catalog, ResumeToken, TransactionError, auth};

@@ -41,7 +41,7 @@ impl<'c> Footprint<'c> {
         viewer: Viewer<'_>,
     ) -> Footprint<'c> {
         let texts = [request.query.as_str(), request.variables.as_deref().unwrap_or_default()];
-        let words: BTreeSet<&str> = texts.into_iter().flat_map(crate::database::past::words).collect();
+        let words: BTreeSet<&str> = texts.into_iter().flat_map(crate::database::words::words).collect();
         let mut footprint =
             Footprint { catalog, fields: named_fields(catalog, root, |name| words.contains(name)), guards: Vec::new() };
         if viewer.principal.is_admin() || catalog.collection(root).is_none() {

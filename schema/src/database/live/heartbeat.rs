@@ -2,7 +2,7 @@
 
 use super::continuity::Position;
 use super::message::Message;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::request::response::{self, Extensions};
 use crate::execute::ResponseData;
 use crate::{Request, ResumeToken};

@@ -27,11 +27,11 @@ mod way_back;
 
 pub use connected_session::ConnectedSession;
 pub use message::{EndReason, Message, SubscriptionEnd};
-pub(super) use read_fields::ImplicitReads;
 pub use subscription_registry::LiveMetrics;
 pub(super) use subscription_registry::SubscriptionRegistry;
 
-use super::request::operation::{self, catch_panic};
+use super::catch_panic::catch_panic;
+use super::request::operation;
 use super::request::prepared_operation::PreparedOperation;
 use super::request::response;
 use super::{Database, Request, Response};

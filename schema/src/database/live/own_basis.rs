@@ -6,7 +6,7 @@ use super::message::Interruption;
 use super::shared_live_query::pause_after;
 use super::subscriber::{Subscriber, retrying};
 use crate::commit::OpenTransaction;
-use crate::database::authorize::{Authorization, Rights};
+use crate::database::access::authorize::{Authorization, Rights};
 use crate::database::request::operation;
 use crate::shared_pool::Portion;
 use crate::view::{Basis, BasisDigest};

@@ -5,7 +5,7 @@
 
 use super::dependency::Dependency;
 use crate::catalog::{Collection, Field};
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
 use crate::filter::{Condition, Filter, Operator, Predicate, Relation, RelationKind};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::mutant;

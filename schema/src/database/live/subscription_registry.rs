@@ -5,7 +5,7 @@ use super::monitor::Monitor;
 use super::race::race;
 use super::shared_live_query::SharedLiveQueries;
 use super::stream_reader::StreamReaders;
-use crate::database::request::operation::catch_panic;
+use crate::database::catch_panic::catch_panic;
 use crate::plan::Limits;
 use crate::shared_pool::{Portion, SharedPool};
 use crate::{ApiError, Code, Request};

@@ -1,13 +1,13 @@
 //! Begins a query with `@asOf`. The caller is always authenticated and authorized as of the newest version.
 
-use super::{describe, not_retained, too_old};
 use crate::catalog::{AccessOperation, Collection};
 use crate::commit::OpenTransaction;
-use crate::database::authorize::Authorization;
-use crate::database::compiled_schema::CompiledSchema;
+use crate::database::access::authorize::Authorization;
 use crate::database::request::begin::Begun;
 use crate::database::request::prepared_operation::PreparedOperation;
+use crate::database::retention::{describe, not_retained, too_old};
 use crate::database::schema_change::Archived;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::plan::as_of::Moment;
 use crate::plan::tree::{Root, Slot};
 use crate::{ApiError, Code, Database, Request, Session, TransactionError};

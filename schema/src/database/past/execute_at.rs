@@ -2,11 +2,11 @@
 //!
 //! Unlike `@asOf`, it uses the schema, the rules and the user's record of that version, and needs no `HISTORY`.
 
-use super::not_retained;
-use crate::database::compiled_schema::CompiledSchema;
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::{operation, response};
+use crate::database::retention::not_retained;
 use crate::database::schema_change::Archived;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::plan::tree::Root;
 use crate::{ApiError, Code, Database, Request, Response, Session, TransactionError, commit};
 use std::sync::Arc;

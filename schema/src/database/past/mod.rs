@@ -9,65 +9,20 @@ mod timeline;
 
 pub(super) use as_of::{authorize_as_of, begin_as_of};
 
-use super::authorize::Authorization;
-use super::compiled_schema::CompiledSchema;
+use super::access::authorize::Authorization;
 use super::request::prepared_operation::PreparedOperation;
 use super::schema_change::Archived;
+use super::state::compiled_schema::CompiledSchema;
+use super::state::past_schemas::Timeline;
 use super::{Database, Request};
-use crate::catalog::{AGGREGATE_KEY_SUFFIX, Catalog, Collection, Statistic};
+use crate::catalog::{Catalog, Collection};
+use crate::database::retention::{describe, not_retained, too_old};
+use crate::database::words::words;
 use crate::plan::tree::Root;
 use crate::{ApiError, Code, TransactionError, blind_keys};
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
-use timeline::Timeline;
-use tokio::sync::OnceCell;
+use std::sync::Arc;
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::{CollectionId, IndexId, Space, Version};
-
-/// Compiled schemas of each kind that are kept besides today's. Compiling one takes tens of milliseconds.
-const COMPILED_MAX: usize = 4;
-
-/// Cached data derived from the predecessors of one catalog.
-#[derive(Default)]
-pub(super) struct PastSchemas {
-    timeline: OnceCell<Timeline>,
-    /// Earlier catalogs, by the commit that wrote them.
-    archived: RecentSchemas<Version>,
-    /// Today's catalog, by the indexes that it does not read.
-    without_indexes: RecentSchemas<Vec<IndexId>>,
-}
-
-#[derive(Default)]
-struct RecentSchemas<K>(Mutex<VecDeque<(K, Arc<CompiledSchema>)>>);
-
-impl PastSchemas {
-    pub(super) fn count(&self) -> usize {
-        self.archived.count() + self.without_indexes.count()
-    }
-}
-
-impl<K: PartialEq> RecentSchemas<K> {
-    fn count(&self) -> usize {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).len()
-    }
-
-    fn get_or_compile(
-        &self,
-        key: K,
-        compile: impl FnOnce(&K) -> Result<CompiledSchema, Error>,
-    ) -> Result<Arc<CompiledSchema>, Error> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, schema)) = lock().iter().find(|(known, _)| *known == key) {
-            return Ok(schema.clone());
-        }
-        let schema = Arc::new(compile(&key)?);
-        let mut recent = lock();
-        recent.retain(|(known, _)| *known != key);
-        recent.push_front((key, schema.clone()));
-        recent.truncate(COMPILED_MAX);
-        Ok(schema)
-    }
-}
+use vivarium_storage::{CollectionId, Space, Version};
 
 impl Database {
     /// Adapts an authorization to reads as old as `since`: its views upgrade documents, and its plans avoid the indexes
@@ -192,14 +147,6 @@ fn names(caller: &Authorization, request: &Request, name: &str) -> bool {
         || rules.filter_map(|rule| rule.filter.as_ref()).any(|filter| has_word(&crate::api::literal(filter)))
 }
 
-/// The parts of a text that could be GraphQL names. A key such as `ordersAggregate` or `totalSum` also names its field.
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|each: char| !each.is_alphanumeric() && each != '_').flat_map(|word| {
-        let mut suffixes = Statistic::SUFFIXES.into_iter().map(|(_, suffix)| suffix).chain([AGGREGATE_KEY_SUFFIX]);
-        std::iter::once(word).chain(suffixes.find_map(|suffix| word.strip_suffix(suffix)))
-    })
-}
-
 /// Names the collection in the error for a read below its retention, if the caller's catalog has it.
 pub(super) fn name_collection(catalog: &Catalog, abort: TransactionError) -> TransactionError {
     let TransactionError::Consensus(Error::NotRetained { version, oldest, space, id }) = abort else { return abort };
@@ -209,26 +156,4 @@ pub(super) fn name_collection(catalog: &Catalog, abort: TransactionError) -> Tra
     };
     let Some(Collection { name, .. }) = catalog.collections.iter().find(is_owner) else { return abort };
     not_retained(name, version, oldest).with("collection", name.as_str()).into()
-}
-
-/// The error for a read of `what` at a version that is no longer kept.
-pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> ApiError {
-    let (version, since) = (describe(version), describe(oldest));
-    too_old(
-        format!("{what} is kept since {since}, and {version} is older. @history(retain:) keeps a collection longer."),
-        oldest,
-    )
-}
-
-/// `INVALID_CURSOR`, with the oldest version that works.
-pub(super) fn too_old(message: String, oldest: Version) -> ApiError {
-    ApiError::new(Code::InvalidCursor, message).with("oldest", format!("{:016}", oldest.0))
-}
-
-/// A version with its time, for messages.
-pub(super) fn describe(version: Version) -> String {
-    match i64::try_from(version.0).ok().and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok()) {
-        Some(time) => format!("{version} ({time})"),
-        None => version.to_string(),
-    }
 }

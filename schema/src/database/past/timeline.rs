@@ -1,10 +1,11 @@
 //! What the schema changes up to today's catalog did to stored data, read from the catalog history.
 
-use super::{describe, too_old};
 use crate::catalog::{Catalog, Collection, Conversion, Field, FieldKind, Index};
 use crate::database::MAIN;
-use crate::database::compiled_schema::CompiledSchema;
+use crate::database::retention::{describe, too_old};
 use crate::database::schema_change::{Archived, tightened};
+use crate::database::state::compiled_schema::CompiledSchema;
+use crate::database::state::past_schemas::Timeline;
 use crate::migrate::{Upgrade, Upgrades};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,20 +14,6 @@ use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
 
 /// Maximum catalogs to read. Older history counts as a gap.
 const CATALOGS_MAX: usize = 2_000;
-
-#[derive(Default)]
-pub(super) struct Timeline {
-    /// The catalogs before this version are unknown, if their records can still be read.
-    gap_until: Option<Version>,
-    /// Oldest first.
-    backfills: Vec<Arc<Upgrade>>,
-    /// Those of today's indexes that are younger than their collections, and since when each is complete.
-    complete_since: BTreeMap<IndexId, Version>,
-    /// Today's relation fields that were converted from another form, newest first. Links cannot be upgraded on read.
-    converted_relations: Vec<(Version, String)>,
-    /// For each of today's collections, the last version from which it was neither dropped nor another collection.
-    replaced_at: BTreeMap<CollectionId, Version>,
-}
 
 impl Timeline {
     /// Walks back from today's catalog to the oldest version that can be read.

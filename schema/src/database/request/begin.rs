@@ -8,7 +8,7 @@ use super::prepared_operation::PreparedOperation;
 use super::{Request, Response, response};
 use crate::commit::OpenTransaction;
 use crate::database::Database;
-use crate::database::authorize::CHANGES_MAX;
+use crate::database::access::authorize::CHANGES_MAX;
 use crate::database::past::begin_as_of;
 use crate::{ApiError, Code, ErrorKind, Session, TransactionError, commit};
 use std::time::Duration;

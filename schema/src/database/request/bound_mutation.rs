@@ -2,8 +2,9 @@
 
 use super::execution::Execution;
 use super::operation::new_json_writer;
-use super::prepared_operation::{PreparedOperation, binder, metered};
+use super::prepared_operation::{PreparedOperation, binder};
 use crate::database::Database;
+use crate::database::metered::metered;
 use crate::database::past::name_collection;
 use crate::execute::mutation::{MutationAttempt, RootWork, abort_at_root};
 use crate::execute::{JsonWriter, ResponseData};

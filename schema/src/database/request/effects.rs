@@ -2,12 +2,12 @@
 //!
 //! Invariant: the token depends on nothing that the caller cannot see, nor on the ids of new records.
 
-use super::fingerprint::{Fingerprint, hash};
 use crate::TransactionError;
 use crate::access::Coverage;
 use crate::catalog::{Catalog, ChangeKind, Collection, Field};
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::functions::write_field;
+use crate::database::hash::{Fingerprint, hash};
 use crate::database::jobs::{self, Work};
 use crate::database::{Database, schema_change};
 use crate::view::{FOLLOWED_LINKS_MAX, Fork, LinkIndexes, Record, View};

@@ -1,9 +1,9 @@
 //! What one attempt has beside its transaction: its caller, its time and chance, and what its functions have used up.
 
-use crate::database::authorize::Authorization;
-use crate::database::compiled_schema::CompiledSchema;
+use crate::database::access::authorize::Authorization;
 use crate::database::functions::Meter;
 use crate::database::jobs::Lineage;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::database::{Database, Request, TraceContext};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;

@@ -4,11 +4,9 @@
 //! returns them with their keys in another order.
 
 use super::Request;
+use crate::database::hash::{Fingerprint, hash};
 use crate::{scalar, untrusted_json};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
-
-pub(in crate::database) type Fingerprint = [u8; 32];
 
 /// The fingerprint over the canonical form of the variables.
 pub fn of(request: &Request) -> Fingerprint {
@@ -50,14 +48,4 @@ fn shorten(value: &mut Value) {
         Value::Object(fields) => fields.values_mut().for_each(shorten),
         _ => {}
     }
-}
-
-/// Hashes each part with its length, so that different lists of parts have different encodings.
-pub(in crate::database) fn hash<'p>(parts: impl Iterator<Item = &'p [u8]>) -> Fingerprint {
-    let mut hasher = Sha256::new();
-    for part in parts {
-        hasher.update((part.len() as u64).to_be_bytes());
-        hasher.update(part);
-    }
-    hasher.finalize().into()
 }

@@ -10,6 +10,7 @@ mod freshness;
 pub(super) mod mutate;
 pub(super) mod operation;
 mod operation_kind;
+mod outage;
 pub(crate) mod prepared_operation;
 mod preview;
 mod preview_json;
@@ -18,6 +19,8 @@ pub(super) mod syntax;
 mod trace_context;
 mod versioned_record;
 pub(super) mod warning_log;
+#[cfg(madsim)]
+pub(super) mod witness;
 
 pub use cancellation::Cancellation;
 pub use operation_kind::OperationKind;

@@ -2,14 +2,15 @@
 
 use super::bound_mutation::BoundMutation;
 use super::execution::Execution;
-use super::fingerprint::{self, Fingerprint, hash};
+use super::fingerprint;
 use super::prepared_operation::PreparedOperation;
 use super::response::{self, Extensions};
 use super::{Request, Response};
 use crate::commit::{OpenTransaction, RetryCause, TransactOptions};
 use crate::database::Database;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::functions::Meter;
+use crate::database::hash::{Fingerprint, hash};
 use crate::database::transact::{Attempt, Committed};
 use crate::error::bad_input;
 use crate::execute::{Placeholder, ResponseData};

@@ -7,18 +7,16 @@ use super::prepared_operation::PreparedOperation;
 use super::response::{self, DATA};
 use super::{Explain, Request, Response, Timing};
 use crate::database::Database;
-use crate::database::authorize::CHANGES_MAX;
+use crate::database::access::authorize::CHANGES_MAX;
+use crate::database::catch_panic::catch_panic;
 use crate::database::past::name_collection;
 use crate::execute::{JsonWriter, Resolver, ResponseData, ResponseSize, Returned, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
 use crate::query::Reader;
 use crate::{ApiError, Code, Session, TransactionError};
-use std::future::Future;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 use tracing::Instrument;
 use vivarium_consensus::{Error, Transaction};
@@ -222,22 +220,4 @@ pub(in crate::database) fn new_json_writer<'a>(
         refusal: None,
         quoted: Quoted::Any,
     }
-}
-
-/// Runs a future, and converts a panic to an internal error.
-pub(in crate::database) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, ApiError> {
-    std::future::poll_fn(move |context| {
-        // After a panic the future is dropped, and with it everything that it held.
-        match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
-            Ok(Poll::Pending) => Poll::Pending,
-            Ok(Poll::Ready(value)) => Poll::Ready(Ok(value)),
-            Err(payload) => {
-                let text = payload.downcast_ref::<String>().map(String::as_str);
-                let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-                let message = format!("a panic: {}", text.unwrap_or("without a message"));
-                Poll::Ready(Err(ApiError::new(Code::InternalServerError, message)))
-            }
-        }
-    })
-    .await
 }

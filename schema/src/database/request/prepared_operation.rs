@@ -3,11 +3,12 @@
 use super::freshness::Freshness;
 use super::response::Extensions;
 use super::{Explain, Request};
-use super::{operation, preview, response};
+use super::{operation, preview};
 use crate::access::Principal;
 use crate::api::federation;
 use crate::database::Database;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
+use crate::database::metered::metered;
 use crate::execute::{Introspected, Introspection};
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
@@ -160,14 +161,6 @@ fn cost_limit(limits: &Limits, request: &Request, plan: &Plan) -> CostLimit {
         lowest = CostLimit { records_max, setting: request.cost_setting.unwrap_or("the limit of this request") };
     }
     lowest
-}
-
-/// Prepares a document, or binds arguments, in a section of the meter.
-pub(in crate::database) fn metered<T>(
-    meter: &mut Meter,
-    bind: impl FnOnce() -> Result<T, Vec<ApiError>>,
-) -> Result<T, Vec<ApiError>> {
-    meter.run(bind).unwrap_or_else(|exceeded| Err(vec![response::failure(exceeded.into())]))
 }
 
 /// A binder for the caller's API and rules.

@@ -9,7 +9,7 @@ use super::execution::Execution;
 use super::mutate::Mutation;
 use super::preview_json::Preview;
 use super::response::Extensions;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
 use crate::database::functions::Reported;
 use crate::execute::ResponseData;
 use crate::plan::Plan;

@@ -3,8 +3,8 @@
 //! Invariant: a changed record that the caller can see is either listed or counted in `omitted`. The token covers both.
 
 use super::effects::{Effect, Effects, Facts, Provisional};
-use super::fingerprint::Fingerprint;
 use crate::catalog::ChangeKind;
+use crate::database::hash::Fingerprint;
 use crate::view::Record;
 use crate::write::violation::global;
 use crate::{GlobalId, scalar};

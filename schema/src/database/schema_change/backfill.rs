@@ -12,7 +12,7 @@ use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
 use crate::commit;
 use crate::commit::OpenTransaction;
-use crate::database::size;
+use crate::database::state::size;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! The schema of a copy of a database: the catalog that its source served, under a data key of its own.
 
 use super::{Archived, access, catalog_store, sealing, transition};
-use crate::database::encryption::require_on_members;
 use crate::database::jobs::{Control, Pause};
-use crate::database::past::not_retained;
+use crate::database::member_keys::require_on_members;
+use crate::database::retention::not_retained;
 use crate::{ApiError, Catalog, Code, TransactionError, sdl};
 use vivarium_consensus::{Error, Node, Transaction};
 use vivarium_storage::cipher::Generation;

@@ -11,7 +11,7 @@ use super::{ApplyOptions, Error, SchemaRefusal, apply, transition};
 use crate::catalog::{Catalog, Collection, Collections, Field, FieldKind, Index};
 use crate::commit::TransactOptions;
 use crate::database::Database;
-use crate::database::compiled_schema::CompiledSchema;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::{TransactionError, meta, sdl};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

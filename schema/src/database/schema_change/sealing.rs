@@ -5,7 +5,7 @@
 
 use crate::TransactionError;
 use crate::catalog::{Catalog, Collection};
-use crate::database::encryption::require_on_members;
+use crate::database::member_keys::require_on_members;
 use std::collections::BTreeSet;
 use vivarium_consensus::{Error, Node, Transaction};
 use vivarium_storage::cipher::Generation;

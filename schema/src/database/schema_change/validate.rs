@@ -5,7 +5,7 @@ use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
 use crate::catalog::{Catalog, Collection};
-use crate::database::size;
+use crate::database::state::size;
 use crate::migrate::{LostValues, Migration};
 use crate::{blind_keys, commit};
 use sha2::{Digest, Sha256};

@@ -2,8 +2,8 @@
 
 use crate::commit::{OpenTransaction, RetryCause};
 use crate::database::Database;
-use crate::database::compiled_schema::CompiledSchema;
 use crate::database::request::execution::Execution;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::{Catalog, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -5,7 +5,7 @@ use super::job::{Copier, moment_lost, submit};
 use crate::auth::audit::{self, Event};
 use crate::commit::OpenTransaction;
 use crate::database::Pause;
-use crate::database::erasure::erase_in_batches;
+use crate::database::maintenance::erasure::erase_in_batches;
 use crate::database::registry::CopyState;
 use crate::database::schema_change::copied;
 use crate::view::View;

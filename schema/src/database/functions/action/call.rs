@@ -4,9 +4,10 @@
 
 use super::Asked;
 use crate::commit::{OnUnknownOutcome, TransactOptions};
+use crate::database::functions::Meter;
 use crate::database::functions::call::Invocation;
 use crate::database::functions::tx::Purpose;
-use crate::database::functions::{Meter, lock};
+use crate::database::lock::lock;
 use crate::database::request::execution::Execution;
 use crate::database::request::response;
 use crate::database::transact::Attempt;

@@ -19,11 +19,12 @@ pub(super) use places::Places;
 pub use witness::{WitnessedCall, WitnessedRead};
 
 use super::operation::is_fatal;
-use crate::database::authorize::Authorization;
+use crate::database::access::authorize::Authorization;
+use crate::database::catch_panic::catch_panic;
 use crate::database::jobs::{Control, Pause};
 use crate::database::request::begin::begin;
 use crate::database::request::execution::Execution;
-use crate::database::request::operation::{self, catch_panic, hold_input};
+use crate::database::request::operation::{self, hold_input};
 use crate::database::request::{mutate, response};
 use crate::execute::ResponseData;
 use crate::execute::mutation::abort_at_root;

@@ -6,7 +6,7 @@
 use super::places::Place;
 use super::{Action, Asked, PendingAction, check_not_paused};
 use crate::commit::TransactOptions;
-use crate::database::request::fingerprint::hash;
+use crate::database::hash::hash;
 use crate::database::request::{mutate, response};
 use crate::database::transact::{Attempt, Committed};
 use crate::{ApiError, Code, Request, Response, TransactionError};

@@ -1,6 +1,6 @@
 //! The places of a node's actions. One that finds none is refused, since those before it may wait for minutes.
 
-use crate::database::functions::lock;
+use crate::database::lock::lock;
 use crate::plan::Limits;
 use crate::{ApiError, Code, Database};
 use std::collections::BTreeSet;

@@ -6,8 +6,9 @@
 use super::rounding::{Retyping, Rounding, any_at, is_rounded, paths};
 use super::{Change, Safety};
 use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, Schedule};
+use crate::database::Size;
 use crate::database::schema_change::backfill::deadline;
-use crate::database::{Size, size};
+use crate::database::state::size;
 use crate::migrate::{LostValues, converted_time, is_altered};
 use crate::view::relation_prefix;
 use crate::{Catalog, commit, compute, counted};

@@ -2,11 +2,11 @@
 //!
 //! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
-use super::Database;
-use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::TransactionError;
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::database::Database;
+use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, RangeCursor, ReadSet, TombstoneId, Transaction, tombstones};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes};
@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: u32 = 50;
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Sweeps on the leader, after each new tombstone.
-pub(super) struct Sweep;
+pub(in crate::database) struct Sweep;
 
 impl BackgroundTask for Sweep {
     fn schedule(&self) -> Schedule {

@@ -2,9 +2,9 @@
 //!
 //! Each execution of a witnessed mutation draws from a seed of its own, and stores that seed behind its answer.
 
-use super::request::mutate;
-use super::{Database, Request, Response, WitnessedCall, WitnessedRead};
+use super::mutate;
 use crate::TransactionError;
+use crate::database::{Database, Request, Response, WitnessedCall, WitnessedRead};
 use crate::sequence::{Sequences, Tape};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_consensus::IdempotencyKey;
@@ -19,16 +19,16 @@ pub struct Witness {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(in crate::database) struct Seen {
     /// The key after its scoping, whether it came from the request or from `@idempotent`.
     key: Option<IdempotencyKey>,
     executions: Vec<Draws>,
     /// Of an action, the ids of its requests.
-    pub(super) requests: Vec<String>,
+    pub(in crate::database) requests: Vec<String>,
     /// Of an action, each attempt of a call with its mark in the journal.
-    pub(super) calls: Vec<(usize, WitnessedCall)>,
+    pub(in crate::database) calls: Vec<(usize, WitnessedCall)>,
     /// Of an action, the calls that have written nothing.
-    pub(super) reads: Vec<WitnessedRead>,
+    pub(in crate::database) reads: Vec<WitnessedRead>,
 }
 
 /// All that one execution took from outside its transaction.
@@ -55,7 +55,7 @@ impl Witness {
     }
 
     /// Begins an execution, and returns what it draws from.
-    pub(super) fn begin(&self, database: &Database, key: Option<&IdempotencyKey>) -> (Runtime, Sequences) {
+    pub(in crate::database) fn begin(&self, database: &Database, key: Option<&IdempotencyKey>) -> (Runtime, Sequences) {
         let runtime = database.node().runtime();
         let draws = match &self.repeats {
             Some(draws) => Draws { numbers: Arc::new(draws.numbers.rewound()), ..*draws },
@@ -70,7 +70,7 @@ impl Witness {
     }
 
     /// Appends the seed of the current execution to a stored answer. It is shorter than a fingerprint, so readers skip it.
-    pub(super) fn sign(&self, answer: &mut Vec<u8>) {
+    pub(in crate::database) fn sign(&self, answer: &mut Vec<u8>) {
         answer.extend(self.seen().executions.last().iter().flat_map(|draws| draws.seed.to_be_bytes()));
     }
 
@@ -84,7 +84,7 @@ impl Witness {
         self.seen().reads.clone()
     }
 
-    pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {
+    pub(in crate::database) fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

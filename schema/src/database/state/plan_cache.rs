@@ -22,13 +22,13 @@ const BUDGET_SHARE: usize = 8;
 const DOCUMENT_SHARE: usize = 16;
 
 /// The memory of all cached documents of a node.
-pub(super) struct PlanMemory {
+pub(in crate::database) struct PlanMemory {
     budget: MemoryBudget,
     caches: Mutex<Vec<Weak<PlanCache>>>,
 }
 
 /// The documents of one API.
-pub(super) struct PlanCache {
+pub(in crate::database) struct PlanCache {
     documents: BoundedCache<DocumentKey, Arc<PreparedDocument>, TextLength>,
     /// A share that has no limit of its own, and tells what this cache holds.
     budget: MemoryBudget,
@@ -42,9 +42,9 @@ struct DocumentKey {
 
 /// What identifies a document in a request.
 #[derive(Clone, Copy, Hash)]
-pub(super) struct DocumentKeyRef<'a> {
-    pub(super) query: &'a str,
-    pub(super) operation: Option<&'a str>,
+pub(in crate::database) struct DocumentKeyRef<'a> {
+    pub(in crate::database) query: &'a str,
+    pub(in crate::database) operation: Option<&'a str>,
 }
 
 impl Equivalent<DocumentKey> for DocumentKeyRef<'_> {
@@ -63,17 +63,17 @@ impl Weighter<DocumentKey, Arc<PreparedDocument>> for TextLength {
 }
 
 impl PlanMemory {
-    pub(super) fn new(limits: &Limits) -> PlanMemory {
+    pub(in crate::database) fn new(limits: &Limits) -> PlanMemory {
         let bytes_max = BYTES_MAX.min(limits.node_memory_bytes_max / BUDGET_SHARE);
         PlanMemory { budget: MemoryBudget::new(bytes_max), caches: Mutex::default() }
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(in crate::database) fn bytes(&self) -> usize {
         self.budget.bytes()
     }
 
     /// An empty cache.
-    pub(super) fn new_cache(&self, limits: &Limits) -> Arc<PlanCache> {
+    pub(in crate::database) fn new_cache(&self, limits: &Limits) -> Arc<PlanCache> {
         let budget = self.budget.share(Limit { name: "the plans of an API", bytes_max: usize::MAX });
         let cache = Arc::new(PlanCache { documents: bounded_cache(limits.plans_max, TextLength), budget });
         let mut caches = self.caches.lock().unwrap_or_else(PoisonError::into_inner);
@@ -104,16 +104,16 @@ impl PlanMemory {
 }
 
 impl PlanCache {
-    pub(super) fn count(&self) -> usize {
+    pub(in crate::database) fn count(&self) -> usize {
         self.documents.len()
     }
 
-    pub(super) fn get(&self, key: DocumentKeyRef<'_>) -> Option<Arc<PreparedDocument>> {
+    pub(in crate::database) fn get(&self, key: DocumentKeyRef<'_>) -> Option<Arc<PreparedDocument>> {
         self.documents.get(&key)
     }
 
     /// Caches a document that takes so much memory, unless that is too much.
-    pub(super) fn offer(
+    pub(in crate::database) fn offer(
         &self,
         memory: &PlanMemory,
         key: DocumentKeyRef<'_>,

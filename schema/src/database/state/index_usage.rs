@@ -1,6 +1,6 @@
 //! Index usage statistics of this node since it started.
 
-use super::Database;
+use crate::database::Database;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use vivarium_storage::IndexId;

@@ -3,7 +3,7 @@
 //! An entry grows after it was inserted, so the cache cannot weigh it. Instead it counts all that is inserted or compiled,
 //! and starts over at its limit. Invariant: it holds at most the limit, and what the operations since the last `get` add.
 
-use super::authorize::Restriction;
+use super::restriction::Restriction;
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use quick_cache::UnitWeighter;
@@ -17,15 +17,15 @@ const BYTES_MAX: usize = 16 << 20;
 const BUDGET_SHARE: usize = 16;
 
 /// Restrictions by the principal's name. An entry must be checked against the principal and its record on every use.
-pub(super) struct CallerCache {
+pub(in crate::database) struct CallerCache {
     entries: BoundedCache<String, Arc<Restriction>, UnitWeighter>,
     /// The bytes that were added since the cache was last empty. The policies of the entries add what they compile.
-    pub(super) added_bytes: Arc<AtomicUsize>,
+    pub(in crate::database) added_bytes: Arc<AtomicUsize>,
     bytes_max: usize,
 }
 
 impl CallerCache {
-    pub(super) fn new(limits: &Limits) -> CallerCache {
+    pub(in crate::database) fn new(limits: &Limits) -> CallerCache {
         CallerCache {
             entries: bounded_cache(CALLERS_MAX, UnitWeighter),
             added_bytes: Arc::default(),
@@ -33,7 +33,7 @@ impl CallerCache {
         }
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<Arc<Restriction>> {
+    pub(in crate::database) fn get(&self, name: &str) -> Option<Arc<Restriction>> {
         let reset_if_full = |bytes: usize| (bytes > self.bytes_max).then_some(0);
         if self.added_bytes.try_update(Relaxed, Relaxed, reset_if_full).is_ok() {
             self.entries.clear();
@@ -41,17 +41,17 @@ impl CallerCache {
         self.entries.get(name)
     }
 
-    pub(super) fn insert(&self, name: String, restriction: Arc<Restriction>) {
+    pub(in crate::database) fn insert(&self, name: String, restriction: Arc<Restriction>) {
         self.added_bytes.fetch_add(name.len() + restriction.bytes(), Relaxed);
         self.entries.insert(name, restriction);
     }
 
     /// An estimate of its memory, which still includes the entries that were evicted or replaced.
-    pub(super) fn bytes(&self) -> usize {
+    pub(in crate::database) fn bytes(&self) -> usize {
         self.added_bytes.load(Relaxed)
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(in crate::database) fn count(&self) -> usize {
         self.entries.len()
     }
 }

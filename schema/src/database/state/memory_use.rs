@@ -1,6 +1,6 @@
 //! What databases hold in memory. This file implements part of [`Database`].
 
-use super::Database;
+use crate::database::Database;
 
 /// The bytes that all databases of a node hold together.
 #[derive(Clone, Copy, Debug)]

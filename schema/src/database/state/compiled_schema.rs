@@ -2,8 +2,8 @@
 
 use super::caller_cache::CallerCache;
 use super::compiled_api::CompiledApi;
-use super::live::ImplicitReads;
-use super::past::PastSchemas;
+use super::implicit_reads::ImplicitReads;
+use super::past_schemas::PastSchemas;
 use crate::access::{Roles, role_catalog};
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
@@ -22,15 +22,15 @@ pub(crate) struct CompiledSchema {
     pub(crate) version: Version,
     pub(crate) catalog: Arc<Catalog>,
     /// A blind index lacked its key, so the plans that are cached here may avoid it.
-    pub(super) is_locked: bool,
-    pub(super) admin_api: Arc<CompiledApi>,
+    pub(in crate::database) is_locked: bool,
+    pub(in crate::database) admin_api: Arc<CompiledApi>,
     role_apis: BoundedCache<Roles, Arc<CompiledApi>, UnitWeighter>,
-    pub(super) callers: CallerCache,
-    pub(super) past: PastSchemas,
+    pub(in crate::database) callers: CallerCache,
+    pub(in crate::database) past: PastSchemas,
     /// Computed for the first live query.
-    pub(super) implicit_reads: OnceLock<ImplicitReads>,
+    pub(in crate::database) implicit_reads: OnceLock<ImplicitReads>,
     /// Only for the catalog that the database serves, not for a past or an uncommitted one.
-    pub(super) vectors: Option<VectorCache>,
+    pub(in crate::database) vectors: Option<VectorCache>,
 }
 
 vivarium_storage::thread_safe! {
@@ -38,7 +38,11 @@ vivarium_storage::thread_safe! {
 }
 
 impl CompiledSchema {
-    pub(super) fn new(version: Version, catalog: impl Into<Arc<Catalog>>, limits: &Limits) -> CompiledSchema {
+    pub(in crate::database) fn new(
+        version: Version,
+        catalog: impl Into<Arc<Catalog>>,
+        limits: &Limits,
+    ) -> CompiledSchema {
         let catalog: Arc<Catalog> = catalog.into();
         CompiledSchema {
             version,
@@ -54,12 +58,12 @@ impl CompiledSchema {
     }
 
     /// The APIs of sets of roles that are cached, in no order.
-    pub(super) fn role_apis(&self) -> Vec<Arc<CompiledApi>> {
+    pub(in crate::database) fn role_apis(&self) -> Vec<Arc<CompiledApi>> {
         self.role_apis.iter().map(|(_, api)| api).collect()
     }
 
     /// The API of a set of roles, generated on first use.
-    pub(super) fn role_api(&self, roles: &Roles) -> Arc<CompiledApi> {
+    pub(in crate::database) fn role_api(&self, roles: &Roles) -> Arc<CompiledApi> {
         self.role_apis.get(roles).unwrap_or_else(|| {
             let api = Arc::new(CompiledApi::new(Arc::new(role_catalog(&self.catalog, roles))));
             self.role_apis.insert(roles.clone(), api.clone());

@@ -2,10 +2,10 @@
 //!
 //! A record keeps a removed field until an admin purges it, since a rewrite gives it a version that clients notice.
 
-use super::Database;
 use crate::auth::{Scope, audit};
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
+use crate::database::Database;
 use crate::migrate::declared_fields;
 use crate::{ApiError, Code, Session, TransactionError, commit, erasure, meta};
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Erasures outside of GraphQL: their preview, the step that detaches a record, and their repetition in a database that
 //! was restored from a backup.
 
-use super::Database;
-use super::transact::Attempt;
 use crate::auth::Scope;
 use crate::commit::TransactOptions;
+use crate::database::Database;
+use crate::database::transact::Attempt;
 use crate::plan::Limits;
 use crate::plan::bind::IDS_MAX;
 use crate::view::View;

@@ -1,6 +1,6 @@
 //! Sizes of collections and indexes, counted up to a limit, for operators.
 
-use super::{Database, Error};
+use crate::database::{Database, Error};
 use vivarium_consensus::{Node, RangeCursor};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
@@ -40,7 +40,7 @@ impl Database {
 }
 
 /// How many records a collection has.
-pub(super) async fn records(
+pub(in crate::database) async fn records(
     node: &Node,
     database: DatabaseId,
     collection: CollectionId,
@@ -49,7 +49,11 @@ pub(super) async fn records(
 }
 
 /// The number of entries in an index, or of links in a relation.
-pub(super) async fn entries(node: &Node, database: DatabaseId, index: IndexId) -> vivarium_consensus::Result<Size> {
+pub(in crate::database) async fn entries(
+    node: &Node,
+    database: DatabaseId,
+    index: IndexId,
+) -> vivarium_consensus::Result<Size> {
     count(node, Space::Index, KeyRange::prefix(&key::index(database, index))).await
 }
 

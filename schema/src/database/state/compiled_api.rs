@@ -1,11 +1,11 @@
 //! One generated API, compiled, and the documents that were prepared against it.
 
-use super::Database;
 use super::plan_cache::{DocumentKeyRef, PlanCache};
-use super::request::prepared_operation::metered;
 #[cfg(not(madsim))]
 use crate::api::compile;
 use crate::api::federation;
+use crate::database::Database;
+use crate::database::metered::metered;
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
 use crate::{ApiError, Catalog, api};
@@ -29,18 +29,18 @@ pub(crate) struct CompiledApi {
 }
 
 /// The GraphQL schema of a catalog.
-pub(super) struct Generated {
-    pub(super) sdl: Arc<str>,
-    pub(super) schema: Valid<Schema>,
-    pub(super) implementers: HashMap<Name, Implementers>,
+pub(crate) struct Generated {
+    pub(in crate::database) sdl: Arc<str>,
+    pub(crate) schema: Valid<Schema>,
+    pub(in crate::database) implementers: HashMap<Name, Implementers>,
 }
 
 impl CompiledApi {
-    pub(super) fn new(catalog: Arc<Catalog>) -> CompiledApi {
+    pub(in crate::database) fn new(catalog: Arc<Catalog>) -> CompiledApi {
         CompiledApi { catalog, generated: OnceLock::new(), subgraph: OnceLock::new(), plans: OnceLock::new() }
     }
 
-    pub(super) fn generated(&self) -> &Generated {
+    pub(crate) fn generated(&self) -> &Generated {
         self.generated.get_or_init(|| {
             let sdl = api::generate(&self.catalog);
             let schema = compile(&sdl);
@@ -48,7 +48,7 @@ impl CompiledApi {
         })
     }
 
-    pub(super) fn plan_count(&self) -> usize {
+    pub(in crate::database) fn plan_count(&self) -> usize {
         self.plans.get().map_or(0, |plans| plans.count())
     }
 
@@ -56,7 +56,7 @@ impl CompiledApi {
     ///
     /// # Errors
     /// Those of [`PreparedDocument::new`] and of the meter; they are not cached.
-    pub(super) fn prepare(
+    pub(crate) fn prepare(
         &self,
         database: &Database,
         limits: &Limits,

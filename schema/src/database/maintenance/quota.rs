@@ -1,8 +1,8 @@
 //! The byte quota. Each node measures the database from time to time, so a database can exceed its quota by what is
 //! written between two measurements.
 
-use super::lasting::Lasting;
-use super::{Database, Quotas, registry};
+use crate::database::lasting::Lasting;
+use crate::database::{Database, Quotas, registry};
 use crate::{ApiError, Code, TransactionError};
 use std::sync::atomic::Ordering;
 use vivarium_consensus::{Node, Transaction};
@@ -24,7 +24,7 @@ impl Database {
     }
 
     /// Refuses a transaction's writes if they enlarge a database that has reached its byte quota.
-    pub(super) async fn check_quota(&self, transaction: &Transaction) -> Result<(), TransactionError> {
+    pub(in crate::database) async fn check_quota(&self, transaction: &Transaction) -> Result<(), TransactionError> {
         let Some(limit) = self.inner.registration.quotas_in(transaction)?.bytes else { return Ok(()) };
         if self.inner.lasting.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());

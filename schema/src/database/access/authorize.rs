@@ -1,12 +1,12 @@
 //! From an authenticated caller to its API and its policy, as of an operation's snapshot.
 
-use super::Database;
-use super::compiled_api::CompiledApi;
-use super::compiled_schema::CompiledSchema;
-use super::request::fingerprint::{Fingerprint, hash};
 use crate::access::{Arguments, Principal, Roles, USER, all_roles};
 use crate::auth::Identity;
 use crate::commit::OpenTransaction;
+use crate::database::Database;
+use crate::database::hash::{Fingerprint, hash};
+use crate::database::state::compiled_api::CompiledApi;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::migrate::Upgrades;
 use crate::plan::variables::UserIdText;
 use crate::query::Signature;
@@ -16,15 +16,16 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::json;
 use sha2::Sha256;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
+use crate::database::state::restriction::Restriction;
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::fair_queue::{Class, Party};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{DatabaseId, DocumentId, Version};
 
 /// Retries of one request after a catalog change or a reopened node.
-pub(super) const CHANGES_MAX: usize = 5;
+pub(in crate::database) const CHANGES_MAX: usize = 5;
 
 /// A caller's API and permissions under one catalog.
 #[derive(Clone)]
@@ -35,45 +36,29 @@ pub(crate) struct Authorization {
     /// `None` for an admin.
     restriction: Option<Arc<Restriction>>,
     /// When the credential has to be verified again, in microseconds.
-    pub(super) fresh_until: Option<u64>,
+    pub(in crate::database) fresh_until: Option<u64>,
     /// For an operation that reads documents of earlier schemas.
-    pub(super) upgrades: Option<Arc<Upgrades>>,
+    pub(in crate::database) upgrades: Option<Arc<Upgrades>>,
     /// `@asOf`.
-    pub(super) as_of: Option<Version>,
+    pub(in crate::database) as_of: Option<Version>,
     /// For the variables of its operation.
-    pub(super) user_id_text: UserIdText,
+    pub(crate) user_id_text: UserIdText,
 }
 
 /// Callers with equal rights get equal results.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rights {
-    pub(super) schema: Version,
+pub(in crate::database) struct Rights {
+    pub(in crate::database) schema: Version,
     /// `None` for an admin.
-    pub(super) policy: Option<Fingerprint>,
+    pub(in crate::database) policy: Option<Fingerprint>,
     /// Matters only to an operation that names its caller.
-    pub(super) user: Option<DocumentId>,
+    pub(in crate::database) user: Option<DocumentId>,
     /// Covers `tx.user`, if the schema has a module. Matters only to an operation that calls a function.
-    pub(super) identity: Option<Fingerprint>,
-}
-
-/// The policy of a caller other than an admin, with what it was derived from.
-pub(super) struct Restriction {
-    principal: Arc<Principal>,
-    user_version: Option<Version>,
-    /// Weak, so that cached callers do not keep evicted APIs in memory.
-    api: Weak<CompiledApi>,
-    policy: Arc<Policy>,
-    /// Covers the caller's identity, roles and values.
-    fingerprint: Fingerprint,
-    /// Covers only its roles and values.
-    policy_fingerprint: Fingerprint,
-    roles: Roles,
-    /// `tx.user` as JSON, if the schema has a module.
-    identity: Option<String>,
+    pub(in crate::database) identity: Option<Fingerprint>,
 }
 
 /// Signs the versions in one caller's cursors, so that it can read only snapshots that it has read before, with the same rights.
-pub(super) struct CursorSigner(Hmac<Sha256>);
+pub(in crate::database) struct CursorSigner(Hmac<Sha256>);
 
 impl Database {
     /// The SDL of the caller's API, and the schema's version.
@@ -143,7 +128,7 @@ impl Database {
 
     /// Authenticates and authorizes a session. The catalog, the credential and the user's record are added to the read
     /// set, so that a commit conflicts with a change to any of them.
-    pub(super) async fn authorize(
+    pub(in crate::database) async fn authorize(
         &self,
         session: &Session,
         transaction: &mut Transaction,
@@ -153,7 +138,7 @@ impl Database {
     }
 
     /// As [`Database::authorize`], when the schema was already loaded through this transaction.
-    pub(super) async fn authorize_under(
+    pub(in crate::database) async fn authorize_under(
         &self,
         schema: Arc<CompiledSchema>,
         session: &Session,
@@ -205,14 +190,14 @@ impl Database {
     }
 
     /// Authorizes a user whose record is about to be created.
-    pub(super) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
+    pub(crate) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
         let adjust = |policy: &mut Policy| policy.signs_up = principal.user;
         let (api, restriction) = self.restrict(&schema, principal.clone(), None, adjust);
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
     /// Authorizes a user whose login is about to be changed.
-    pub(super) fn authorize_new_login(
+    pub(crate) fn authorize_new_login(
         &self,
         schema: Arc<CompiledSchema>,
         principal: Arc<Principal>,
@@ -310,13 +295,13 @@ impl Authorization {
     }
 
     /// The policy under which the operation's records are read.
-    pub(super) fn planner_policy(&self) -> Option<&Policy> {
+    pub(in crate::database) fn planner_policy(&self) -> Option<&Policy> {
         self.policy().map(|policy| {
             if self.as_of.is_some() && !mutant("past-read-ignores-history-rules") { policy.past() } else { policy }
         })
     }
 
-    pub(super) fn rights(&self) -> Rights {
+    pub(in crate::database) fn rights(&self) -> Rights {
         let policy = self.restriction.as_ref().map(|each| each.policy_fingerprint);
         let identity = self.identity().map(|identity| hash([identity.as_bytes()].into_iter()));
         Rights { schema: self.schema.version, policy, user: self.principal.user, identity }
@@ -324,7 +309,7 @@ impl Authorization {
 
     /// An authorization for a live query that callers with these roles may share; `None` for an admin. It has neither
     /// the caller's identity nor its values, so that no result can depend on them unnoticed.
-    pub(super) fn shared(&self, sharing: Sharing) -> Option<Authorization> {
+    pub(in crate::database) fn shared(&self, sharing: Sharing) -> Option<Authorization> {
         let own = self.restriction.as_ref()?;
         let roles = BTreeSet::from_iter((!self.principal.is_public()).then(|| USER.to_owned()));
         let principal = Arc::new(Principal { roles, ..Principal::default() });
@@ -342,19 +327,19 @@ impl Authorization {
     }
 
     /// The rights of [`Authorization::shared`].
-    pub(super) fn shared_rights(&self) -> Rights {
+    pub(in crate::database) fn shared_rights(&self) -> Rights {
         let policy = self.restriction.as_deref().map(Restriction::roles_fingerprint);
         Rights { schema: self.schema.version, policy, user: None, identity: None }
     }
 
     /// Whose turns it takes in a queue. All callers of a database without a credential are one party.
-    pub(super) fn party(&self, database: DatabaseId) -> Party {
+    pub(in crate::database) fn party(&self, database: DatabaseId) -> Party {
         let class = if self.principal.is_public() { Class::Public } else { Class::Client };
         Party { class, database, name: self.principal.name.clone() }
     }
 
     /// `tx.user` as JSON; `None` if the schema has no module.
-    pub(super) fn identity(&self) -> Option<String> {
+    pub(in crate::database) fn identity(&self) -> Option<String> {
         match &self.restriction {
             Some(restriction) => restriction.identity.clone(),
             None => identity(&self.schema.catalog, &self.principal, &self.principal.roles),
@@ -362,22 +347,22 @@ impl Authorization {
     }
 
     /// The same caller without rules, for `tx.admin`.
-    pub(super) fn unrestricted(&self) -> Authorization {
+    pub(in crate::database) fn unrestricted(&self) -> Authorization {
         Authorization { api: self.schema.admin_api.clone(), restriction: None, ..self.clone() }
     }
 
     /// The caller's record: `me`, and `"$user.id"`.
-    pub(super) fn user(&self) -> Option<GlobalId> {
+    pub(crate) fn user(&self) -> Option<GlobalId> {
         Some(GlobalId { collection: self.schema.catalog.account?.collection, document: self.principal.user? })
     }
 
     /// The commit that last wrote the caller's user record.
-    pub(super) fn user_version(&self) -> Option<Version> {
+    pub(in crate::database) fn user_version(&self) -> Option<Version> {
         self.restriction.as_ref()?.user_version
     }
 
     /// Makes the operation read as of `version`, with the API of the schema that was chosen for it.
-    pub(super) fn move_to(&mut self, version: Version) {
+    pub(in crate::database) fn move_to(&mut self, version: Version) {
         self.as_of = Some(version);
         self.api = match &self.restriction {
             Some(restriction) => self.schema.role_api(&restriction.roles),
@@ -416,7 +401,7 @@ impl Authorization {
     }
 
     /// `None` for an admin, which may read any version.
-    pub(super) async fn cursor_signer(
+    pub(in crate::database) async fn cursor_signer(
         &self,
         database: &Database,
         transaction: &mut Transaction,
@@ -426,19 +411,6 @@ impl Authorization {
         let key = auth::cursor_key(transaction, database.id()).await?.unwrap_or_default();
         let mac = Hmac::<Sha256>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(Some(CursorSigner(mac.chain_update(restriction.fingerprint))))
-    }
-}
-
-impl Restriction {
-    /// An estimate of its memory, with the rules that are compiled so far.
-    pub(super) fn bytes(&self) -> usize {
-        size_of::<Restriction>() + self.policy.bytes() + self.identity.as_ref().map_or(0, String::len)
-    }
-
-    /// Covers only the caller's roles.
-    fn roles_fingerprint(&self) -> Fingerprint {
-        let roles = postcard::to_vec(&self.roles).expect("plain inputs can be serialized");
-        hash([b"roles".as_slice(), roles.as_slice()].into_iter())
     }
 }
 
@@ -453,11 +425,11 @@ fn identity(catalog: &Catalog, principal: &Principal, roles: &BTreeSet<String>) 
 }
 
 impl CursorSigner {
-    pub(super) fn sign(&self, version: Version) -> Signature {
+    pub(in crate::database) fn sign(&self, version: Version) -> Signature {
         *self.mac(version).finalize().into_bytes().first_chunk().expect("a digest has 32 bytes")
     }
 
-    pub(super) fn verify(&self, version: Version, signature: Option<Signature>) -> bool {
+    pub(in crate::database) fn verify(&self, version: Version, signature: Option<Signature>) -> bool {
         signature.is_some_and(|signature| self.mac(version).verify_truncated_left(&signature).is_ok())
     }
 

@@ -2,9 +2,9 @@
 //!
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
-use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, ElementKind, Index, foreign_keys};
 use crate::commit::OpenTransaction;
+use crate::database::{Database, Error};
 use crate::field_path::collect;
 use crate::stored_catalog::StoredCatalog;
 use crate::write::conformance::fits;
@@ -200,7 +200,7 @@ impl<'c> Verification<'c> {
             }
         }
         for field in collection.file_fields() {
-            match super::files::problems(&mut self.transaction, self.database, (collection, field)).await {
+            match crate::database::files::problems(&mut self.transaction, self.database, (collection, field)).await {
                 Err(NodeError::Storage(error @ StorageError::Corrupt { .. })) => {
                     self.problem(format!("The files of {} cannot be read: {error}.", collection.name));
                 }

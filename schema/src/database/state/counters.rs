@@ -1,6 +1,6 @@
 //! What a database has done on this node since that has started, for metrics. Counting takes no lock.
 
-use super::Database;
+use crate::database::Database;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use vivarium_consensus::Error;
@@ -53,13 +53,13 @@ impl Counters {
     }
 
     /// Counts the error of an attempt, if it is a conflict.
-    pub(super) fn count_conflict(&self, error: &Error) {
+    pub(in crate::database) fn count_conflict(&self, error: &Error) {
         if matches!(error, Error::Conflict) {
             self.conflicts.fetch_add(1, Relaxed);
         }
     }
 
-    pub(super) fn count_retry(&self) {
+    pub(in crate::database) fn count_retry(&self) {
         self.retries.fetch_add(1, Relaxed);
     }
 }

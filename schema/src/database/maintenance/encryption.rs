@@ -1,17 +1,13 @@
 //! The state of a database's encryption, and the rotation of its keys.
 
-use super::{Applied, Database, Error, schema_change};
 use crate::auth::Scope;
-use crate::{ApiError, Code, Session, TransactionError};
+use crate::database::member_keys::{require_on_members, unmet};
+use crate::database::{Applied, Database, Error, schema_change};
+use crate::{Session, TransactionError};
 use std::collections::BTreeSet;
-use std::time::Duration;
-use vivarium_consensus::{MemberKeys, Node};
+use vivarium_consensus::MemberKeys;
 use vivarium_storage::cipher::{Fingerprint, Generation};
-use vivarium_storage::runtime::{self, BoxFuture};
-
-/// How long members may take to notice a new key file, or to connect.
-const MEMBERS_WAIT: Duration = Duration::from_secs(3);
-const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+use vivarium_storage::runtime::BoxFuture;
 
 /// What a database encrypts, and who can read it.
 #[derive(Debug)]
@@ -165,39 +161,9 @@ impl Database {
     }
 }
 
-/// This node's first master key, once every member has said that it has it too.
-pub(super) async fn require_on_members(node: &Node) -> Result<Fingerprint, TransactionError> {
-    let deadline = runtime::now() + MEMBERS_WAIT;
-    loop {
-        let members = node.member_keys().await?;
-        let Some(master) = node.master_keys().fingerprints().first().copied() else {
-            let advice = "@encrypted needs a master key, and this node has none. Make one with `openssl rand -hex 32`, \
-                          and name its file with --encryption-key-file; if that is set, see the node's log.";
-            return Err(unmet(advice.to_owned()));
-        };
-        let problem = |(id, keys): (u64, Option<Vec<Fingerprint>>)| match keys {
-            Some(keys) if keys.contains(&master) => None,
-            Some(_) => Some(format!("node {id} lacks it")),
-            None => Some(format!("node {id} does not answer")),
-        };
-        let problems = Vec::from_iter(members.into_iter().filter_map(problem));
-        if problems.is_empty() {
-            return Ok(master);
-        }
-        if runtime::now() >= deadline {
-            return Err(unmet(format!("Every member needs the master key {master}, but {}.", problems.join(" and "))));
-        }
-        runtime::sleep(MEMBERS_POLL_INTERVAL).await;
-    }
-}
-
 fn of_rewrite(error: Error) -> TransactionError {
     match error {
         Error::Consensus(error) => error.into(),
         error => unmet(format!("The keys were not rotated, because the records cannot be rewritten: {error}")),
     }
-}
-
-fn unmet(message: String) -> TransactionError {
-    ApiError::new(Code::PreconditionFailed, message).into()
 }

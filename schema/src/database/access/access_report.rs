@@ -2,10 +2,10 @@
 //!
 //! Invariant: it evaluates the filters of the caller's own policy, so it agrees with what the caller can do.
 
-use super::Database;
 use crate::access::PUBLIC;
 use crate::api::literal;
 use crate::catalog::{AccessOperation, Rule};
+use crate::database::Database;
 use crate::view::{BoundRule, View};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError, did_you_mean};
 use serde::Serialize;

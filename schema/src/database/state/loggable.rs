@@ -3,9 +3,9 @@
 //! Invariant: once a database has had an encrypted field, no text that a caller, a function or a destination may have
 //! shaped is logged for it, apart from what its functions write to the console.
 
-use super::Database;
 use crate::GlobalId;
 use crate::access::Principal;
+use crate::database::Database;
 use std::borrow::Cow;
 use vivarium_storage::runtime::mutant;
 

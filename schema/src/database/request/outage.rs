@@ -1,7 +1,7 @@
 //! Adds the cause and the way out to the errors of a node that has lost the majority.
 
-use super::Database;
-use super::request::response;
+use super::response;
+use crate::database::Database;
 use crate::{ApiError, Code, TransactionError};
 
 impl Database {
@@ -16,7 +16,7 @@ impl Database {
     }
 
     /// The client's error for an operation that could not begin.
-    pub(super) fn failure_to_begin(&self, abort: TransactionError) -> ApiError {
+    pub(in crate::database) fn failure_to_begin(&self, abort: TransactionError) -> ApiError {
         let mut failure = response::failure(abort);
         self.explain_outage(failure.code, &mut failure.message);
         failure

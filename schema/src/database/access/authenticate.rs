@@ -1,8 +1,8 @@
 //! Checks a session's credential: in the snapshot of an operation, or in one of its own.
 
-use super::Database;
-use super::compiled_schema::CompiledSchema;
 use crate::commit::OpenTransaction;
+use crate::database::Database;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::{ApiError, Catalog, Code, Session, TransactionError, commit};
 
 use crate::auth::user::Directory;
@@ -104,7 +104,7 @@ impl Database {
     }
 
     /// Begins a transaction, and loads the schema of its snapshot.
-    pub(super) async fn begin_with_schema(
+    pub(in crate::database) async fn begin_with_schema(
         &self,
         consistency: Consistency,
         deadline: Instant,

@@ -3,9 +3,9 @@
 //! Invariant: until a commit writes into its read set or the clock is set back, no task has work before that time. So
 //! each task of [`Database::spawn_tasks`] has its condition here.
 
-use super::expiry::Queue;
-use super::jobs::{self, ClockHold, Control, QueueSummary};
-use super::{Database, JobStatus};
+use crate::database::expiry::Queue;
+use crate::database::jobs::{self, ClockHold, Control, QueueSummary};
+use crate::database::{Database, JobStatus};
 use crate::horizon::Horizons;
 use crate::stored_catalog::read_catalog;
 use crate::{Catalog, TransactionError, meta};
@@ -14,7 +14,7 @@ use vivarium_consensus::{Error, Node, ReadSet, Transaction, tombstones};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, MetaKind, Space, Version};
 
-pub(crate) use super::expiry::Clock;
+pub(crate) use crate::database::expiry::Clock;
 
 /// The time of work that depends on no clock.
 pub(crate) const AT_ONCE: i64 = 0;

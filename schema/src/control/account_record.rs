@@ -1,12 +1,12 @@
 //! The writes that sign-up, verification and a new address make to a user's record. The caller commits them with the
 //! credentials.
 
-use super::Database;
-use super::authorize::Authorization;
-use super::compiled_schema::CompiledSchema;
+use crate::Database;
 use crate::access::{Principal, USER, field_input};
 use crate::auth::user::User;
 use crate::catalog::{AccessOperation, Collection, Field};
+use crate::database::access::authorize::Authorization;
+use crate::database::state::compiled_schema::CompiledSchema;
 use crate::error::bad_input;
 use crate::filter::Filter;
 use crate::plan::variables::Variables;
@@ -19,13 +19,13 @@ use vivarium_consensus::Transaction;
 use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
 /// The caller of a sign-up.
-pub(crate) fn new_user(id: DocumentId) -> Arc<Principal> {
+pub(super) fn new_user(id: DocumentId) -> Arc<Principal> {
     Arc::new(Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() })
 }
 
 /// The record that a sign-up asks for.
 #[derive(Clone, Copy)]
-pub(crate) struct NewRecord<'a> {
+pub(super) struct NewRecord<'a> {
     pub login: &'a str,
     /// Its other fields.
     pub data_json: Option<&'a str>,
@@ -39,21 +39,31 @@ struct SignUpVerdict {
     login_passes: bool,
 }
 
-impl Database {
+/// Writes the records of a database's users.
+#[derive(Clone, Copy)]
+pub(super) struct AccountRecords<'d> {
+    database: &'d Database,
+}
+
+impl<'d> AccountRecords<'d> {
+    pub(super) fn of(database: &'d Database) -> AccountRecords<'d> {
+        AccountRecords { database }
+    }
+
     /// Whether any rule lets a new user create their own record.
-    pub(crate) fn is_sign_up_open(&self, schema: Arc<CompiledSchema>) -> bool {
-        let caller = self.authorize_sign_up(schema, new_user(DocumentId([0; 16])));
+    pub(super) fn is_sign_up_open(&self, schema: Arc<CompiledSchema>) -> bool {
+        let caller = self.database.authorize_sign_up(schema, new_user(DocumentId([0; 16])));
         caller.api.catalog.users().is_some_and(|users| users.operations.create)
     }
 
     /// Creates a user's record as that user, under the rules.
-    pub(crate) async fn create_account(
+    pub(super) async fn create_account(
         &self,
         transaction: &mut Transaction,
         id: DocumentId,
         record: NewRecord<'_>,
     ) -> Result<(), TransactionError> {
-        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(id));
+        let caller = self.database.authorize_sign_up(self.database.compiled_schema(transaction).await?, new_user(id));
         let closed =
             || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
         let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;
@@ -61,49 +71,52 @@ impl Database {
         let mut data = self.sign_up_data(&caller, users, (field, record.login), record.data_json)?;
         data.push(("id".to_owned(), Input::String(GlobalId { collection: users.id, document: id }.to_string())));
         let mut deferred = Deferred::default();
-        let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
+        let mut writer = self.writer(caller.view(self.database, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
         writer.check_deferred().await
     }
 
     /// Sets a user's login or subject to null. A required field gets a random text instead, which keeps the domain of an
     /// address, because a check may ask for it.
-    pub(crate) async fn clear_unique_field(
+    pub(super) async fn clear_unique_field(
         &self,
         transaction: &mut Transaction,
         user: &User,
         field: FieldId,
     ) -> Result<(), TransactionError> {
-        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let catalog = self.database.compiled_schema(transaction).await?.catalog.clone();
         let users = catalog.users().expect("the user has a record");
         let field = users.field(field).expect("@account names fields of its collection");
         let mut value = Input::Null;
         if field.required {
             let domain = user.text(field.id).and_then(|text| Some(&text[text.rfind('@')?..])).unwrap_or_default();
-            let random: u64 = self.node().runtime().random();
+            let random: u64 = self.database.node().runtime().random();
             value = Input::String(format!("unproved-{random:016x}{domain}"));
         }
         let mut deferred = Deferred::default();
         // As in an import, the field may be read-only.
-        let view = View::new(self.node(), self.id(), &catalog, transaction);
+        let view = View::new(self.database.node(), self.database.id(), &catalog, transaction);
         let mut writer = self.writer(view, &mut deferred, Origin::Copy);
         writer.update(users, &[user.id.document], &Edit::of(Input::Object(vec![(field.name.clone(), value)]))).await?;
         writer.check_deferred().await
     }
 
     /// Sets a user's `verified` field to now, if the schema has one.
-    pub(crate) async fn mark_verified(
+    pub(super) async fn mark_verified(
         &self,
         transaction: &mut Transaction,
         user: DocumentId,
     ) -> Result<(), TransactionError> {
-        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let catalog = self.database.compiled_schema(transaction).await?.catalog.clone();
         let Some((account, users)) = catalog.account.zip(catalog.users()) else { return Ok(()) };
         let Some(field) = account.verified.and_then(|verified| users.field(verified)) else { return Ok(()) };
         let mut deferred = Deferred::default();
         // As in an import, the field may be read-only.
-        let mut writer =
-            self.writer(View::new(self.node(), self.id(), &catalog, transaction), &mut deferred, Origin::Copy);
+        let mut writer = self.writer(
+            View::new(self.database.node(), self.database.id(), &catalog, transaction),
+            &mut deferred,
+            Origin::Copy,
+        );
         let now = field_input(&catalog, field, ValueRef::DateTime(writer.now_micros));
         writer.update(users, &[user], &Edit::of(Input::Object(vec![(field.name.clone(), now)]))).await?;
         writer.check_deferred().await
@@ -111,7 +124,7 @@ impl Database {
 
     /// Sets a user's login, which they have confirmed with a token or their password. The address must also pass the
     /// rules of a sign-up, because a schema in which users cannot write their login has its conditions on it there alone.
-    pub(crate) async fn change_login(
+    pub(super) async fn change_login(
         &self,
         transaction: &mut Transaction,
         user: DocumentId,
@@ -132,14 +145,14 @@ impl Database {
         transaction: &mut Transaction,
         user: DocumentId,
     ) -> Result<SignUpVerdict, TransactionError> {
-        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(user));
+        let caller = self.database.authorize_sign_up(self.database.compiled_schema(transaction).await?, new_user(user));
         let catalog = &*caller.schema.catalog;
         let users = catalog.users().expect("the user has a record");
         let login = catalog.login_of(users.id).expect("the user has a login");
         let policy = caller.policy().expect("a new user is no admin");
         let mut rules = Vec::from_iter(&policy.of(users.id).rules);
         rules.retain(|rule| rule.operations.contains(&AccessOperation::Create));
-        let mut view = View::new(self.node(), self.id(), catalog, transaction);
+        let mut view = View::new(self.database.node(), self.database.id(), catalog, transaction);
         let record = Vec::from_iter(view.records(users.id, &[user]).await?.into_iter().flatten());
         let mut verdict = SignUpVerdict { record_passes: false, login_passes: rules.is_empty() };
         for rule in rules {
@@ -169,16 +182,16 @@ impl Database {
         user: DocumentId,
         login: &str,
     ) -> Result<(), TransactionError> {
-        let (schema, principal) = (self.compiled_schema(transaction).await?, new_user(user));
+        let (schema, principal) = (self.database.compiled_schema(transaction).await?, new_user(user));
         let catalog = schema.catalog.clone();
-        let record = self.user_record(&catalog, &principal, transaction).await?;
-        let caller = self.authorize_new_login(schema, principal, record.as_ref());
+        let record = self.database.user_record(&catalog, &principal, transaction).await?;
+        let caller = self.database.authorize_new_login(schema, principal, record.as_ref());
         let (account, users) = catalog.account.zip(catalog.users()).expect("the user has a record");
         let login_field = account.login.and_then(|id| users.field(id)).expect("the user has a login");
         let verified = account.verified.and_then(|id| users.field(id));
         let mut deferred = Deferred::default();
         // As in an import, `verified` may be read-only, and update times are given.
-        let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Copy);
+        let mut writer = self.writer(caller.view(self.database, transaction), &mut deferred, Origin::Copy);
         let mut data = vec![(login_field.name.clone(), Input::String(login.to_owned()))];
         for field in users.fields.iter().filter(|field| field.updated_at).chain(verified) {
             data.push((field.name.clone(), field_input(&catalog, field, ValueRef::DateTime(writer.now_micros))));
@@ -218,7 +231,7 @@ impl Database {
             users.create_type(),
             users.create_field()
         );
-        let (prepared, _) = caller.api.prepare(self, &self.inner.limits, &query, None).map_err(chained)?;
+        let (prepared, _) = caller.api.prepare(self.database, self.database.limits(), &query, None).map_err(chained)?;
         let variables = json!({ "data": data }).to_string();
         let reworded = |failure| of_sign_up(failure, &field.name);
         let variables = Variables::coerce(
@@ -237,9 +250,9 @@ impl Database {
     }
 
     fn writer<'a>(&'a self, view: View<'a>, deferred: &'a mut Deferred, origin: Origin) -> Writer<'a> {
-        let runtime = self.node().runtime();
+        let runtime = self.database.node().runtime();
         let now_micros = i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX);
-        Writer { view, runtime, sequences: &self.inner.lasting.sequences, now_micros, deferred, origin }
+        Writer { view, runtime, sequences: self.database.sequences(), now_micros, deferred, origin }
     }
 }
 
