@@ -194,6 +194,8 @@ pub enum Safety {
     NeedsBackfill,
     /// Clients break, or data is lost or must be changed first.
     Breaking,
+    /// Nothing changes: the description only warns of something.
+    Warning,
 }
 
 /// An SDL document with errors.
@@ -272,6 +274,7 @@ impl From<database::Change> for Change {
             force_can_discard: change.force_can_discard,
             lost_values: change.lost_values.map(BigInt::from),
             safety: match change.safety {
+                _ if change.is_warning => Safety::Warning,
                 database::Safety::Safe => Safety::Safe,
                 database::Safety::Access => Safety::Access,
                 database::Safety::NeedsBackfill => Safety::NeedsBackfill,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use vivarium_http::functions::FunctionServices;
 use vivarium_http::{AppState, AuthServices, Caller, OutsideServices};
 use vivarium_schema::catalog::SignInMethod;
-use vivarium_schema::database::{Change, DatabaseInfo, ModuleSource, Safety};
+use vivarium_schema::database::{Change, DatabaseInfo, ModuleSource};
 use vivarium_schema::javascript::{Place, Setting, SettingKind, missing_settings};
 use vivarium_schema::name_pattern::{self, PLACEHOLDER};
 use vivarium_schema::{Catalog, Database, TransactionError, sdl};
@@ -24,9 +24,6 @@ pub struct SetupWarnings {
 }
 
 impl SetupWarnings {
-    /// How the description of a warning begins in a plan. Its class is `SAFE`, since earlier clients know no other.
-    pub const PREFIX: &str = "Warning: ";
-
     /// For a node with these services.
     pub fn new(services: &OutsideServices) -> SetupWarnings {
         SetupWarnings {
@@ -88,8 +85,7 @@ impl SetupWarnings {
         } else if let Ok(Some(module)) = database_of(context)?.module().await {
             texts.extend(warnings.module_texts(database, &module.name, &module.text));
         }
-        let warning = |text| Change::new("schema".to_owned(), Safety::Safe, format!("{}{text}", SetupWarnings::PREFIX));
-        changes.extend(texts.into_iter().map(warning));
+        changes.extend(texts.into_iter().map(|text| Change::warning(format!("Warning: {text}"))));
         Ok(())
     }
 

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use vivarium_admin::SetupWarnings;
 use vivarium_schema::database;
 
 /// One difference between two schemas.
@@ -21,6 +20,7 @@ enum Safety {
     Access,
     NeedsBackfill,
     Breaking,
+    Warning,
 }
 
 impl Safety {
@@ -30,6 +30,7 @@ impl Safety {
             Safety::Access => "access",
             Safety::NeedsBackfill => "backfill",
             Safety::Breaking => "BREAKING",
+            Safety::Warning => "warning",
         }
     }
 }
@@ -37,6 +38,7 @@ impl Safety {
 impl From<&database::Change> for Change {
     fn from(change: &database::Change) -> Change {
         let safety = match change.safety {
+            _ if change.is_warning => Safety::Warning,
             database::Safety::Safe => Safety::Safe,
             database::Safety::Access => Safety::Access,
             database::Safety::NeedsBackfill => Safety::NeedsBackfill,
@@ -49,9 +51,7 @@ impl From<&database::Change> for Change {
 impl Change {
     /// Whether it changes nothing, and only warns of something.
     pub fn is_warning(&self) -> bool {
-        self.safety == Safety::Safe
-            && self.coordinate == "schema"
-            && self.description.starts_with(SetupWarnings::PREFIX)
+        self.safety == Safety::Warning
     }
 }
 

@@ -121,9 +121,17 @@ pub struct Change {
     pub force_can_discard: bool,
     /// The number of those values, if it is forced.
     pub lost_values: Option<u64>,
+    /// It changes nothing, and only warns of something.
+    #[serde(skip)]
+    pub is_warning: bool,
 }
 
 impl Change {
+    /// A warning about the schema as a whole.
+    pub fn warning(description: String) -> Change {
+        Change { is_warning: true, ..Change::new("schema".to_owned(), Safety::Safe, description) }
+    }
+
     /// A change that affects no stored value.
     pub fn new(coordinate: String, safety: Safety, description: String) -> Change {
         Change {
@@ -134,6 +142,7 @@ impl Change {
             may_lose_data: false,
             force_can_discard: false,
             lost_values: None,
+            is_warning: false,
         }
     }
 }

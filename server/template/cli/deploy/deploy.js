@@ -21,7 +21,7 @@ import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.
 /** @typedef {import('./settings.js').Settings} Settings */
 /** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
-/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
+/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' | 'WARNING' }} Change */
 
 /** A package begins with its description, which is far shorter than this. */
 const PACKAGE_HEAD_BYTES = 256 * 1024;
@@ -30,7 +30,7 @@ const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
 const SAFETY_LABELS = { SAFE: 'safe', ACCESS: 'access', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
 
 /** @type {(change: Change) => boolean} */
-const isWarning = ({ coordinate, description }) => coordinate === 'schema' && description.startsWith('Warning:');
+const isWarning = ({ safety }) => safety === 'WARNING';
 
 /** @param {Options} options */
 export async function deploy(options) {

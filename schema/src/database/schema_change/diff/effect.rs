@@ -38,6 +38,8 @@ pub(in crate::database) struct Difference {
     pub(super) what: String,
     /// What happens to the data.
     pub(super) effect: Effect,
+    /// It changes nothing, and only warns of something.
+    pub(super) is_warning: bool,
     /// For a removal: an addition that may be a rename of it.
     pub(super) successor: Option<String>,
     /// For a removed relation: the coordinate of an added relation that may be its inverse.
@@ -138,7 +140,7 @@ pub(in crate::database) fn describe<'f>(
         let mut changes = Vec::with_capacity(differences.len());
         let lossy = differences.iter().filter(|difference| difference.may_lose_data());
         let lossy = BTreeSet::from_iter(lossy.map(|difference| &difference.coordinate));
-        for Difference { coordinate, safety, what, effect, successor, opposite, started } in differences {
+        for Difference { coordinate, safety, what, effect, is_warning, successor, opposite, started } in differences {
             if matches!(effect, Effect::Rounds(_) | Effect::Alters(_)) && !counter.is_lossy(previous, *effect).await? {
                 continue;
             }
@@ -162,6 +164,7 @@ pub(in crate::database) fn describe<'f>(
             sentences.retain(|sentence| !sentence.is_empty());
             let discardable = effect.converted().filter(|(owner, field)| takes_null(next, *owner, *field));
             changes.push(Change {
+                is_warning: *is_warning,
                 successor: successor.clone(),
                 may_lose_data: lossy.contains(coordinate),
                 force_can_discard: discardable.is_some(),

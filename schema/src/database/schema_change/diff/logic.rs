@@ -198,6 +198,7 @@ pub(in crate::database) async fn stranded_jobs(
         (None, count) => Some(format!("may be needed by {}", counted(count, "unreadable job"))),
     };
     let stranded = |name: &String, need: String| Difference {
+        is_warning: false,
         coordinate: format!("functions.{name}"),
         safety: Safety::Breaking,
         what: format!("Removes an export that {need}: see `vivarium jobs list`, also with `--failed`."),

@@ -61,10 +61,13 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
             format!("No type is a collection, so no record can be stored. Write: type {name} @collection {{ ... }}");
         differ.add("schema", Safety::Safe, what);
     }
-    let warnings = |catalog: &Catalog| [api::warnings(catalog), crate::sdl::escape_warnings(catalog)].concat();
-    let known = warnings(previous);
-    for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
-        differ.add("schema", Safety::Safe, warning);
+    let known = api::warnings(previous);
+    for remark in api::warnings(next).into_iter().filter(|remark| !known.contains(remark)) {
+        differ.add("schema", Safety::Safe, remark);
+    }
+    let known = crate::sdl::escape_warnings(previous);
+    for warning in crate::sdl::escape_warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
+        differ.warn(warning);
     }
     differ.differences
 }
@@ -97,10 +100,25 @@ impl Differ<'_> {
         self.add_with(coordinate, safety, what, Effect::None);
     }
 
+    /// Records a warning about the schema as a whole.
+    fn warn(&mut self, warning: String) {
+        self.add("schema", Safety::Safe, warning);
+        self.differences.last_mut().expect("it was just added").is_warning = true;
+    }
+
     fn add_with(&mut self, at: impl Into<String>, safety: Safety, what: impl Into<String>, effect: Effect) {
         let (coordinate, what) = (at.into(), what.into());
         let (successor, opposite) = (None, None);
-        self.differences.push(Difference { coordinate, safety, what, effect, successor, opposite, started: None });
+        self.differences.push(Difference {
+            coordinate,
+            safety,
+            what,
+            effect,
+            is_warning: false,
+            successor,
+            opposite,
+            started: None,
+        });
     }
 
     /// Records a removal, with the addition that may be a rename of it.
