@@ -122,6 +122,8 @@ pub struct ApiError {
     pub extra: Vec<(&'static str, serde_json::Value)>,
     /// The field that cannot take the given value. It is not sent to clients.
     pub coordinate: Option<Box<Coordinate>>,
+    /// Where a guess at the mistake begins in the message, in bytes. It is not sent to clients.
+    pub hint_start: Option<u16>,
     /// Further errors, reported in the same response.
     pub next: Option<Box<ApiError>>,
 }
@@ -130,10 +132,6 @@ pub struct ApiError {
 const REPORTED_MAX: usize = 50;
 
 impl ApiError {
-    /// The words with which a message says that its request has no effect. A client that has sent the request more than
-    /// once must not repeat them, because they speak only of the last attempt.
-    pub const NOTHING_WRITTEN: &str = "Nothing was written";
-
     /// An error without a location.
     pub fn new(code: Code, message: impl Into<String>) -> ApiError {
         ApiError {
@@ -143,6 +141,7 @@ impl ApiError {
             path: Vec::new(),
             extra: Vec::new(),
             coordinate: None,
+            hint_start: None,
             next: None,
         }
     }
@@ -172,6 +171,20 @@ impl ApiError {
     pub fn of_coordinate(mut self, owner: &str, field: &str) -> ApiError {
         self.coordinate = Some(Box::new(Coordinate { owner: owner.to_owned(), field: field.to_owned() }));
         self
+    }
+
+    /// Appends a guess at the mistake, which [`ApiError::drop_hint`] can take back.
+    pub fn with_hint(mut self, hint: &str) -> ApiError {
+        self.hint_start = u16::try_from(self.message.len()).ok();
+        self.message.push_str(hint);
+        self
+    }
+
+    /// Removes the guess, for a caller that knows the real cause.
+    pub fn drop_hint(&mut self) {
+        if let Some(start) = self.hint_start.take() {
+            self.message.truncate(start.into());
+        }
     }
 
     /// Appends a later error.

@@ -37,15 +37,11 @@ pub fn failure(abort: TransactionError) -> ApiError {
             .with("retryAfterMs", REOPENING_MS),
         Error::DiskFull { node, space: vivarium_consensus::DiskSpace::Exhausted } => ApiError::new(
             Code::DiskFull,
-            format!(
-                "The disk of node {node} is too full even for deletes. {}: make room on it.",
-                ApiError::NOTHING_WRITTEN
-            ),
+            format!("The disk of node {node} is too full even for deletes. Make room on it."),
         ),
-        Error::DiskFull { node, .. } => ApiError::new(
-            Code::DiskFull,
-            format!("The disk of node {node} is full. {}: delete data, or make room on it.", ApiError::NOTHING_WRITTEN),
-        ),
+        Error::DiskFull { node, .. } => {
+            ApiError::new(Code::DiskFull, format!("The disk of node {node} is full. Delete data, or make room on it."))
+        }
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",

@@ -178,9 +178,10 @@ fn validation_errors(errors: &DiagnosticList, hints: &Hints<'_>, lines: &Lines) 
     let one = |error: Diagnostic<'_, DiagnosticData>| {
         let message = error.error.to_string();
         let offset = ToCliReport::location(error.error).map(|place| place.offset());
-        let text = short(&hints.describe(&message, offset.unwrap_or_default()));
+        let (text, hint) = hints.describe(&message, offset.unwrap_or_default());
+        let failure = ApiError::new(Code::GraphqlValidationFailed, short(&text)).with_hint(&short(&hint));
         let offset = offset.map(|offset| word(hints.text, offset, &message));
-        (hints.weight(&message), located(ApiError::new(Code::GraphqlValidationFailed, text), offset, lines))
+        (hints.weight(&message), located(failure, offset, lines))
     };
     let mut failures: Vec<(Rank, ApiError)> = errors.iter().take(ERRORS_MAX).map(one).collect();
     failures.sort_by_key(|(weight, _)| *weight);

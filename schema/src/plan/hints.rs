@@ -46,8 +46,8 @@ impl<'d> Hints<'d> {
         }
     }
 
-    /// The message for an error at `offset`.
-    pub(super) fn describe(&self, message: &str, offset: usize) -> String {
+    /// The message for an error at `offset`, and the hint that follows it, which may be empty.
+    pub(super) fn describe(&self, message: &str, offset: usize) -> (String, String) {
         let schema = self.schema;
         let says = |words: &str| message.contains(words);
         let hint = match names(message).as_slice() {
@@ -82,14 +82,14 @@ impl<'d> Hints<'d> {
             [variable, _, place, wanted] if says("cannot be used for argument") => {
                 self.declaration(variable, place, wanted)
             }
-            _ => return self.form(message, offset),
+            _ => return (self.form(message, offset), String::new()),
         };
-        sentence(message) + &hint
+        (sentence(message), hint)
     }
 
-    fn no_type(&self, given: &str, fits: impl Fn(&ExtendedType) -> bool) -> String {
+    fn no_type(&self, given: &str, fits: impl Fn(&ExtendedType) -> bool) -> (String, String) {
         let known = self.schema.types.values().filter(|ty| fits(ty)).map(|ty| ty.name().as_str());
-        format!("There is no type `{given}`.{}", did_you_mean(given, known))
+        (format!("There is no type `{given}`."), did_you_mean(given, known))
     }
 
     /// The declaration that a variable needs for the position where it is used.

@@ -63,8 +63,6 @@ impl ImportError {
             Imported { records: 0 | 1, may_be_more: true } => format!("Some records may be imported; {again}"),
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
         };
-        // The server speaks of one attempt at one batch.
-        let of_batch = |message: &str| message.replace(ApiError::NOTHING_WRITTEN, "The last attempt was refused");
         match self {
             ImportError::Row(RowProblem { line, field, reason }, name, option) => {
                 let way_out = match option {
@@ -83,12 +81,8 @@ impl ImportError {
                     CliError::new(exit, format!("{name}: {reason}"))
                 }
             },
-            ImportError::Database(failure) => {
-                CliError::new(Exit::Refused, format!("{}\n{resume}", of_batch(&failure.message)))
-            }
-            ImportError::Fatal(failure) => {
-                CliError::new(failure.exit, format!("{}\n{resume}", of_batch(&failure.message)))
-            }
+            ImportError::Database(failure) => CliError::new(Exit::Refused, format!("{}\n{resume}", failure.message)),
+            ImportError::Fatal(failure) => CliError::new(failure.exit, format!("{}\n{resume}", failure.message)),
         }
     }
 }

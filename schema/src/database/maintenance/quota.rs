@@ -29,10 +29,7 @@ impl Database {
         if self.inner.lasting.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());
         }
-        let message = format!(
-            "The database has reached its storage quota. {}: delete records or jobs, or have the quota raised.",
-            ApiError::NOTHING_WRITTEN
-        );
+        let message = "The database has reached its storage quota. Delete records or jobs, or have the quota raised.";
         Err(ApiError::new(Code::Forbidden, message).with("quota", "bytes").into())
     }
 }

@@ -201,16 +201,17 @@ fn with_hint(
             .prepare(database, &database.inner.limits, &request.query, request.operation_name.as_deref())
             .is_ok()
     };
+    // Where the name is right, a similar name would mislead.
     let hint = match (caller.policy(), caller.api.catalog.collections.is_empty()) {
         (None, true) => {
             " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`."
         }
         (Some(policy), _) if policy.diagnostics && caller.schema.catalog.is_about_protected_login(&first.message) => {
-            drop_suggestion(&mut first.message);
+            first.drop_hint();
             " Leave the login out, and change it with /auth/email (changeEmail in the client)."
         }
         (Some(policy), _) if policy.diagnostics && is_valid_for_admins() => {
-            drop_suggestion(&mut first.message);
+            first.drop_hint();
             " The schema has this name, but no @access rule opens it to this caller's roles. Sign in with a role that \
              has access: `vivarium access` lists the rules."
         }
@@ -223,11 +224,4 @@ fn with_hint(
     };
     first.message.push_str(hint);
     failures
-}
-
-/// For a name that is right, where a similar name would mislead.
-fn drop_suggestion(message: &mut String) {
-    if let Some(suggestion) = message.find(" Did you mean ") {
-        message.truncate(suggestion);
-    }
 }

@@ -256,6 +256,7 @@ pub fn write_failure(abort: TransactionError) -> ApiError {
             Error::Conflict
                 | Error::Unavailable { .. }
                 | Error::ShardsUnavailable(_)
+                | Error::DiskFull { .. }
                 | Error::KeyMissing(_)
                 | Error::Reopened
                 | Error::DeadlineExceeded
@@ -265,7 +266,7 @@ pub fn write_failure(abort: TransactionError) -> ApiError {
     );
     let mut failure = failure(abort);
     if is_unwritten {
-        failure.message += &format!(" {}.", ApiError::NOTHING_WRITTEN);
+        failure.message.push_str(" Nothing was written.");
     }
     failure
 }

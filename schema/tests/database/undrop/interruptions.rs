@@ -115,7 +115,7 @@ async fn without_room_for_deletes_a_drop_answers_and_its_rows_go_later() {
     let indexed = untagged.replace("text: String", "text: String @index");
     let failure = db.apply_schema(&indexed, ApplyOptions::default()).await.unwrap_err();
     assert!(matches!(failure, Error::Consensus(NodeError::DiskFull { .. })), "{failure}");
-    refused(Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await, Code::DiskFull, "Nothing was written");
+    refused(Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await, Code::DiskFull, "The disk of node");
     assert_eq!(Restores::of(db).unfinished(admin).await.unwrap(), None);
     apply(db, "type User @collection { id: ID! name: String! @unique }").await;
     assert_eq!(documents(), 8);

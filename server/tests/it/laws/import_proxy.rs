@@ -25,7 +25,7 @@ const BODIES: [&str; 5] = [
     r#"{"errors":[{"message":"Upstream","extensions":{"code":"FORBIDDEN","retryable":false}}]}"#,
 ];
 /// The server's own refusal, as of an attempt that the proxy has repeated.
-const REFUSAL: &str = r#"{"errors":[{"message":"The database has reached its storage quota. Nothing was written.",
+const REFUSAL: &str = r#"{"errors":[{"message":"The database has reached its storage quota.",
     "extensions":{"code":"FORBIDDEN","retryable":false,"requestId":"1"}}]}"#;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
