@@ -388,10 +388,14 @@ impl SelectExplainer<'_> {
         }
         if access_path.scans {
             let mut warning = format!("Reads all {}.", collection.plural);
-            if let Some(index) = suggestion(self.catalog, collection, access_path, order) {
-                warning.push_str(&format!(" An index avoids that: {index}"));
+            if let Some(indexes) = suggestion(self.catalog, collection, access_path, order) {
+                warning.push_str(&format!(" An index avoids that: {}", indexes.join(" and ")));
+                node.missing_indexes = indexes;
             }
             node.warning = Some(warning);
+        }
+        if access_path.scans || matches!(access_path.access, Access::Documents { .. }) {
+            node.collection = Some(collection.name.clone());
         }
         node.detail = text;
         node.estimate = Some(Estimate { rows: access_path.rows, cost: access_path.cost });

@@ -13,8 +13,12 @@ pub(crate) struct PlanNode {
     pub(crate) detail: String,
     /// The index that it reads.
     pub(crate) index: Option<String>,
+    /// The collection that it scans.
+    pub(crate) collection: Option<String>,
     /// A performance problem and its remedy.
     pub(crate) warning: Option<String>,
+    /// The directives of the indexes that the warning suggests.
+    pub(crate) missing_indexes: Vec<String>,
     pub(crate) estimate: Option<Estimate>,
     /// Its measurements, if it was executed.
     pub(crate) actual: Option<ActualStats>,
@@ -62,8 +66,15 @@ impl PlanNode {
         if let Some(index) = &self.index {
             write_text("index", index, out);
         }
+        if let Some(collection) = &self.collection {
+            write_text("collection", collection, out);
+        }
         if let Some(warning) = &self.warning {
             write_text("warning", warning, out);
+            if !self.missing_indexes.is_empty() {
+                out.extend_from_slice(b",\"missingIndexes\":");
+                serde_json::to_writer(&mut *out, &self.missing_indexes).expect("a vector takes everything");
+            }
         }
         if let Some(Estimate { rows, cost }) = self.estimate {
             // Integers suffice: plans are only compared and displayed.

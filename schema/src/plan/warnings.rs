@@ -92,7 +92,7 @@ impl Binder<'_> {
     ) -> Result<(), ApiError> {
         let advice =
             |catalog: &Catalog, collection: &Collection| match suggestion(catalog, collection, access_path, order) {
-                Some(index) => Some(format!("An index avoids that: {index}.")),
+                Some(indexes) => Some(format!("An index avoids that: {}.", indexes.join(" and "))),
                 None => obstacle(catalog, collection, access_path, order),
             };
         self.report(what, access_path, advice, warnings)

@@ -27,17 +27,17 @@ pub(crate) fn suggestion(
     collection: &Collection,
     access_path: &AccessPath,
     order: Option<&Order>,
-) -> Option<String> {
+) -> Option<Vec<String>> {
     let suggest = IndexAdvisor { catalog, collection };
     if let Some(places) = suggest.of_places(access_path, order) {
-        return Some(places);
+        return Some(vec![places]);
     }
-    let Some(filter) = &access_path.residual else { return suggest.of_order(order?) };
+    let Some(filter) = &access_path.residual else { return suggest.of_order(order?).map(|index| vec![index]) };
     if let Some(fields) = suggest.of_all(&conjuncts(&filter.root)) {
-        return (!suggest.has(&fields)).then(|| directive(&fields));
+        return (!suggest.has(&fields)).then(|| vec![directive(&fields)]);
     }
     if let Some(trigrams) = conjuncts(&filter.root).into_iter().find_map(|conjunct| suggest.of_pattern(conjunct)) {
-        return Some(trigrams);
+        return Some(vec![trigrams]);
     }
     // Each branch needs an index of its own.
     let branches = conjuncts(&filter.root).into_iter().find_map(|conjunct| match conjunct {
@@ -49,7 +49,7 @@ pub(crate) fn suggestion(
     all.retain(|fields| !suggest.has(fields));
     all.dedup();
     let all: Vec<String> = all.iter().map(|fields| directive(fields)).collect();
-    (!all.is_empty()).then(|| all.join(" and "))
+    (!all.is_empty()).then_some(all)
 }
 
 /// Why an index of texts or points, which exists, does not serve a scan.
