@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use std::io::{Cursor, Read};
-use vivarium_import::read::{Column, InputError, ReadOptions, Reading, Row, RowError, Stop};
+use vivarium_import::read::{Column, InputError, ReadOptions, Reading, Row, RowError, RowProblem, Stop};
 use vivarium_schema::Catalog;
 use vivarium_schema::bulk::OnConflict;
 use vivarium_schema::catalog::Collection;
@@ -98,10 +98,13 @@ pub(crate) struct RowPreview {
     /// What is wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The member that is no field, if that is what is wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub column: Option<Box<str>>,
 }
 
 /// Why the file cannot be imported as it is.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Question {
     /// The option that resolves it, named as in `options` or in the query; null when the file must be changed.
@@ -112,13 +115,22 @@ pub struct Question {
     pub line: Option<u64>,
     /// The title of the column concerned, if any.
     pub column: Option<String>,
+    /// The likeliest value of the option, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suggestion: Option<Box<str>>,
 }
 
 impl Question {
     /// Converts a file-level error.
     pub fn of(input_error: InputError) -> Question {
-        let InputError { reason, option, column, place, .. } = input_error;
-        Question { option: option.map(camel), message: reason, line: place.map(|place| place.line), column }
+        let InputError { reason, option, column, suggestion, place, .. } = input_error;
+        Question { option: option.map(camel), message: reason, line: place.map(|place| place.line), column, suggestion }
+    }
+
+    /// Converts the problem of a row that affects later rows too.
+    pub fn of_row(RowProblem { line, reason, column, .. }: RowProblem, option: Option<&str>) -> Question {
+        let column = column.map(String::from);
+        Question { option: option.map(camel), message: reason, line: Some(line), column, suggestion: None }
     }
 }
 
@@ -160,22 +172,21 @@ pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams, limits
         let seen = match next {
             Ok(Row { line, record, .. }) => {
                 let record = to_raw_value(&record).expect("a record has a JSON form");
-                RowPreview { line, record: Some(record), field: None, reason: None }
+                RowPreview { line, record: Some(record), field: None, reason: None, column: None }
             }
             Err(RowError::Invalid(problem, _)) => RowPreview {
                 line: problem.line,
                 record: None,
                 field: Some(problem.field),
                 reason: Some(problem.reason),
+                column: problem.column,
             },
             Err(RowError::Ambiguous(problem, option)) => {
-                let (line, option) = (Some(problem.line), option.map(camel));
-                preview.question = Some(Question { option, message: problem.reason, line, column: None });
+                preview.question = Some(Question::of_row(problem, option));
                 break;
             }
             Err(RowError::Unreadable(error)) => {
-                preview.question =
-                    Some(Question { option: None, message: format!("{error}."), line: None, column: None });
+                preview.question = Some(Question { message: format!("{error}."), ..Question::default() });
                 break;
             }
         };

@@ -7,4 +7,4 @@ mod infer;
 pub mod read;
 
 pub use decompress::decompress;
-pub use infer::{Extent, InferError, Inferred, infer, infer_from_start};
+pub use infer::{Extent, InferError, Inferred, Note, infer, infer_from_start};

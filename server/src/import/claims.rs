@@ -57,7 +57,7 @@ impl<'c> LinkClaims<'c> {
                     "Line {line} links the same record, which can have only one partner. Remove the link from one of \
                      the two lines."
                 );
-                return Err(RowProblem { line: row.line, field: field.name.clone(), reason });
+                return Err(RowProblem::new(row.line, field.name.clone(), reason));
             }
             given.push((field.id, links));
         }

@@ -38,7 +38,7 @@ impl ImportError {
     /// The failure with its location, for a command that lacks the options of `import`.
     pub fn without_advice(self) -> CliError {
         let message = match self {
-            ImportError::Row(RowProblem { line, field, reason }, name, _) => {
+            ImportError::Row(RowProblem { line, field, reason, .. }, name, _) => {
                 format!("{}: {reason}", place(&name, line, &field))
             }
             ImportError::InputError(input_error, name) => match &input_error.place {
@@ -64,7 +64,7 @@ impl ImportError {
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
         };
         match self {
-            ImportError::Row(RowProblem { line, field, reason }, name, option) => {
+            ImportError::Row(RowProblem { line, field, reason, .. }, name, option) => {
                 let way_out = match option {
                     Some(_) => "",
                     None => "Correct the line in place, or collect such lines with --keep-going. ",

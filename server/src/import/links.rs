@@ -145,7 +145,7 @@ impl Linker<'_> {
                 }
                 _ => message,
             };
-            self.reject(RowProblem { line: *line, field, reason }, record)?;
+            self.reject(RowProblem::new(*line, field, reason), record)?;
         }
         Ok(())
     }

@@ -463,7 +463,7 @@ impl Run<'_> {
     }
 
     fn refuse(&self, row: &BatchRow, refusal: RowRefusal) -> Result<(), ImportError> {
-        let problem = RowProblem { line: row.line, field: refusal.field, reason: refusal.message };
+        let problem = RowProblem::new(row.line, refusal.field, refusal.message);
         self.reject(row.file, problem, &row.record)
     }
 

@@ -8,7 +8,7 @@ use super::send::Destination;
 use super::source::{ImportSource, SourceContent, SourceIdentity};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use vivarium_http::import_preview::{Question, camel};
+use vivarium_http::import_preview::Question;
 use vivarium_http::{Upload, UploadReject, UploadSummary};
 use vivarium_import::read::RowProblem;
 use vivarium_schema::{ApiError, Code};
@@ -63,7 +63,7 @@ fn summarize(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {
         Some(Rejects::Memory(kept)) => kept.as_slice(),
         _ => &[],
     };
-    let reject = |RowProblem { line, field, reason }: RowProblem| UploadReject { line, field, reason };
+    let reject = |RowProblem { line, field, reason, .. }: RowProblem| UploadReject { line, field, reason };
     UploadSummary {
         created,
         there,
@@ -80,9 +80,7 @@ impl ImportError {
     /// Turns a resolvable ambiguity into a result.
     fn question(self, imported: Imported) -> Result<UploadSummary, ApiError> {
         let question = match self {
-            ImportError::Row(problem, _, option) => {
-                Question { option: option.map(camel), message: problem.reason, line: Some(problem.line), column: None }
-            }
+            ImportError::Row(problem, _, option) => Question::of_row(problem, option),
             ImportError::InputError(input_error, _) => Question::of(*input_error),
             ImportError::Database(failure) => {
                 let message = ImportError::Database(failure.clone()).failure(imported).message;

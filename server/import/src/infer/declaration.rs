@@ -1,6 +1,7 @@
 //! Generates the SDL for surveyed files. A name that the importer would not match by itself is kept in `@table` or
 //! `@column`.
 
+use super::hint::Note;
 use super::names::{camel_case, singular};
 use super::survey::FileSurvey;
 use super::values::{Form, Values};
@@ -32,23 +33,24 @@ pub fn texts(titles: &[String]) -> Catalog {
     declared(&fields).or_else(|_| declared("")).expect("a collection with a plain field is valid")
 }
 
-/// The type declarations for a survey, valid when appended to `earlier`.
+/// The type declarations for a survey, valid when appended to `earlier`, and their comments.
 ///
 /// # Errors
 /// The validation error for the last names that were tried.
-pub fn declare(survey: &FileSurvey, earlier: &str) -> Result<String, String> {
+pub fn declare(survey: &FileSurvey, earlier: &str) -> Result<(String, Vec<Note>), String> {
     let mut reason = String::new();
     for suffix in SUFFIXES {
-        let types = collection(survey, suffix);
+        let mut notes = Vec::new();
+        let types = collection(survey, suffix, &mut notes);
         match sdl::declare(&format!("{earlier}{types}"), None) {
-            Ok(_) => return Ok(types),
+            Ok(_) => return Ok((types, notes)),
             Err(errors) => reason = errors.into_iter().map(|error| error.message).next().unwrap_or_default(),
         }
     }
     Err(reason)
 }
 
-fn collection(survey: &FileSurvey, suffix: &str) -> String {
+fn collection(survey: &FileSurvey, suffix: &str, notes: &mut Vec<Note>) -> String {
     let name = singular(&capitalize(&camel_case(&survey.stem, "row"))) + suffix;
     let (one, many) = sdl::root_fields(&name);
     let mut head = format!("type {name} @collection");
@@ -77,7 +79,8 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
         };
         let is_found = field == *title
             || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
-        let mut ty = field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded);
+        let mut ty =
+            field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded, notes);
         if survey.has_expiring && title == fauna::TTL && values.scalar() == Some(Scalar::DateTime) {
             write!(head, " @ttl(field: \"{field}\")").expect("a string takes everything");
         }
@@ -89,10 +92,10 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
             ty += " @unique";
         }
         let column = if is_found { String::new() } else { format!(" {}", column(title)) };
-        writeln!(body, "{}  {field}: {ty}{column}", comment(values)).expect("a string takes everything");
+        writeln!(body, "{}  {field}: {ty}{column}", comment(&field, values, notes)).expect("a string takes everything");
     }
     let table = if table.is_empty() { String::new() } else { format!(" @table({})", table.join(", ")) };
-    format!("{}{head}{table} {{\n{body}}}\n\n{embedded}", introduction(survey))
+    format!("{}{head}{table} {{\n{body}}}\n\n{embedded}", introduction(survey, notes))
 }
 
 /// The field for a column `id`, which leaves its usual name to a column such as `account_id`.
@@ -103,35 +106,44 @@ fn id_field(survey: &FileSurvey, singular: &str) -> String {
 }
 
 /// The comments above a type: what the records are, and what is left out.
-fn introduction(survey: &FileSurvey) -> String {
+fn introduction(survey: &FileSurvey, notes: &mut Vec<Note>) -> String {
     let mut lines = Vec::new();
     if let Some(place) = &survey.place {
-        lines.push(format!("The records are {place}."));
-        lines.push("If the whole object is one record, pass --records . (also to import).".to_owned());
+        lines.push(Note::new(format!("The records are {place}.")));
+        let advice = "If the whole object is one record, pass --records . (also to import).";
+        lines.push(Note::proposing(advice, &["records"]));
     }
     if let Some(path) = &survey.alternative {
-        lines.push(format!("The file is one record. If it holds several, pass --records '{path}' (also to import)."));
+        let advice = format!("The file is one record. If it holds several, pass --records '{path}' (also to import).");
+        lines.push(Note::proposing(advice, &["records"]));
     }
-    lines.extend(survey.origin.map(|origin| format!("The records are {origin}.")));
+    lines.extend(survey.origin.map(|origin| Note::new(format!("The records are {origin}."))));
     if !survey.left_out.is_empty() {
-        lines.push(format!("An import leaves out: {}.", Vec::from_iter(survey.left_out.iter().cloned()).join(", ")));
+        let names = Vec::from_iter(survey.left_out.iter().cloned()).join(", ");
+        lines.push(Note::new(format!("An import leaves out: {names}.")));
     }
-    String::from_iter(lines.iter().map(|line| format!("# {}\n", line.replace(char::is_control, " "))))
+
+    for line in &mut lines {
+        line.text = line.text.replace(char::is_control, " ");
+    }
+    let comments = String::from_iter(lines.iter().map(|line| format!("# {}\n", line.text)));
+    notes.extend(lines);
+    comments
 }
 
 /// The field type for values seen in `of` rows, objects or elements. An embedded type is appended to `embedded`.
-fn field_type(values: &Values, of: u64, name: &str, embedded: &mut String) -> String {
+fn field_type(values: &Values, of: u64, name: &str, embedded: &mut String, notes: &mut Vec<Note>) -> String {
     let ty = match (&values.form, values.scalar()) {
         (_, Some(scalar)) => scalar.name().to_owned(),
         (Form::List(elements, _), _) if elements.scalar().is_some_and(Scalar::is_spatial) => Scalar::Json.name().into(),
         (Form::List(elements, count), _) if is_typed(elements) && !matches!(elements.form, Form::List(..)) => {
-            format!("[{}]", field_type(elements, *count, name, embedded))
+            format!("[{}]", field_type(elements, *count, name, embedded, notes))
         }
         (Form::Object(members), _) if is_typed(values) => {
             let mut inner = String::new();
             let field = |(member, own): &(String, Values)| {
-                let ty = field_type(own, values.count, &format!("{name}{}", capitalize(member)), &mut inner);
-                format!("{}  {member}: {ty}\n", comment(own))
+                let ty = field_type(own, values.count, &format!("{name}{}", capitalize(member)), &mut inner, notes);
+                format!("{}  {member}: {ty}\n", comment(member, own, notes))
             };
             let fields: String = members.iter().map(field).collect();
             write!(embedded, "type {name} {{\n{fields}}}\n\n{inner}").expect("a string takes everything");
@@ -155,16 +167,22 @@ fn is_typed(values: &Values) -> bool {
     }
 }
 
-fn comment(values: &Values) -> String {
-    let hint = values.hint.map(str::to_owned).or_else(|| values.notations.hint());
+/// The comment line above a field, or nothing. It is also added to `notes`.
+fn comment(field: &str, values: &Values, notes: &mut Vec<Note>) -> String {
     let is_text = values.scalar() == Some(Scalar::String);
+    let hint = values.hint.as_deref().cloned().or_else(|| values.notations.hint()).filter(|_| is_text);
+
     let amounts = values.currency.filter(|_| !is_text).map(|currency| format!("Amounts in {currency}."));
     let heights = "Points with a height. They can be a GeoPoint, which keeps no height.";
-    let hint = hint.filter(|_| is_text).or(amounts).or(values.are_points_with_heights().then(|| heights.to_owned()));
-    let hint = hint.or(values.referred().map(|name| format!("The ids of references to {}.", json!(name))));
-    let hint = hint.or(values.are_json_cells().then(|| "Cells with JSON. They can be JSON, or a list.".to_owned()));
-    let hint = hint.or(matches!(values.form, Form::Unknown).then(|| "The files have no value for it.".to_owned()));
-    hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
+    let remark = amounts.or(values.are_points_with_heights().then(|| heights.to_owned()));
+    let remark = remark.or(values.referred().map(|name| format!("The ids of references to {}.", json!(name))));
+    let remark = remark.or(values.are_json_cells().then(|| "Cells with JSON. They can be JSON, or a list.".to_owned()));
+    let remark = remark.or(matches!(values.form, Form::Unknown).then(|| "The files have no value for it.".to_owned()));
+
+    let Some(note) = hint.or(remark.map(Note::new)) else { return String::new() };
+    let line = format!("  # {}\n", note.text);
+    notes.push(Note { field: Some(field.to_owned()), is_text, ..note });
+    line
 }
 
 /// A JSON string is also a valid GraphQL string.

@@ -19,6 +19,10 @@ pub enum InferError {
         option: &'static str,
         /// The message.
         message: String,
+        /// The column that it is about.
+        column: Option<Box<str>>,
+        /// The likeliest value of the option.
+        suggestion: Option<Box<str>>,
     },
     /// No schema accepts the data without loss.
     #[error("{0}")]
@@ -40,7 +44,7 @@ impl InferError {
 
     pub(super) fn of_input(option: Option<&'static str>, message: String) -> InferError {
         match option {
-            Some(option) => InferError::Ambiguous { option, message },
+            Some(option) => InferError::Ambiguous { option, message, column: None, suggestion: None },
             None => InferError::Refused(message),
         }
     }

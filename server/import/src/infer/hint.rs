@@ -8,6 +8,31 @@ const WORDS_MAX: usize = 2;
 /// The longest such word.
 const WORD_BYTES_MAX: usize = 20;
 
+/// A comment in a proposed schema.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Note {
+    /// The field that it stands above; `None` above a type.
+    pub field: Option<String>,
+    /// The comment, without its `#`.
+    pub text: String,
+    /// The options that it proposes, without their dashes.
+    pub options: Vec<&'static str>,
+    /// The words that it proposes for `--null`.
+    pub null_words: Vec<String>,
+    /// Whether its field is a `String`.
+    pub is_text: bool,
+}
+
+impl Note {
+    pub(super) fn new(text: impl Into<String>) -> Note {
+        Note::proposing(text, &[])
+    }
+
+    pub(super) fn proposing(text: impl Into<String>, options: &[&'static str]) -> Note {
+        Note { text: text.into(), options: options.to_vec(), ..Note::default() }
+    }
+}
+
 /// How the cells of a column are written.
 #[derive(Clone, Debug, Default)]
 pub struct Notations {
@@ -104,21 +129,29 @@ impl Notations {
     }
 
     /// A comment that names the options, if there are any.
-    pub fn hint(&self) -> Option<String> {
+    pub fn hint(&self) -> Option<Note> {
         if self.are_codes() {
-            return Some("Codes, or whole numbers with separators of thousands. For numbers write BigInt.".to_owned());
+            return Some(Note::new("Codes, or whole numbers with separators of thousands. For numbers write BigInt."));
         }
         let (what, count) = match (self.numbers, self.dates) {
             (count @ 1.., 0) => ("Numbers", count),
             (0, count @ 1..) => ("Dates", count),
             _ => return None,
         };
-        let notation = [(self.needs_decimal, "--decimal"), (self.needs_order, "--date-order")];
-        let notation = notation.into_iter().filter(|(is_needed, _)| *is_needed).map(|(_, option)| option.to_owned());
+        let notation = [(self.needs_decimal, "decimal"), (self.needs_order, "date-order")];
+        let mut options =
+            Vec::from_iter(notation.into_iter().filter(|(is_needed, _)| *is_needed).map(|(_, name)| name));
         let nulls = self.words.iter().map(|word| format!("--null {}", serde_json::json!(word)));
-        let options: Vec<String> = notation.chain(nulls).collect();
+        let arguments = Vec::from_iter(options.iter().map(|name| format!("--{name}")).chain(nulls));
+        options.extend((!self.words.is_empty()).then_some("null"));
+
         let how = if self.words.is_empty() { " in another notation" } else { ", and words that may mean none" };
         let has_hint = !self.is_text && !options.is_empty() && count > self.words.len() as u64;
-        has_hint.then(|| format!("{what}{how}. With {} they have a type.", options.join(" and ")))
+        has_hint.then(|| Note {
+            text: format!("{what}{how}. With {} they have a type.", arguments.join(" and ")),
+            options,
+            null_words: self.words.clone(),
+            ..Note::default()
+        })
     }
 }

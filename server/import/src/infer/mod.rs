@@ -16,6 +16,7 @@ mod titles;
 mod values;
 
 pub use error::InferError;
+pub use hint::Note;
 pub use sample::{Extent, Inferred, infer_from_start};
 
 use super::read::{ReadOptions, RowError, Stop, stem};
@@ -46,12 +47,13 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
         });
         surveys[at].add(&InputFile { path: file.clone(), content: None }, options)?;
     }
-    propose(surveys, options)
+    propose(surveys, options).map(|(sdl, _)| sdl)
 }
 
-/// The SDL for files that have been read.
-fn propose(surveys: Vec<FileSurvey>, options: &ReadOptions) -> Result<String, InferError> {
+/// The SDL for files that have been read, and its comments.
+fn propose(surveys: Vec<FileSurvey>, options: &ReadOptions) -> Result<(String, Vec<Note>), InferError> {
     let mut sdl = String::new();
+    let mut notes = Vec::new();
     for mut survey in surveys {
         let refused = |stem: &str, reason: &str| InferError::Refused(format!("{stem}: {reason}"));
         if let Some((title, _)) = survey.columns.iter().find(|(_, values)| values.is_rounded) {
@@ -63,13 +65,15 @@ fn propose(surveys: Vec<FileSurvey>, options: &ReadOptions) -> Result<String, In
             return Err(refused(&survey.stem, "The file has no columns."));
         }
         sdl += &loop {
-            let types = declaration::declare(&survey, &sdl).map_err(|reason| refused(&survey.stem, &reason))?;
+            let (types, comments) =
+                declaration::declare(&survey, &sdl).map_err(|reason| refused(&survey.stem, &reason))?;
             if verify(&mut survey, &types, options)? {
+                notes.extend(comments);
                 break types;
             }
         };
     }
-    Ok(sdl.trim_end().to_owned())
+    Ok((sdl.trim_end().to_owned(), notes))
 }
 
 /// Reads the files as an import would. If a column is rejected or ambiguous, widens its type and returns false.
@@ -92,15 +96,21 @@ fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result
         let Some(((_, values), _)) = column else { return Err(survey::failure(file, error)) };
         values.form = match &values.form {
             Form::Scalars(fitting) if fitting.contains(&Scalar::String) && values.scalar() != Some(Scalar::String) => {
-                values.hint = Some(match &error {
-                    RowError::Ambiguous(_, Some("decimal")) => {
-                        "Numbers that can be read in two ways. With --decimal they have a type."
-                    }
-                    RowError::Ambiguous(_, Some("date-order")) => {
-                        "Dates that can be read in two ways. With --date-order they have a type."
-                    }
-                    _ => "Its values can be read in two ways. With --decimal or --date-order they have a type.",
-                });
+                let hint = match &error {
+                    RowError::Ambiguous(_, Some("decimal")) => Note::proposing(
+                        "Numbers that can be read in two ways. With --decimal they have a type.",
+                        &["decimal"],
+                    ),
+                    RowError::Ambiguous(_, Some("date-order")) => Note::proposing(
+                        "Dates that can be read in two ways. With --date-order they have a type.",
+                        &["date-order"],
+                    ),
+                    _ => Note::proposing(
+                        "Its values can be read in two ways. With --decimal or --date-order they have a type.",
+                        &["decimal", "date-order"],
+                    ),
+                };
+                values.hint = Some(Box::new(hint));
                 Form::Scalars(vec![Scalar::String])
             }
             Form::Mixed => return Err(survey::failure(file, error)),

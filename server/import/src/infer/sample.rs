@@ -4,7 +4,7 @@
 
 use super::input_file::InputFile;
 use super::survey::{FileSurvey, refusal};
-use super::{InferError, propose};
+use super::{InferError, Note, propose};
 use crate::decompress::is_compressed;
 use crate::read::{self, FileFormat, ReadOptions, stem};
 use std::io::{Cursor, ErrorKind, Read};
@@ -30,6 +30,8 @@ pub enum Extent {
 pub struct Inferred {
     /// A collection and its embedded types.
     pub sdl: String,
+    /// The comments in it.
+    pub notes: Vec<Note>,
     /// The collection's type name.
     pub collection: String,
     /// The records that were read.
@@ -74,9 +76,9 @@ pub fn infer_from_start(
     let mut survey = FileSurvey::new(collection.map_or_else(|| stem(&file.path), str::to_owned));
     survey.add(&file, options)?;
     let rows = survey.rows;
-    let sdl = propose(vec![survey], options)?;
+    let (sdl, notes) = propose(vec![survey], options)?;
     let catalog = sdl::declare(&sdl, None).expect("the types were declared");
-    Ok(Inferred { collection: catalog.collections[0].name.clone(), sdl, rows, extent })
+    Ok(Inferred { collection: catalog.collections[0].name.clone(), sdl, notes, rows, extent })
 }
 
 /// A table up to its last line end outside quotes.

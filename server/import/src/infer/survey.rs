@@ -226,7 +226,13 @@ pub fn refusal(file: &InputFile, error: &InputError) -> InferError {
 
     match (error.option, &error.place) {
         (Some("format"), None) => InferError::UnknownFormat(message),
-        (option, _) => InferError::of_input(option, message),
+        (Some(option), _) => InferError::Ambiguous {
+            option,
+            message,
+            column: error.column.as_deref().map(Box::from),
+            suggestion: error.suggestion.clone(),
+        },
+        (None, _) => InferError::Refused(message),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a scalar stays a candidate only while every value round-trips through it.
 
-use super::hint::{Notations, may_be_date};
+use super::hint::{Notations, Note, may_be_date};
 use crate::read::number::significant;
 use crate::read::{DateOrder, ReadOptions, cell::MISSING, datetime, number, tagged};
 use serde::de::IgnoredAny;
@@ -38,7 +38,7 @@ pub struct Values {
     /// Some cell has a decimal point, and is exact as a `Decimal`.
     pub has_decimals: bool,
     /// A note on a narrower type and what it would lose.
-    pub hint: Option<&'static str>,
+    pub hint: Option<Box<Note>>,
     /// The notations of a table's cells that an option would give a type.
     pub notations: Notations,
     /// A number has more digits than any scalar can store.
@@ -228,7 +228,9 @@ impl Values {
         let is_dated = (8..=40).contains(&text.len()) && may_be_date(text);
         let is_iso = is_dated && text.get(..10).is_some_and(|date| coerces(Scalar::Date, date));
         if is_dated && !is_iso && has_open_century(text) {
-            self.hint = Some("Dates with a year that fits two centuries. With four digits they have a type.");
+            self.hint = Some(Box::new(Note::new(
+                "Dates with a year that fits two centuries. With four digits they have a type.",
+            )));
             return fitting;
         }
         let is_ordered = is_dated && options.date_order.is_some();
@@ -246,17 +248,21 @@ impl Values {
             (true, true) => {
                 let in_utc = ReadOptions { time_zone: Some("UTC".to_owned()), ..options.clone() };
                 if datetime::instant(text, &in_utc, order).is_ok() {
-                    self.hint = Some(
+                    self.hint = Some(Box::new(Note::new(
                         "Times that the clocks of this zone skipped or repeated. With an offset, as in +01:00, they \
                          have a type.",
-                    );
+                    )));
                 }
             }
             (true, false) => {
-                self.hint =
-                    Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.")
+                self.hint = Some(Box::new(Note::proposing(
+                    "Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.",
+                    &["time-zone"],
+                )))
             }
-            (false, _) => self.hint = Some("Times that are finer than the microseconds of a DateTime."),
+            (false, _) => {
+                self.hint = Some(Box::new(Note::new("Times that are finer than the microseconds of a DateTime.")))
+            }
         }
         fitting
     }

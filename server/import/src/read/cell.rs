@@ -179,7 +179,7 @@ impl CellType {
                     "\"{text}\" is not a record id: the server generates ids. Skip the column with --columns \"id=\", or keep \
                      it in a field of your own, as in --columns \"id=number\"."
                 );
-                return Err(InputError::ambiguous("columns", reason));
+                return Err(InputError::of_column("id", reason));
             }
             CellType::Record(reference) => match reference.key(text)? {
                 Some(key) => key.with(key.kind.read(text, options, notation)?),

@@ -355,7 +355,7 @@ impl Targets {
                     self.names().collect::<Vec<_>>().join(", "),
                     nearest(title, self.names()).unwrap_or("FIELD")
                 );
-                Err(InputError::ambiguous("columns", reason))
+                Err(InputError::of_column(title, reason))
             }
         }
     }

@@ -61,7 +61,9 @@ pub fn columns(titles: &[String], targets: &Targets) -> Result<(Vec<Column>, Opt
                     |other: &Target| other.path.starts_with(&target.path) || target.path.starts_with(&other.path);
                 if let Some((other, _)) = filled.iter().find(|(_, other)| overlaps(other)) {
                     let reason = repetition(other, title, nth);
-                    return Err(InputError { header: header(), ..InputError::ambiguous("columns", reason) });
+                    let is_namesake = normalize_name(other) == normalize_name(title);
+                    let skippable = if is_namesake { format!("{other}#1") } else { title.to_owned() };
+                    return Err(InputError { header: header(), ..InputError::of_column(&skippable, reason) });
                 }
                 filled.push((title, target));
                 ColumnMapping::Field(target.clone())

@@ -112,12 +112,24 @@ pub struct RowProblem {
     pub field: String,
     /// What is wrong, as a sentence.
     pub reason: String,
+    /// The column or member that `--columns` must skip or map to a field, if that is the problem.
+    pub column: Option<Box<str>>,
 }
 
 impl RowProblem {
+    /// A problem of a field.
+    pub fn new(line: u64, field: String, reason: String) -> RowProblem {
+        RowProblem { line, field, reason, column: None }
+    }
+
+    /// Names the column that `--columns` must skip or map to a field.
+    fn of_column(self, column: Option<String>) -> RowProblem {
+        RowProblem { column: column.map(String::into_boxed_str), ..self }
+    }
+
     /// A problem of a line as a whole.
     pub fn of_line(line: u64, reason: String) -> RowProblem {
-        RowProblem { line, field: String::new(), reason }
+        RowProblem::new(line, String::new(), reason)
     }
 }
 
@@ -160,9 +172,9 @@ impl From<Stop> for RowError {
     fn from(stop: Stop) -> RowError {
         match stop {
             Stop::Unreadable(error) => RowError::Unreadable(error),
-            Stop::Input(InputError { reason, option, place, .. }) => {
+            Stop::Input(InputError { reason, option, column, place, .. }) => {
                 let Place { line, field } = place.map_or(Place { line: 1, field: String::new() }, |place| *place);
-                RowError::Ambiguous(RowProblem { line, field, reason }, option)
+                RowError::Ambiguous(RowProblem::new(line, field, reason).of_column(column), option)
             }
         }
     }

@@ -179,7 +179,9 @@ impl Evidence {
         }
         notation.referred = self.referred;
         for (line, mut question) in self.questions {
-            question.column = question.reason.contains(COLUMN).then(|| title.to_owned());
+            if question.reason.contains(COLUMN) {
+                question.column = Some(title.to_owned());
+            }
             question.reason = question.reason.replace(COLUMN, title).replace(FIELD, field);
             findings.ask(line, field, question);
         }

@@ -218,7 +218,7 @@ impl Objects {
                     "The file has {documents} with a ttl, at which Fauna deletes it. To keep that, give the type a \
                      field ttl: DateTime and @ttl(field: \"ttl\"). With --columns \"ttl=\" such records stay for ever."
                 );
-                findings.ask(line, "", InputError::ambiguous("columns", reason));
+                findings.ask(line, "", InputError::of_column(fauna::TTL, reason));
             }
         }
     }
@@ -234,11 +234,13 @@ impl Objects {
         if survey.filled.contains_key(&key.path.join(".")) {
             return;
         }
-        let option = format!("--records '{}.{ANY}'", self.wrapper.path.join("."));
+        let path = format!("{}.{ANY}", self.wrapper.path.join("."));
+        let option = format!("--records '{path}'");
         if self.targets.needs_key() {
             let reason =
                 format!("No object has an {column}. If their positions are their ids, as in Firebase, pass {option}.");
-            findings.ask(1, "", InputError::ambiguous("records", reason));
+            let question = InputError { suggestion: Some(path.into()), ..InputError::ambiguous("records", reason) };
+            findings.ask(1, "", question);
         } else {
             findings.note(format!("no {column} ({option} takes the positions)"));
         }
@@ -353,6 +355,7 @@ impl Objects {
                 let may_be_unwrapped = is_tagged || (may_be_fauna && name == "data");
                 if !may_be_unwrapped && let Ok(Some(target)) = self.targets.find(&name) {
                     member_size.check_field(target).map_err(|reason| RowProblem {
+                        column: None,
                         line: raw.line,
                         field: name,
                         reason,
@@ -452,21 +455,24 @@ impl Objects {
             let at = match self.field(&name) {
                 Ok(Some(at)) => at,
                 Ok(None) => continue,
-                Err(reason) => return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown())),
+                Err(reason) => {
+                    let problem = RowProblem::new(line, name.clone(), reason).of_column(Some(name));
+                    return Err(RowError::Invalid(problem, shown()));
+                }
             };
             let MemberField { target, notation, .. } = &self.fields[at];
             let mut paths = filled.iter().map(|other| &self.fields[*other].target.path);
             if paths.any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
                 let reason = format!("Two members are {}. Remove one.", target.path.join("."));
-                return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown()));
+                return Err(RowError::Invalid(RowProblem::new(line, name, reason), shown()));
             }
             filled.push(at);
             let relation = self.targets.relation_of_key(target);
             let checked = relation.map_or(Ok(()), |relation| relation.check_collection(&value, &notation.referred));
             let value = match checked.and_then(|()| target.kind.read_json(value, &self.options, notation)) {
                 Ok(value) => value,
-                Err(InputError { reason, option, .. }) => {
-                    let problem = RowProblem { line, field: name, reason };
+                Err(InputError { reason, option, column, .. }) => {
+                    let problem = RowProblem::new(line, name, reason).of_column(column);
                     return Err(match option {
                         None => RowError::Invalid(problem, shown()),
                         option => RowError::Ambiguous(problem, option),

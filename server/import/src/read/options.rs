@@ -112,6 +112,8 @@ pub struct InputError {
     pub option: Option<&'static str>,
     /// The column that it is about.
     pub column: Option<String>,
+    /// The likeliest value of the option, if the message proposes one.
+    pub suggestion: Option<Box<str>>,
     /// All columns of the header, with the fields of those that have one.
     pub header: Vec<(String, Option<String>)>,
     /// The row that it is about, if any.
@@ -141,6 +143,11 @@ impl InputError {
     /// Ambiguous input that `option` resolves.
     pub fn ambiguous(option: &'static str, reason: impl Into<String>) -> InputError {
         InputError { reason: reason.into(), option: Some(option), ..InputError::default() }
+    }
+
+    /// A column that `--columns` must skip or map to a field.
+    pub fn of_column(title: &str, reason: impl Into<String>) -> InputError {
+        InputError { column: Some(title.to_owned()), ..InputError::ambiguous("columns", reason) }
     }
 }
 

@@ -448,7 +448,8 @@ fn question(places: &[&Place]) -> InputError {
          record.",
         Vec::from_iter(places.iter().take(SHOWN_MAX).map(option)).join(" or ")
     );
-    InputError::ambiguous("records", reason)
+    let suggestion = places.first().map(|place| place.path.join(".").into());
+    InputError { suggestion, ..InputError::ambiguous("records", reason) }
 }
 
 /// A GeoJSON feature as a record: its properties beside its id and its geometry. A collection with a field

@@ -20,7 +20,7 @@ fn outcomes(name: &str, text: String, options: &ReadOptions) -> Vec<String> {
     let reading = Reading::of(&open, name, (&catalog, catalog.collection_named("Region").unwrap()), options).unwrap();
     let outcome = |row: NextRow| match row {
         Ok(_) => "ok".to_owned(),
-        Err(RowError::Invalid(RowProblem { line, field, reason }, _)) => format!("{line} {field}: {reason}"),
+        Err(RowError::Invalid(RowProblem { line, field, reason, .. }, _)) => format!("{line} {field}: {reason}"),
         Err(error) => panic!("{error:?}"),
     };
     reading.rows(Box::new(Cursor::new(text))).unwrap().map(outcome).collect()

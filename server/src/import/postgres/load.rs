@@ -88,7 +88,7 @@ pub fn records(
         }
         let invalid = |(field, reason)| {
             let values = Vec::from_iter(cells.iter().map(|cell| cell.text().unwrap_or("\\N")));
-            RowError::Invalid(RowProblem { line, field, reason }, values.join("\t"))
+            RowError::Invalid(RowProblem::new(line, field, reason), values.join("\t"))
         };
         let mut record = mapping.fields(at, &cells).map_err(invalid)?;
         record.insert("id".to_owned(), id.to_string().into());

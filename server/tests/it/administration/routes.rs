@@ -190,6 +190,10 @@ fn an_inferred_schema_takes_its_file() {
     let start = upload(&server, "infer?file=a.csv&collection=Author&partial=true", &people[..people.len() - 4]).json();
     assert_eq!(json!([start["collection"], start["rows"], start["complete"]]), json!(["Author", 1, false]));
     assert_eq!(upload(&server, "infer?file=people.txt", people).json()["question"]["option"], "format");
+
+    assert_eq!(upload(&server, "infer?file=twins.csv", "a,a\n1,2\n").json()["question"]["column"], "a#1");
+    let note = &upload(&server, "infer?file=calls.csv", "no,at\n1,2026-01-31 14:30:00\n").json()["notes"][0];
+    assert_eq!((&note["field"], &note["options"]), (&json!("at"), &json!(["timeZone"])));
     for parameters in ["infer", "infer?file=a.csv&options=%7B%22x%22:1%7D"] {
         refused(&upload(&server, parameters, people), 400, "BAD_USER_INPUT");
     }

@@ -206,7 +206,7 @@ impl Table {
         for (column, (text, _)) in self.columns.iter().zip(record.cells()) {
             let ColumnMapping::Field(target) = &column.to else { continue };
             let size = TreeSize::of_cell(&target.kind, text, &self.options);
-            size.check_field(target).map_err(|reason| RowProblem { line, field: target.path.join("."), reason })?;
+            size.check_field(target).map_err(|reason| RowProblem::new(line, target.path.join("."), reason))?;
             total += size;
         }
         total.check_memory(self.options.memory_bytes_max).map_err(|reason| RowProblem::of_line(line, reason))
@@ -266,7 +266,7 @@ impl Table {
     fn values(&mut self, record: &Record) -> Result<Map<String, Value>, RowError> {
         let syntax = self.syntax;
         let wrong = |field: String, reason: String| {
-            Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown(record, syntax)))
+            Err(RowError::Invalid(RowProblem::new(record.line, field, reason), shown(record, syntax)))
         };
         if !self.is_complete(record) {
             let cells = counted(record.len(), "cell");
@@ -306,8 +306,8 @@ impl Table {
             match value {
                 Ok(value) => place(&mut tree, &target.path, value),
                 Err(InputError { reason, option: None, .. }) => return wrong(target.path.join("."), reason),
-                Err(InputError { reason, option, .. }) => {
-                    let problem = RowProblem { line: record.line, field: target.path.join("."), reason };
+                Err(InputError { reason, option, column: title, .. }) => {
+                    let problem = RowProblem::new(record.line, target.path.join("."), reason).of_column(title);
                     return Err(RowError::Ambiguous(problem, option));
                 }
             }

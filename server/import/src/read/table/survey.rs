@@ -224,7 +224,7 @@ impl Table {
             survey.filled.insert(field, cells.filled);
         }
         if let Some((line, question)) = untitled_data.and_then(|line| Some((line, targets.find("").err()?))) {
-            findings.ask(line, "", InputError { column: Some(String::new()), ..question });
+            findings.ask(line, "", question);
         }
     }
 }
