@@ -14,6 +14,3 @@ pub(crate) use message::{QueuePosition, Request, Response};
 pub(crate) use row_locks::{NodeLocks, RowLocks, Wanted};
 pub(crate) use shard_client::shard_call;
 pub(crate) use snapshot_client::snapshot_client;
-
-#[cfg(all(test, not(madsim)))]
-pub(crate) use message::RpcError;
