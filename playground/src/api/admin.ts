@@ -48,7 +48,7 @@ export interface Outage {
 export const outage = async () =>
   (await admin<{ shards: Outage }>('{ shards { unavailable nodes { reachable } } }')).shards;
 
-export type Safety = 'SAFE' | 'NEEDS_BACKFILL' | 'ACCESS' | 'BREAKING';
+export type Safety = 'SAFE' | 'WARNING' | 'NEEDS_BACKFILL' | 'ACCESS' | 'BREAKING';
 
 export interface Change {
   coordinate: string;

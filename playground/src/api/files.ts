@@ -38,6 +38,8 @@ export interface Question {
   line: number | null;
   /** The column that it is about. */
   column?: string | null;
+  /** The likely value of `records`. */
+  suggestion?: string | null;
 }
 
 export interface ReadRow {
@@ -45,6 +47,8 @@ export interface ReadRow {
   record?: Record<string, unknown>;
   field?: string;
   reason?: string;
+  /** The member that is no field, if the row is rejected for one. */
+  column?: string;
 }
 
 export interface Preview {
@@ -105,6 +109,19 @@ async function send<T>(to: string, upload: Upload, more: Record<string, string>,
   return parseJson(await received(response.text())) as T;
 }
 
+/** A comment in the types that the server proposes. */
+export interface Note {
+  /** Null for a comment above a type. */
+  field: string | null;
+  text: string;
+  /** The options that it proposes. */
+  options: (keyof ReadOptions)[];
+  /** For `null`: the words that may mean no value. */
+  nullWords: string[];
+  /** Whether its field is a `String`. */
+  isText: boolean;
+}
+
 /** The types that the server proposes for a file, or what it has to know first. */
 export interface Inferred {
   sdl: string | null;
@@ -112,6 +129,7 @@ export interface Inferred {
   rows: number;
   /** False if only the start of the file was read. */
   complete: boolean;
+  notes?: Note[];
   question: Question | null;
 }
 
@@ -135,16 +153,13 @@ export async function inferSchema(file: File, options: ReadOptions, collection?:
   return received(response.json());
 }
 
-/** Titles of columns that are no field, as the server's messages name them. */
-const TITLE = /--columns "((?:[^"=]|=(?!"))*)="/;
-
 /** The title of the column that a question asks about. It is empty for a column without a name. */
 export const columnAskedBy = (question: Question | null): string | undefined =>
-  question?.option === 'columns' ? (question.column ?? TITLE.exec(question.message)?.[1]) : undefined;
+  question?.option === 'columns' ? (question.column ?? undefined) : undefined;
 
 const unknownIn = ({ question, rows }: Preview): string[] => {
   const asked = columnAskedBy(question);
-  const named = rows.map(row => TITLE.exec(row.reason ?? '')?.[1]);
+  const named = rows.map(row => row.column);
   return [...new Set([asked, ...named].filter(title => title !== undefined))];
 };
 

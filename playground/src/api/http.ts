@@ -14,6 +14,10 @@ export interface PlanNode {
   detail: string;
   index?: string | null;
   warning?: string | null;
+  /** The type that it scans. */
+  collection?: string | null;
+  /** The directives that would serve it. */
+  missingIndexes?: string[] | null;
   estimatedRows?: number | null;
   actualRows?: number | null;
   micros?: number | null;

@@ -103,13 +103,13 @@ test('an index is written at its field', () => {
 });
 
 test('the index that a plan asks for is written at its type', () => {
-  const warning = 'Reads all customers. An index avoids that: @index(fields: ["loyaltyPoints"])';
-  const missing = missingIndex(warning, 'scan of all Customer');
+  const scan = { op: 'Scan', detail: '', collection: 'Customer' };
+  const missing = missingIndex({ ...scan, missingIndexes: ['@index(fields: ["loyaltyPoints"])'] });
   expect(missing).toEqual({ type: 'Customer', directive: '@index(fields: ["loyaltyPoints"])' });
   const text = withDirective(declared, 'Customer', '@index(fields: ["loyaltyPoints"])') ?? '';
   expect(text).toContain('@index(fields: ["country", "createdAt"]) @index(fields: ["loyaltyPoints"]) {');
   expect(withDirective(text, 'Customer', '@index(fields: ["loyaltyPoints"])')).toBeUndefined();
-  expect(missingIndex('Reads all products.', 'scan of all Product')).toBeUndefined();
+  expect(missingIndex(scan)).toBeUndefined();
 });
 
 test('a related record is named by a key, or by an object that the API takes', () => {

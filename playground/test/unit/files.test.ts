@@ -17,7 +17,7 @@ test('columns that are no field are named, and the file is read again without th
     const { columns = [] } = JSON.parse(new URL(url, 'http://a').searchParams.get('options') ?? '{}');
     seen.push(columns);
     const missing = ['Remarks', REASON, 'a = b'].find(title => !columns.includes(`${title}=`));
-    const question = missing ? { option: 'columns', message: NO_FIELD(missing), line: null } : null;
+    const question = missing ? { option: 'columns', message: NO_FIELD(missing), line: null, column: missing } : null;
     return Response.json({ columns: [], rows: [], more: false, question });
   });
   const upload = { collection: 'Person', file: new File(['x'], 'a.csv'), options: { decimal: ',' } };

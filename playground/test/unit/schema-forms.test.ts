@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import shop from '../../../examples/shop/schema.graphql?raw';
 import teams from '../../../examples/teams/schema.graphql?raw';
+import type { Note } from '../../src/api/files';
 import {
   addCollection,
   type CollectionValues,
@@ -231,7 +232,18 @@ test('comments that name options of the command line become hints', () => {
   # The files have no value for it.
   note: JSON
 }`;
-  expect(withoutHints(inferred)).toEqual({
+  const texts = [...inferred.matchAll(/# (.*)/g)].map(([, text = '']) => text);
+  const notes: Omit<Note, 'text'>[] = [
+    { field: 'born', options: ['dateOrder'], nullWords: [], isText: true },
+    { field: 'size', options: ['null'], nullWords: ['-'], isText: true },
+    { field: 'note', options: [], nullWords: [], isText: false },
+  ];
+  expect(
+    withoutHints(
+      inferred,
+      notes.map((note, at) => ({ ...note, text: texts[at] ?? '' })),
+    ),
+  ).toEqual({
     sdl: 'type A @collection {\n  born: String\n  size: String\n  # The files have no value for it.\n  note: JSON\n}',
     remarks: [],
     hints: [

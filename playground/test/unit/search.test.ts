@@ -6,7 +6,7 @@ import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection } from '../../src/collection';
 import { highlightsOf, rangeAfter, withPage, withValues } from '../../src/pages/data/range';
 import { isNarrowed, rangeOperation } from '../../src/pages/data/read';
-import { missingIndex, withIndex, withSearch } from '../../src/pages/data/suggest-index';
+import { withIndex, withSearch } from '../../src/pages/data/suggest-index';
 import { viewOf } from '../../src/pages/data/view';
 import type { Row } from '../../src/ui/Grid';
 
@@ -57,9 +57,6 @@ test('@search is written at the fields that lack it', () => {
   expect(withSearch(next, 'A', ['a', 'b', 'c'])).toBeUndefined();
 });
 
-test('advice keeps its kind, and trigrams do not stand in for a sorted index', () => {
-  const directive = '@index(fields: ["name"], kind: TRIGRAM)';
-  const warning = `Reads all cities. An index avoids that: ${directive}`;
-  expect(missingIndex(warning, 'scan of all City')).toEqual({ type: 'City', directive });
+test('trigrams do not stand in for a sorted index', () => {
   expect(withIndex('type A { a: String @index(kind: TRIGRAM) }', 'A', 'a')).toContain('TRIGRAM) @index }');
 });

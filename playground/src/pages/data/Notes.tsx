@@ -10,7 +10,7 @@ import { someOf } from './question';
 import { firstFieldOf, isNarrowed, tellScan } from './read';
 import { encryptedFields } from './rules';
 import { filteredFields, indexedFields, keyFields } from './search';
-import { missingIndex, suggestDirective, suggestIndex, suggestSearch } from './suggest-index';
+import { type MissingIndex, suggestDirective, suggestIndex, suggestSearch } from './suggest-index';
 import { type Query, show } from './view';
 
 interface Props {
@@ -21,7 +21,7 @@ interface Props {
 }
 
 export function Notes({ collection, query, view, indexes }: Props) {
-  const { warning } = served.value;
+  const { warning, missing = [] } = served.value;
   const { unretained = [] } = found.value;
   const sorted = view.sort && !serves(indexes, view.collection, view.sort.field) ? view.sort.field : undefined;
   const first = sorted ?? firstFieldOf(query.where);
@@ -31,7 +31,7 @@ export function Notes({ collection, query, view, indexes }: Props) {
   const isDerived = fieldNamed(collection, field ?? '')?.isDerived;
   const mayHelp = !isIndexed && !isDerived && !(sorted && encryptedFields(declared.value, view.collection).has(sorted));
   const mayAdd = isAdmin.value && !asOf.value;
-  const trigrams = mayAdd ? trigramAdvice(warning, collection) : undefined;
+  const trigrams = mayAdd ? trigramAdvice(missing, collection) : undefined;
   const suggest = mayAdd && !trigrams && field && mayHelp ? () => void suggestIndex(view.collection, field) : undefined;
   // The advice for a search has a note of its own.
   const isWorthSaying = waiting.value || query.where !== '' || sorted !== undefined;
@@ -90,11 +90,9 @@ export function Notes({ collection, query, view, indexes }: Props) {
   );
 }
 
-/** The directive, if the warning is about this collection and asks for an index of trigrams. */
-function trigramAdvice(warning: string | undefined, { name, plural }: Collection): string | undefined {
-  const directive = warning?.includes(` all ${plural}.`) ? missingIndex(warning, `on ${name}`)?.directive : undefined;
-  return directive?.includes('TRIGRAM') ? directive : undefined;
-}
+/** The directive, if the plan asks for an index of trigrams on this collection. */
+const trigramAdvice = (missing: readonly MissingIndex[], { name }: Collection): string | undefined =>
+  missing.find(({ type, directive }) => type === name && directive.includes('TRIGRAM'))?.directive;
 
 const ALL = new Intl.ListFormat('en-GB', { type: 'conjunction' });
 const ANY = new Intl.ListFormat('en-GB', { type: 'disjunction' });

@@ -26,6 +26,7 @@ import {
 import { inversesOf } from './rules';
 import { isLargeScan } from './scan';
 import { keyFilter, keyOrWordsFilter } from './search';
+import { type MissingIndex, missingIndex } from './suggest-index';
 import { narrowed, viewOf } from './view';
 
 export interface View extends Listing {
@@ -60,13 +61,20 @@ export interface Source {
   counts: boolean;
 }
 
+interface Served {
+  warning?: string;
+  index?: string;
+  /** The indexes that its plan asks for. */
+  missing?: MissingIndex[];
+}
+
 const UNREAD: Found = { of: '', rows: [], more: false };
 
 export const found = signal(UNREAD);
 export const reading = signal(false);
 export const trouble = signal('');
 /** What the server says of how this is read: its warning, and the index that serves it. */
-export const served = signal<{ warning?: string; index?: string }>({});
+export const served = signal<Served>({});
 /** The view that waits for a yes, because it reads everything. */
 export const waiting = signal<View | undefined>(undefined);
 /** The view that was asked for last, and what is read for it. */
@@ -184,11 +192,12 @@ function refuse(reason: string): void {
 }
 
 /** The warning of a plan, and the index that its list is read by. */
-export function readPlan(plan: Extensions['plan']): { warning?: string; index?: string } {
+export function readPlan(plan: Extensions['plan']): Served {
   const rows = rowsOf(plan);
   const warning = rows.find(row => row.node.warning)?.node.warning ?? undefined;
   const list = rows.find(row => row.node.op === 'IndexRange');
-  return { warning, index: list?.depth === 2 ? (list.node.index ?? undefined) : undefined };
+  const missing = rows.flatMap(({ node }) => missingIndex(node) ?? []);
+  return { warning, missing, index: list?.depth === 2 ? (list.node.index ?? undefined) : undefined };
 }
 
 export const operationOf = (kind: 'query' | 'subscription', source: Source, range: Range): Operation => ({

@@ -89,9 +89,9 @@ export function answerText(option: keyof ReadOptions, options: ReadOptions): str
 }
 
 /** What somebody may write as an answer, with what is likely. */
-export function likely({ option, message }: Question): string {
+export function likely({ option, suggestion }: Question): string {
   if (option === 'timeZone') return Intl.DateTimeFormat().resolvedOptions().timeZone;
-  if (option === 'records') return /--records '?([^\s,']+)/.exec(message)?.[1] ?? '';
+  if (option === 'records') return suggestion ?? '';
   return option === 'skip' ? '1' : '';
 }
 

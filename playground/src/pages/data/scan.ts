@@ -23,8 +23,7 @@ export async function isLargeScan(plan: Extensions['plan'], listed: Collection):
   for (const { node, scans } of rowsOf(plan)) {
     // The planner counts only small collections. For the others it guesses a high number.
     if (!scans || (node.estimatedRows ?? Number.POSITIVE_INFINITY) <= SCAN_RECORDS_MAX) continue;
-    const name = /^scan of all (\w+)/.exec(node.detail)?.[1];
-    if (await isLarge(collections.value.find(one => one.name === name) ?? listed)) return true;
+    if (await isLarge(collections.value.find(one => one.name === node.collection) ?? listed)) return true;
   }
   return false;
 }

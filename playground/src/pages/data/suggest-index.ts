@@ -1,6 +1,7 @@
 //! An index is SDL: it is written into the declared schema, and the Schema page shows what it costs before it is applied.
 
 import { type ConstDirectiveNode, Kind, parse } from 'graphql';
+import type { PlanNode } from '../../api/http';
 import { go } from '../../router';
 import { toast } from '../../ui/Toast';
 import { isTrigram } from '../schema/outline';
@@ -50,9 +51,8 @@ export interface MissingIndex {
 }
 
 /** The index that a step of a plan asks for, and the collection that it is missed on. */
-export function missingIndex(warning: string, detail: string): MissingIndex | undefined {
-  const directive = /@index\(fields: \[[^\]]*\](, kind: \w+)?\)/.exec(warning)?.[0];
-  const type = /\b(?:scan of all|on) (\w+)/.exec(detail)?.[1];
+export function missingIndex({ collection: type, missingIndexes }: PlanNode): MissingIndex | undefined {
+  const directive = missingIndexes?.[0];
   return directive && type ? { directive, type } : undefined;
 }
 

@@ -29,7 +29,7 @@ export function Explained({ explanation: { rows, fault } }: { explanation: Expla
       {warnings.length === 0 && <p class="ok">✓ No index is missing.</p>}
       <PlanTable rows={rows} />
       {warnings.map(({ node }) => {
-        const missing = missingIndex(node.warning ?? '', node.detail);
+        const missing = missingIndex(node);
         return (
           missing && (
             <p key={missing.directive}>

@@ -3,7 +3,8 @@
 import { type PlanRow, rowsOf } from '../../plan';
 import { isAdmin } from '../../state/session';
 import { count } from '../../words';
-import { building, namesIndex } from './quicken';
+import { missingIndex } from '../data/suggest-index';
+import { building } from './quicken';
 import type { Outcome } from './run';
 
 interface Props {
@@ -32,7 +33,7 @@ export function PlanView({ outcome, writes, explain, quicken }: Props) {
           {plan ? (plan.measured ? 'Measured' : 'Estimate, not run') : 'An estimate does not run the operation.'}
         </span>
       </p>
-      <Warnings warnings={warnings} quicken={quicken} />
+      <Warnings warnings={warnings} quicken={rows.some(({ node }) => missingIndex(node)) ? quicken : undefined} />
       {plan && !plan.faults && rows.length === 0 && !isAdmin.value && (
         <p class="pad muted">The server shows plans only to admins.</p>
       )}
@@ -42,8 +43,7 @@ export function PlanView({ outcome, writes, explain, quicken }: Props) {
 }
 
 /** What the server warns of, with the button that helps where an index does. */
-export function Warnings({ warnings, quicken }: { warnings: readonly string[]; quicken(): void }) {
-  const helped = warnings.findIndex(namesIndex);
+export function Warnings({ warnings, quicken }: { warnings: readonly string[]; quicken?(): void }) {
   return (
     <>
       {warnings.map((warning, at) => (
@@ -51,7 +51,7 @@ export function Warnings({ warnings, quicken }: { warnings: readonly string[]; q
           <span class="grow">
             <b class="warn">⚠</b> {warning}
           </span>
-          {at === helped && isAdmin.value && (
+          {at === 0 && quicken && isAdmin.value && (
             <button type="button" class="plain" disabled={building.value !== ''} onClick={quicken}>
               Add index
             </button>

@@ -7,6 +7,7 @@ import { resultLanguage } from '../../editor/result';
 import { indent, placeOf, type Room } from '../../json';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { schema } from '../../state/server';
+import { isAdmin } from '../../state/session';
 import { copyText } from '../../ui/copy';
 import { saveFile } from '../../ui/download';
 import { Editor, useEditor } from '../../ui/Editor';
@@ -15,12 +16,14 @@ import { Icon } from '../../ui/Icon';
 import { named, Tabs } from '../../ui/Tabs';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
+import { useLoaded } from '../../ui/useLoaded';
 import { count, duration, size } from '../../words';
 import { TimeTravelButton } from '../past/TimeTravel';
 import { Console } from './Console';
 import { Faults } from './Faults';
 import { listsOf } from './lists';
 import { PlanView, Warnings } from './Plan';
+import { missesIndex } from './quicken';
 import { type Outcome, running } from './run';
 import { selectedBy } from './selected';
 
@@ -115,6 +118,14 @@ function Takeaway({ reply, text }: { reply: Reply; text: string }) {
 }
 
 function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
+  const reply = outcome?.reply;
+  const warnings = warningsOf(reply?.body.extensions);
+  // Only the plan says whether an index would help, and only admins get one.
+  const { value: helped } = useLoaded(
+    async () =>
+      reply && warnings.length > 0 && isAdmin.value && (await missesIndex(reply.operation)) ? reply : undefined,
+    [reply],
+  );
   return (
     <>
       {outcome?.problem && (
@@ -122,7 +133,7 @@ function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
           {outcome.problem}
         </p>
       )}
-      <Warnings warnings={warningsOf(outcome?.reply?.body.extensions)} quicken={quicken} />
+      <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />
     </>
   );
 }

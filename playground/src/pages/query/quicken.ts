@@ -3,6 +3,7 @@
 import { signal } from '@preact/signals';
 import { applySchema, declaredSchema, diffSchema } from '../../api/admin';
 import { messageOf } from '../../api/errors';
+import { execute, type Operation } from '../../api/http';
 import { rowsOf } from '../../plan';
 import { followProgress, tellProgress } from '../../progress';
 import { look } from '../../state/server';
@@ -16,8 +17,11 @@ import { explain, outcomes } from './run';
 /** What is being built, and how far it is. */
 export const building = signal('');
 
-/** Whether a warning names an index that would help. */
-export const namesIndex = (warning: string): boolean => warning.includes('@index(fields:');
+/** Whether the plan of an operation asks for an index. An estimate does not run the operation. */
+export async function missesIndex({ query, operationName, variables }: Operation): Promise<boolean> {
+  const { body } = await execute({ query, operationName, variables }, { explain: 'plan' });
+  return rowsOf(body.extensions?.plan).some(({ node }) => missingIndex(node));
+}
 
 const outcomeOf = () => outcomes.value.get(activeTab()?.id ?? '');
 const READS = ['Scan', 'IndexRange', 'Links', 'Get'];
@@ -41,9 +45,7 @@ export async function addIndexes(cursor: number): Promise<void> {
     const isQuery = operationAt(tab.query, cursor).kind === 'query';
     await explain(cursor, isQuery);
     const before = rowsRead();
-    const missing = rowsOf(outcomeOf()?.plan?.nodes).flatMap(
-      ({ node }) => missingIndex(node.warning ?? '', node.detail) ?? [],
-    );
+    const missing = rowsOf(outcomeOf()?.plan?.nodes).flatMap(({ node }) => missingIndex(node) ?? []);
     await apply(missing);
     if (!isQuery || activeTab()?.id !== tab.id) {
       toast('Index added.');

@@ -4,13 +4,14 @@ import type { Change, Safety } from '../../api/admin';
 
 export const COSTS: Record<Safety, { sign: string; name: string; tone: 'ok' | 'warn' | 'bad' }> = {
   SAFE: { sign: '✓', name: 'safe', tone: 'ok' },
+  WARNING: { sign: '!', name: 'warning', tone: 'warn' },
   NEEDS_BACKFILL: { sign: '↻', name: 'in background', tone: 'warn' },
   ACCESS: { sign: '⚠', name: 'access', tone: 'warn' },
   BREAKING: { sign: '✗', name: 'breaking', tone: 'bad' },
 };
 
 /** From the cheapest to the most costly. */
-export const SAFETIES: readonly Safety[] = ['SAFE', 'NEEDS_BACKFILL', 'ACCESS', 'BREAKING'];
+export const SAFETIES: readonly Safety[] = ['SAFE', 'WARNING', 'NEEDS_BACKFILL', 'ACCESS', 'BREAKING'];
 
 export const worst = (costs: readonly (Safety | undefined)[]): Safety | undefined =>
   SAFETIES.findLast(one => costs.includes(one));

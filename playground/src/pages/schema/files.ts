@@ -112,7 +112,7 @@ async function infer(id: number): Promise<void> {
   }
   if (!find()) return;
   if (!found.sdl || !found.collection) return change(id, { question: found.question ?? undefined });
-  const { sdl, hints, remarks } = withoutHints(found.sdl);
+  const { sdl, hints, remarks } = withoutHints(found.sdl, found.notes ?? []);
   const draft = draftWithout(one).sdl;
   const rows = { count: found.rows, complete: found.complete };
   change(id, { collection: found.collection, types: typesOf(found), rows, hints, remarks, renamed: undefined });

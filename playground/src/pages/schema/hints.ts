@@ -1,7 +1,7 @@
 //! An inferred schema has comments that name options of the command line. The page asks for those options instead, and
 //! leaves the comments out.
 
-import type { ReadOptions } from '../../api/files';
+import type { Note } from '../../api/files';
 
 /** Fields that are strings until the user says how to read them. */
 export interface Hint {
@@ -11,12 +11,7 @@ export interface Hint {
   words: string[];
 }
 
-const FLAGS: Record<string, Hint['option'] & keyof ReadOptions> = {
-  '--date-order': 'dateOrder',
-  '--decimal': 'decimal',
-  '--time-zone': 'timeZone',
-  '--null': 'null',
-};
+const OPTIONS: readonly Hint['option'][] = ['dateOrder', 'decimal', 'timeZone', 'null'];
 
 /** What the server says about a field that stays text, where no option would change that. */
 export interface Remark {
@@ -24,20 +19,20 @@ export interface Remark {
   text: string;
 }
 
-export function withoutHints(inferred: string): { sdl: string; hints: Hint[]; remarks: Remark[] } {
-  const hints = new Map<Hint['option'], Hint>();
-  const sdl = inferred.replace(/^[ \t]*#.* --[a-z].*\n(?=(?:[ \t]+(\w+):)?)/gm, (comment, field?: string) => {
-    for (const [flag, option] of Object.entries(FLAGS)) {
-      if (!field || !comment.includes(` ${flag}`)) continue;
-      const { fields = [], words = [] } = hints.get(option) ?? {};
-      const named = [...comment.matchAll(/--null ("(?:[^"\\]|\\.)*")/g)].map(([, word = '']) => JSON.parse(word));
-      hints.set(option, { option, fields: [...fields, field], words: [...new Set([...words, ...named])] });
-    }
-    return '';
+export function withoutHints(
+  inferred: string,
+  notes: readonly Note[],
+): { sdl: string; hints: Hint[]; remarks: Remark[] } {
+  const comments = new Set(notes.filter(note => note.options.length > 0).map(note => `# ${note.text}`));
+  const lines = inferred.split('\n').filter(line => !comments.has(line.trim()));
+
+  const hints = OPTIONS.map(option => {
+    const own = notes.filter(note => note.options.includes(option));
+    const words = [...new Set(own.flatMap(note => note.nullWords))];
+    return { option, fields: own.flatMap(note => note.field ?? []), words };
   });
-  const remarks = [...sdl.matchAll(/^[ \t]+# (.*)\n[ \t]+(\w+): String\b/gm)].map(([, text = '', field = '']) => ({
-    field,
-    text,
-  }));
-  return { sdl, hints: [...hints.values()], remarks };
+  const remarks = notes.flatMap(({ field, text, options, isText }) =>
+    field && isText && options.length === 0 ? { field, text } : [],
+  );
+  return { sdl: lines.join('\n'), hints: hints.filter(hint => hint.fields.length > 0), remarks };
 }
