@@ -8,7 +8,7 @@ use vivarium_schema::ApiError;
 #[derive(Debug)]
 pub enum ImportError {
     /// An invalid row, its file, and the option that would resolve it.
-    Row(RowProblem, String, Option<&'static str>),
+    Row(Box<RowProblem>, String, Option<&'static str>),
     /// A file cannot be read as it is.
     InputError(Box<InputError>, String),
     /// The database in this process refused a batch.
@@ -38,7 +38,8 @@ impl ImportError {
     /// The failure with its location, for a command that lacks the options of `import`.
     pub fn without_advice(self) -> CliError {
         let message = match self {
-            ImportError::Row(RowProblem { line, field, reason, .. }, name, _) => {
+            ImportError::Row(problem, name, _) => {
+                let RowProblem { line, field, reason, .. } = *problem;
                 format!("{}: {reason}", place(&name, line, &field))
             }
             ImportError::InputError(input_error, name) => match &input_error.place {
@@ -64,7 +65,8 @@ impl ImportError {
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
         };
         match self {
-            ImportError::Row(RowProblem { line, field, reason, .. }, name, option) => {
+            ImportError::Row(problem, name, option) => {
+                let RowProblem { line, field, reason, .. } = *problem;
                 let way_out = match option {
                     Some(_) => "",
                     None => "Correct the line in place, or collect such lines with --keep-going. ",

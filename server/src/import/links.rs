@@ -87,7 +87,7 @@ impl Linker<'_> {
                     continue;
                 }
                 Err(RowError::Ambiguous(problem, option)) => {
-                    return Err(ImportError::Row(problem, self.summary.source.clone(), option));
+                    return Err(ImportError::Row(Box::new(problem), self.summary.source.clone(), option));
                 }
                 Err(RowError::Unreadable(error)) => {
                     return Err(ImportError::of_file(Stop::Unreadable(error), &self.summary.source));
@@ -152,7 +152,7 @@ impl Linker<'_> {
 
     fn reject(&mut self, problem: RowProblem, text: &str) -> Result<(), ImportError> {
         let Some(rejects) = &mut self.rejects else {
-            return Err(ImportError::Row(problem, self.summary.source.clone(), None));
+            return Err(ImportError::Row(Box::new(problem), self.summary.source.clone(), None));
         };
         self.summary.reject(rejects, problem, text).map_err(ImportError::Fatal)
     }

@@ -307,7 +307,7 @@ impl Run<'_> {
                     continue;
                 }
                 Err(RowError::Ambiguous(problem, option)) => {
-                    return Err(ImportError::Row(problem, self.name(file), option));
+                    return Err(ImportError::Row(Box::new(problem), self.name(file), option));
                 }
                 Err(RowError::Unreadable(error)) => {
                     let message = format!("{} cannot be read further: {error}.", self.name(file));
@@ -524,7 +524,9 @@ impl Run<'_> {
     fn reject(&self, file: usize, problem: RowProblem, text: &str) -> Result<(), ImportError> {
         let mut files = lock(&self.files);
         let File { summary, rejects, .. } = &mut files[file];
-        let Some(rejects) = rejects else { return Err(ImportError::Row(problem, summary.source.clone(), None)) };
+        let Some(rejects) = rejects else {
+            return Err(ImportError::Row(Box::new(problem), summary.source.clone(), None));
+        };
         summary.reject(rejects, problem, text).map_err(ImportError::Fatal)
     }
 

@@ -80,7 +80,7 @@ impl ImportError {
     /// Turns a resolvable ambiguity into a result.
     fn question(self, imported: Imported) -> Result<UploadSummary, ApiError> {
         let question = match self {
-            ImportError::Row(problem, _, option) => Question::of_row(problem, option),
+            ImportError::Row(problem, _, option) => Question::of_row(*problem, option),
             ImportError::InputError(input_error, _) => Question::of(*input_error),
             ImportError::Database(failure) => {
                 let message = ImportError::Database(failure.clone()).failure(imported).message;

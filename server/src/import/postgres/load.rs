@@ -150,7 +150,7 @@ impl Linker<'_> {
         let Some(rejects) = &mut self.rejects else {
             // The records of all tables come before the links.
             let imported = Imported { records: 0, may_be_more: true };
-            return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(imported));
+            return Err(ImportError::Row(Box::new(problem), self.summary.source.clone(), None).failure(imported));
         };
         self.summary.reject(rejects, problem, row)
     }
