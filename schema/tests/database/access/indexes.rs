@@ -24,7 +24,7 @@ fn a_rule_is_the_prefix_of_a_compound_index() {
     ");
     assert_snapshot!(plan(app.user("ann"), "{ tasks { aggregate { hours { sum } } } }"), @r"
     query
-      tasks: Task all
+      tasks: Task first 20
         aggregate from entries alone
           index owner_hours on Task [= a record]
     ");
@@ -34,7 +34,7 @@ fn a_rule_is_the_prefix_of_a_compound_index() {
 fn a_rule_over_relations_is_a_semi_join() {
     assert_snapshot!(plan(tasks().user("ann"), "{ boards { totalCount } }"), @r"
     query
-      boards: Board all
+      boards: Board first 20
         index team on Board [= selected] in order merged from a stream for each
           Team linked to selected records
             User by 1 id in order
@@ -45,7 +45,7 @@ fn a_rule_over_relations_is_a_semi_join() {
 fn several_rules_are_a_union_of_indexes() {
     assert_snapshot!(plan(App::blog().user("ann"), "{ posts { totalCount } }"), @r"
     query
-      posts: Post all
+      posts: Post first 20
         Post that one of 2 accesses leads to in order
           index published on Post [= true]
           index author on Post [= a record]

@@ -23,7 +23,7 @@ fn relatives_are_narrowed_counted_and_aggregated() {
     assert_eq!(admin.codes(&matching("notes: { where: { size: { gt: 1 } } }")), "BAD_USER_INPUT");
     for unset in ["count: { gt: $n }", "none: { size: { eq: $n } }", "having: { size: { max: { eq: $n } } }"] {
         let query = matching(&format!("notes: {{ where: {{ size: {{ gt: 1 }} }}, {unset} }}"));
-        assert_eq!(admin.values(&format!("query ($n: Int) {query}")), "a b c d", "{unset}");
+        assert_eq!(admin.values(&format!("query ($n: Int @optional) {query}")), "a b c d", "{unset}");
     }
     admin.refused("BAD_USER_INPUT", "deleteFolders(where: { notes: { where: {}, count: { gt: 0 } } })");
 
