@@ -120,6 +120,11 @@ async fn an_optional_variable_omits_only_its_own_condition() {
     }
     assert_error(&server.ask(form, json!({})).await, "BAD_USER_INPUT", "$rank has no value");
 
+    let path = "query ($p: [String!] @optional) { lanes(where: { notes: { path: $p, eq: 1 } }) { totalCount } }";
+    for variables in [json!({}), json!({ "p": null })] {
+        assert_eq!(values(&server.ask(path, variables).await), "2");
+    }
+
     let beside = "query ($n: Int @optional) { lanes(where: { rank: { gt: $n }, name: {} }) { totalCount } }";
     assert_error(&server.ask(beside, json!({})).await, "BAD_USER_INPUT", "The condition \"name\" is empty");
 }

@@ -234,6 +234,12 @@ impl<'a> Compiler<'a> {
         self.optional.iter().any(|place| self.path.starts_with(place) || place.starts_with(&self.path))
     }
 
+    /// Whether a member of the current input is an `@optional` variable.
+    fn has_optional_member(&self, member: &str) -> bool {
+        let is_member = |rest: &[PathItem]| matches!(rest, [PathItem::Name(name)] if name == member);
+        self.optional.iter().any(|place| place.strip_prefix(self.path.as_slice()).is_some_and(is_member))
+    }
+
     /// Whether `{}` or `[]` is valid here. A read may have no condition at all, also as a part of its outermost `and`.
     fn may_be_empty(&self) -> bool {
         let is_conjunct = |item: &PathItem| !matches!(item, PathItem::Name(name) if name != "and");

@@ -187,6 +187,8 @@ impl Compiler<'_> {
 
     pub(super) fn json(&mut self, field: &Field, input: &Input) -> Part {
         let path = match input.field("path") {
+            // Without its path, the condition would apply to the whole value.
+            None | Some(Input::Null) if self.has_optional_member("path") => return Ok(None),
             // A null is dropped or rejected with the operators.
             None | Some(Input::Null) => Vec::new(),
             Some(path) => self.within_name("path", |compiler| compiler.names(path))?,
