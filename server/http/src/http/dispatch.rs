@@ -13,12 +13,13 @@ use super::{
     access, account, admin, backup, bulk, cors, files, graphql, guard, health, hook, host, keep_alive, kv, path_prefix,
     playground, response_memory, rest, schema, simulation, sql, stream, websocket,
 };
+use crate::admin_key;
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Endpoint, Request, Response};
 use std::mem::take;
 use std::pin::pin;
-use vivarium_schema::Code;
+use vivarium_schema::{Code, Database};
 
 impl Endpoint for HttpService {
     type Output = Response;
@@ -103,7 +104,7 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
         Ok(caller) if route.handler == Handler::Graphql => graphql::handle(context, &caller, request, media).await,
         Ok(caller) if route.handler == Handler::Kv => kv::handle(context, &caller, request).await,
         // Boxed, so that the future of every operation does not have the size of the largest handler.
-        Ok(caller) => Box::pin(handle(context, caller, take(request))).await,
+        Ok(caller) => Box::pin(handle_and_secure(context, caller, take(request))).await,
         Err(refusal) => Err(refusal),
     };
     let mut response =
@@ -147,6 +148,28 @@ fn refuse(context: &RequestContext<'_>, mut refusal: HttpError, media: ResponseM
     context.service.counters().refused(refusal.code);
     tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
     if context.route.is_rest() { rest::refuse(refusal, request_id) } else { refusal.into_response(media, request_id) }
+}
+
+/// Runs a handler. If it has changed the schema of a server without keys, that schema may have got its first access rule,
+/// and the server then creates its first key before it responds. So no route needs to know whether it can add a rule.
+async fn handle_and_secure(
+    context: &RequestContext<'_>,
+    caller: Caller,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let state = context.service.state();
+    let is_keyless = caller.session.is_anonymous() && context.is_open();
+    let database = if is_keyless { context.service.database(&caller).ok().map(Database::id) } else { None };
+    let catalog_version = || Some(state.node().store().ok()?.snapshot().catalog_version(database?));
+    let before = database.and_then(|_| catalog_version());
+
+    let handled = handle(context, caller, request).await;
+    if let Some(database) = database
+        && catalog_version() != before
+    {
+        admin_key::create_first(state, &[database]).await?;
+    }
+    handled
 }
 
 async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {

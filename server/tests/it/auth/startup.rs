@@ -52,6 +52,20 @@ fn the_admin_who_applies_the_first_rule_gets_the_key() {
 }
 
 #[test]
+fn a_first_rule_through_rest_creates_the_key_too() {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data")]);
+    assert_eq!(server.post("/collections", None, &json!({ "name": "Plain" })).status, 201);
+    assert_eq!(server.admin_key(), None);
+
+    let guarded = json!({ "name": "Notice", "directives": r#"@access(to: [READ], role: "public")"# });
+    assert_eq!(server.post("/collections", None, &guarded).status, 201);
+    let other = json!({ "name": "Other" });
+    assert_eq!(server.post("/collections", None, &other).status, 401);
+    assert_eq!(server.post_as_admin("/collections", &other).status, 201);
+}
+
+#[test]
 fn serving_other_machines_lists_what_is_missing() {
     let dir = TestDir::new();
     let (data, schema, key) = (dir.text("data"), dir.write("schema.graphql", SCHEMA), dir.text("key"));
