@@ -36,6 +36,14 @@ fn an_enum_is_text_under_a_collation_and_beside_other_texts() {
             "SELECT status FROM orders ORDER BY CASE WHEN stage IS NULL THEN status ELSE 'NEW' END",
             "NEW PAID SHIPPED CANCELLED",
         ),
+        ("SELECT min(coalesce(stage, CASE WHEN status = 'PAID' THEN 'NEW' ELSE 'SHIPPED' END)) FROM orders", "SHIPPED"),
+        ("SELECT min(coalesce(stage, CASE status WHEN 'PAID' THEN 'NEW' END)) FROM orders", "SHIPPED"),
+        ("SELECT min(coalesce(stage, CASE status WHEN 'PAID' THEN 'NEW' ELSE 'X' END)) FROM orders", "NEW"),
+        (
+            "SELECT 'SHIPPED' UNION SELECT 'NEW' UNION SELECT status FROM orders ORDER BY 1",
+            "NEW PAID SHIPPED CANCELLED",
+        ),
+        ("SELECT 'X' UNION SELECT 'NEW' UNION SELECT status FROM orders ORDER BY 1", "CANCELLED NEW PAID SHIPPED X"),
         ("SELECT 'PAID' UNION SELECT status FROM orders ORDER BY 1", "NEW PAID SHIPPED CANCELLED"),
         ("SELECT min(coalesce(ARRAY[status], '{NEW}')) FROM orders", "{NEW}"),
         (

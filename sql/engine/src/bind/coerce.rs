@@ -2,7 +2,7 @@
 
 use super::{Binder, Bound, Typed};
 use crate::{
-    Column, EnumId, Error, NO_MODIFIER, Result, SqlState, Type,
+    Column, EnumId, Error, NO_MODIFIER, Result, SqlState, Type, Value,
     plan::{Expr, Node, Op},
     value::cast::{Coercion, check_assignable, coercion, convert, is_free, no_cast},
 };
@@ -58,6 +58,19 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
 /// Returns `text` or `text[]` for an enum that clients see as such, and any other type as it is.
 pub(super) fn shown_type(ty: Type) -> Type {
     if ty.enum_id().is_some_and(|id| id.is_text) { ty.without_enum() } else { ty }
+}
+
+/// Whether every value that an expression can return is a parameter, or a constant that passes `test`.
+fn yields_only(expr: &Expr, test: &dyn Fn(&Value) -> bool) -> bool {
+    // Each condition precedes its result, and the result of `ELSE` is alone.
+    let branches = |args: &[Expr]| args.chunks(2).filter_map(<[Expr]>::last).all(|result| yields_only(result, test));
+    match expr.op {
+        Op::Case => branches(&expr.args),
+        Op::Switch => branches(&expr.args[1..]),
+        Op::Coalesce => expr.args.iter().all(|result| yields_only(result, test)),
+        Op::Parameter(_) => true,
+        _ => expr.as_constant().is_some_and(test),
+    }
 }
 
 /// Whether a constant is converted when it is bound: a literal, or by a cast that cannot fail and reads no setting.
@@ -156,7 +169,8 @@ impl Binder<'_> {
         Ok(kept.unwrap_or(shown_type(matched)))
     }
 
-    /// Whether a result has the type of an enum or of its arrays, or is null, a literal of its labels or a parameter.
+    /// Whether a result has the type of an enum or of its arrays, or is null, a literal of its labels, a parameter,
+    /// or a `CASE` or `COALESCE` of those.
     /// A parameter may have any type of text, because many drivers declare one for every string.
     fn belongs_to_enum(&self, result: &Typed, ty: Type) -> bool {
         let Some(id) = ty.enum_id().filter(|_| !result.is_collated) else { return false };
@@ -167,11 +181,14 @@ impl Binder<'_> {
         // Unlike the enum that clients see as text, this type rejects a text that is not a label.
         let strict = Type::Enum(EnumId { is_text: false, ..id });
         let strict = if ty.element().is_some() { strict.array() } else { Some(strict) };
-        match (result.expr.as_constant(), strict) {
-            (Some(value), Some(strict)) => {
-                result.ty == Type::Unknown && convert(value.clone(), Type::Unknown, strict, self.source).is_ok()
-            }
-            _ => matches!(result.expr.op, Op::Parameter(_)),
+        let is_label = |value: &Value| {
+            strict.is_some_and(|strict| convert(value.clone(), Type::Unknown, strict, self.source).is_ok())
+        };
+        match result.expr.op {
+            // A literal that is cast to text is meant as text.
+            Op::Constant(_) => result.ty == Type::Unknown && yields_only(&result.expr, &is_label),
+            Op::Parameter(_) => true,
+            _ => result.ty == Type::Text && yields_only(&result.expr, &is_label),
         }
     }
 

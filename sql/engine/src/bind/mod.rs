@@ -24,7 +24,7 @@ pub use write::is_default;
 use std::collections::BTreeSet;
 
 use crate::{
-    Column, DataSource, Error, MEMORY_BYTES_MAX, MemoryAccount, NO_MODIFIER, Result, Type, deeper,
+    Column, DataSource, Error, MEMORY_BYTES_MAX, MemoryAccount, NO_MODIFIER, Result, Type, Value, deeper,
     plan::{Expr, Plan},
 };
 use query::CommonTable;
@@ -80,6 +80,8 @@ struct Bound {
     columns: Vec<Column>,
     /// For each column that is still of type `Unknown`, its literal or parameter.
     untyped: Vec<Option<Expr>>,
+    /// For each column of a set operation that has only literals, those. Empty for other queries.
+    literals: Vec<Option<Vec<Value>>>,
     /// The tables that the query around it has to lock. The last columns identify their rows, and are hidden.
     unlocked: Vec<crate::plan::LockTarget>,
 }

@@ -18,10 +18,20 @@ use super::{
     select::{check_columns, output_position},
 };
 use crate::{
-    Column, Error, Order, Result, SqlState, Supplied, Type, deeper, identifier,
+    Column, Error, Order, Result, SqlState, Supplied, Type, Value, deeper, identifier,
     parse::has_count_in_limit,
-    plan::{Common, Expr, Leaf, Limit, Locking, Node, Plan, Recursive},
+    plan::{Common, Expr, Leaf, Limit, Locking, Node, Op, Plan, Recursive},
 };
+
+impl Bound {
+    /// The literals of a column, if it has no other values.
+    fn take_literals(&mut self, at: usize) -> Option<Vec<Value>> {
+        match &self.untyped[at] {
+            Some(untyped) => untyped.as_constant().map(|literal| vec![literal.clone()]),
+            None => self.literals.get_mut(at)?.take(),
+        }
+    }
+}
 
 /// A `WITH` query that is in scope.
 pub(super) struct CommonTable {
@@ -172,7 +182,7 @@ impl Binder<'_> {
             return self.settled_query(query);
         };
         let first = self.body(left, None)?;
-        let mut anchor = self.settle_columns(first.clone())?;
+        let mut anchor = Bound { literals: Vec::new(), ..self.settle_columns(first.clone())? };
         rename(&mut anchor.columns, &cte.alias)?;
         let (step, captured, types) =
             loop {
@@ -236,12 +246,24 @@ impl Binder<'_> {
         })
     }
 
-    fn combine(&mut self, left: Bound, op: &SetOperator, quantifier: &SetQuantifier, right: Bound) -> Result<Bound> {
+    fn combine(
+        &mut self,
+        mut left: Bound,
+        op: &SetOperator,
+        quantifier: &SetQuantifier,
+        mut right: Bound,
+    ) -> Result<Bound> {
         refuse([(
             !matches!(quantifier, SetQuantifier::All | SetQuantifier::Distinct | SetQuantifier::None),
             "BY NAME",
         )])?;
         let types = self.column_types(&left, op, &right)?;
+        let of_both = |at: usize| {
+            let mut literals = left.take_literals(at)?;
+            literals.extend(right.take_literals(at)?);
+            Some(literals)
+        };
+        let literals = (0..types.len()).map(of_both).collect();
         let (left, right) = (self.coerce_columns(left, &types)?, self.coerce_columns(right, &types)?.plan);
         let distinct = |plan| {
             if *quantifier == SetQuantifier::All {
@@ -255,7 +277,7 @@ impl Binder<'_> {
             SetOperator::Intersect => Node::Intersect(distinct(left.plan), right).plan(),
             SetOperator::Except | SetOperator::Minus => Node::Except(distinct(left.plan), right).plan(),
         };
-        Ok(Bound { plan, ..left })
+        Ok(Bound { plan, literals, ..left })
     }
 
     fn column_types(&self, left: &Bound, op: &SetOperator, right: &Bound) -> Result<Vec<Type>> {
@@ -265,8 +287,17 @@ impl Binder<'_> {
         }
 
         let column_type = |at: usize| {
-            let sides = [left, right]
-                .map(|side| Typed::of(side.untyped[at].clone().unwrap_or(Expr::slot(at)), &side.columns[at]));
+            let has_enum = [left, right].iter().any(|side| side.columns[at].ty.enum_id().is_some());
+            let sides = [left, right].map(|side| {
+                let expr = match side.literals.get(at) {
+                    // It is never run: it stands for a choice among the literals.
+                    Some(Some(literals)) if has_enum => {
+                        Expr::new(Op::Coalesce, Vec::from_iter(literals.iter().cloned().map(Expr::constant)))
+                    }
+                    _ => side.untyped[at].clone().unwrap_or(Expr::slot(at)),
+                };
+                Typed::of(expr, &side.columns[at])
+            });
             match op {
                 SetOperator::Union => self.result_type(&sides, &operation),
                 _ => matched_type(&sides.map(|side| side.ty), &operation),
@@ -294,7 +325,7 @@ impl Binder<'_> {
             row.into_iter().zip(&columns).map(|(typed, column)| Ok(self.assign(typed, column)?.expr)).collect()
         };
         let plan = Node::Values(rows.into_iter().map(assign).collect::<Result<_>>()?).plan();
-        Ok(Bound { plan, columns, untyped: vec![None; width], unlocked: Vec::new() })
+        Ok(Bound { plan, columns, untyped: vec![None; width], literals: Vec::new(), unlocked: Vec::new() })
     }
 
     fn tail<'a>(&mut self, query: &'a ast::Query) -> Result<Tail<'a>> {

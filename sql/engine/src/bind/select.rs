@@ -215,7 +215,7 @@ fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -
     if width > returned {
         plan = Node::Project(plan, 0, (0..returned).map(Expr::slot).collect()).plan();
     }
-    Ok(Bound { plan, columns, untyped, unlocked })
+    Ok(Bound { plan, columns, untyped, literals: Vec::new(), unlocked })
 }
 
 /// As in PostgreSQL, a volatile output that is no key runs after the sort, so that `nextval` counts in the order of the
