@@ -6,6 +6,8 @@ use super::Schema;
 use crate::tables::{Column, Content, Start, Table};
 use sqlparser::ast;
 use std::collections::BTreeSet;
+use vivarium_schema::Catalog;
+use vivarium_schema::catalog::{Field, FieldKind};
 use vivarium_sql_engine::{Binder, Error, Lineage, Marks, Query, Result, SqlState};
 
 impl Marks for Schema {
@@ -65,17 +67,40 @@ impl Schema {
         (0..table.columns.len()).filter(|at| self.is_encrypted(table, &table.columns[*at])).collect()
     }
 
+    /// The positions of the columns of a table that encrypt all that is written to them. A list of embedded values
+    /// with one plain member is not among them.
+    pub fn wholly_encrypted_columns(&self, table: &Table) -> BTreeSet<usize> {
+        let is_whole = |column: &Column| {
+            self.is_inside_encrypted(table, column)
+                || matches!(&column.content, Content::Value(field) if is_wholly_encrypted(&self.catalog, field))
+        };
+        (0..table.columns.len()).filter(|at| is_whole(&table.columns[*at])).collect()
+    }
+
     /// Whether a column shows an encrypted value: of its own record, or of the key that it refers to.
     fn is_encrypted(&self, table: &Table, column: &Column) -> bool {
         let catalog = &self.catalog;
-        let is_inside_encrypted = match &column.start {
+        self.is_inside_encrypted(table, column)
+            || matches!(&column.content, Content::Value(field) if catalog.has_encrypted(std::slice::from_ref(field)))
+    }
+
+    fn is_inside_encrypted(&self, table: &Table, column: &Column) -> bool {
+        let catalog = &self.catalog;
+        match &column.start {
             Start::Field(path) => {
                 catalog.collection(table.collection).is_some_and(|collection| collection.is_encrypted_at(catalog, path))
             }
             Start::Id | Start::Linked => false,
-        };
-        is_inside_encrypted
-            || matches!(&column.content, Content::Value(field) if catalog.has_encrypted(std::slice::from_ref(field)))
+        }
+    }
+}
+
+fn is_wholly_encrypted(catalog: &Catalog, field: &Field) -> bool {
+    match field.kind {
+        FieldKind::Embedded(id) if !field.encrypted => {
+            catalog.embedded(id).is_some_and(|it| it.fields.iter().all(|member| is_wholly_encrypted(catalog, member)))
+        }
+        _ => field.encrypted,
     }
 }
 

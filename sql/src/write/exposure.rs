@@ -14,9 +14,10 @@ impl Write {
     pub(super) fn check_exposure(&self, schema: &Schema, lineage: &mut Lineage<'_>) -> Result<BTreeSet<usize>> {
         let table = schema.table(&self.table)?;
         let encrypted = schema.encrypted_columns(table);
+        let safe = schema.wholly_encrypted_columns(table);
         let (read, filled) = match &self.action {
             Action::Insert(insert) => {
-                (encrypted.clone(), filled_by_insert(insert, table.columns.len(), &encrypted, lineage))
+                (encrypted.clone(), filled_by_insert(insert, table.columns.len(), &encrypted, &safe, lineage))
             }
             Action::Update(query, assignments) => {
                 let read = lineage.marked_columns(query);
@@ -26,8 +27,8 @@ impl Write {
             Action::Delete(query) => (lineage.marked_columns(query), BTreeSet::new()),
         };
 
-        if let Some(at) = filled.difference(&encrypted).next() {
-            return Err(exposure(&table.name, &table.columns[*at].sql.name));
+        if let Some(at) = filled.difference(&safe).next() {
+            return Err(exposure(&table.name, &table.columns[*at].sql.name, encrypted.contains(at)));
         }
 
         let returned = self.returning.iter().flatten().enumerate();
@@ -35,11 +36,13 @@ impl Write {
     }
 }
 
-/// The positions of the columns that get marked values. The table has `width` columns.
+/// The positions of the columns that get marked values. The table has `width` columns, of which the `safe` ones are
+/// wholly encrypted.
 fn filled_by_insert(
     insert: &Insert,
     width: usize,
     encrypted: &BTreeSet<usize>,
+    safe: &BTreeSet<usize>,
     lineage: &mut Lineage<'_>,
 ) -> BTreeSet<usize> {
     let places = match &insert.rows {
@@ -56,7 +59,8 @@ fn filled_by_insert(
 
     // The expressions of `DO UPDATE` see the existing row, and then `excluded`.
     if let Some(OnConflict::Update(_, upsert)) = &insert.conflict {
-        let read = BTreeSet::from_iter(encrypted.iter().flat_map(|at| [*at, width + at]));
+        // Any other column of `excluded` has no marked value, or it is in `filled` already.
+        let read = BTreeSet::from_iter(encrypted.iter().copied().chain(safe.iter().map(|at| width + at)));
         filled.extend(upsert.assignments.marked_columns(lineage, &read));
         if let Some(condition) = &upsert.condition {
             // It fills no column, but may call a function that stores a value.
@@ -66,10 +70,15 @@ fn filled_by_insert(
     filled
 }
 
-fn exposure(table: &str, column: &str) -> Error {
+fn exposure(table: &str, column: &str, is_partly_encrypted: bool) -> Error {
     let message = format!("column \"{column}\" of relation \"{table}\" would store encrypted values in plaintext");
+    let detail = if is_partly_encrypted {
+        "The statement computes it from an encrypted column, and only some members of its elements are encrypted."
+    } else {
+        "The statement computes it from an encrypted column."
+    };
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-        .with_detail("The statement computes it from an encrypted column.")
+        .with_detail(detail)
         .with_hint(
             "Add @encrypted to its field in the schema, or read the values in your client and pass them as parameters.",
         )

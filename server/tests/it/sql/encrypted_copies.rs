@@ -10,10 +10,14 @@ const PLAIN: &str =
     "CREATE TABLE plain (ward int PRIMARY KEY, ssn text); INSERT INTO plain VALUES (1); CREATE SEQUENCE numbers";
 const SECRET: &str = "kQ7-wZ2-xV9-pL4-mT6";
 
-fn start() -> SqlServer {
+fn start_with(schema: &str) -> SqlServer {
     let dir = TestDir::new();
     let key = dir.write("master.key", &"5a".repeat(32));
-    let server = SqlServer::start_in(dir, SCHEMA, "", &["--encryption-key-file", &key]);
+    SqlServer::start_in(dir, schema, "", &["--encryption-key-file", &key])
+}
+
+fn start() -> SqlServer {
+    let server = start_with(SCHEMA);
     server.session(&format!(
         "INSERT INTO patients (ssn, ward, address_street, name) VALUES ('{SECRET}', 1, '{SECRET}', 'Ann')"
     ));
@@ -127,6 +131,33 @@ fn no_statement_stores_an_encrypted_value_in_plaintext() {
 
     session.run(&format!("UPDATE plain SET ssn = '{SECRET}'"));
     assert!(has_secret(&server.dir.path("data")));
+}
+
+#[test]
+fn a_list_takes_encrypted_values_only_if_all_its_members_are_encrypted() {
+    let server = start_with(
+        r#"type Kin { name: String  phone: String @encrypted }  type Card { name: String @encrypted }
+        type Patient @collection @index(fields: ["kin.name"]) {
+            id: ID!  ward: Int! @unique  ssn: String @encrypted  kin: [Kin!]  cards: [Card!]  friends: [Kin!] @encrypted }"#,
+    );
+    let mut session = server.session(&format!("INSERT INTO patients (ward, ssn) VALUES (1, '{SECRET}')"));
+    let list = "jsonb_build_array(jsonb_build_object('name', patients.ssn))";
+    let upsert =
+        r#"INSERT INTO patients (ward, kin) VALUES (1, '[{"name": "Bob"}]') ON CONFLICT (ward) DO UPDATE SET kin ="#;
+    for statement in [
+        format!("UPDATE patients SET kin = {list}"),
+        format!("INSERT INTO patients (ward, kin) SELECT 2, {list} FROM patients"),
+        format!("{upsert} {list}"),
+        "UPDATE patients SET kin = jsonb_build_array(jsonb_build_object('name', kin -> 0 ->> 'phone'))".to_owned(),
+    ] {
+        let message = session.fails(&statement, "0A000");
+        assert!(message.contains("\"kin\""), "{statement}: {message}");
+    }
+
+    session.run(&format!("UPDATE patients SET cards = {list}, friends = {list}"));
+    session.run(&format!("{upsert} excluded.kin"));
+    assert_eq!(session.rows("SELECT kin -> 0 ->> 'name' FROM patients"), "Bob");
+    assert!(!has_secret(&server.dir.path("data")));
 }
 
 #[test]
