@@ -1,13 +1,16 @@
-//! The source files of a project's app, and the check of the documents that they pass to `graphql`.
+//! The source files of a project's app, and the check of their GraphQL documents.
 
 use crate::project;
 use crate::terminal::diagnostic::{self, Diagnostic};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use vivarium_schema::counted;
-use vivarium_schema::plan::SourceChecker;
+use vivarium_schema::plan::{AppSource, SourceChecker};
 
 const EXTENSIONS: [&str; 11] = ["js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "cts", "vue", "svelte", "astro"];
+const GRAPHQL_EXTENSIONS: [&str; 2] = ["graphql", "gql"];
+/// A script with none of these words is not parsed.
+const GRAPHQL_WORDS: [&str; 6] = ["graphql", "gql", "query", "mutation", "subscription", "fragment"];
 /// Beside a `package.json`, these folders hold what tools have made.
 const OUTPUT_FOLDERS: [&str; 5] = ["dist", "build", "out", "target", "coverage"];
 /// Nobody writes a larger file by hand.
@@ -67,10 +70,14 @@ impl AppSources {
         let read = |file: &SourceFile| {
             let bytes = std::fs::read(&file.path).ok()?;
             let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
-            text.contains("graphql").then(|| (file.path.display().to_string(), text))
+            let is_wanted = is_graphql(&file.path) || GRAPHQL_WORDS.iter().any(|word| text.contains(word));
+            is_wanted.then(|| (file.path.display().to_string(), text))
         };
         let sources = Vec::from_iter(self.0.iter().filter_map(read));
-        let report = checker.app(&Vec::from_iter(sources.iter().map(|(_, text)| text.as_str())));
+        let texts = sources.iter().map(|(file, text)| {
+            if is_graphql(Path::new(file)) { AppSource::Graphql(text) } else { AppSource::Script(text) }
+        });
+        let report = checker.app(&Vec::from_iter(texts));
         let mut listed = String::new();
         for ((file, text), errors) in sources.iter().zip(&report.errors) {
             listed += &diagnostic::list(file, text, &Vec::from_iter(errors.iter().map(Diagnostic::from)));
@@ -89,11 +96,15 @@ impl AppSources {
 
 impl SourceFile {
     fn of(path: &Path) -> Option<SourceFile> {
-        path.extension().filter(|extension| EXTENSIONS.iter().any(|each| extension == each))?;
+        path.extension().filter(|extension| is_graphql(path) || EXTENSIONS.iter().any(|each| extension == each))?;
         let metadata = path.metadata().ok().filter(|metadata| metadata.len() <= FILE_BYTES_MAX)?;
         let path = path.strip_prefix(".").unwrap_or(path).to_owned();
         Some(SourceFile { path, bytes: metadata.len(), modified: metadata.modified().ok() })
     }
+}
+
+fn is_graphql(path: &Path) -> bool {
+    GRAPHQL_EXTENSIONS.iter().any(|each| path.extension().is_some_and(|extension| extension == *each))
 }
 
 /// Whether a folder holds packages, built files, the database's own files, or another project.

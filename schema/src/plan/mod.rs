@@ -46,6 +46,6 @@ pub(crate) mod variables;
 pub use document::validate;
 pub use limits::Limits;
 pub use rules::without_commas;
-pub use source_documents::{AppReport, SourceChecker, check_app, check_module, passes_user_id_as_text};
+pub use source_documents::{AppReport, AppSource, SourceChecker, passes_user_id_as_text};
 
 pub(crate) use tree::Plan;

@@ -2,6 +2,8 @@
 //! other. It also finds the operations of an app or a module that the server rejects whatever their variables are,
 //! or when a variable is omitted, and notes what may fail once there is more data.
 //!
+//! The app's other documents may be for another API. They count only if they are valid, and only their variables can be errors.
+//!
 //! A fragment is found by its name. Where that does not tell which one is meant, it is left out, and causes no error.
 
 use super::document::PreparedDocument;
@@ -11,7 +13,7 @@ use super::variables::Variables;
 use super::{Limits, unset, unsized_list};
 use crate::access::USER_ID;
 use crate::api::{self, Problem, parse_document};
-use crate::javascript::{Literal, documents, literals};
+use crate::javascript::{Literal, documents, file_definitions, literals, possible_documents};
 use crate::sdl::SchemaError;
 use crate::{Catalog, Input};
 use apollo_compiler::ast::{self, Definition, Selection};
@@ -28,6 +30,22 @@ const MISSING_RULE: &str =
 /// Replaces it for an update of the login, where a rule would let any session take the account over.
 const PROTECTED_LOGIN: &str = ". Leave the login out, and change it with /auth/email (changeEmail in the client)";
 
+/// The text of a file of an app.
+#[derive(Clone, Copy)]
+pub enum AppSource<'s> {
+    /// JavaScript, TypeScript or a component.
+    Script(&'s str),
+    /// GraphQL.
+    Graphql(&'s str),
+}
+
+/// Whether a document is known to be sent to this API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Destination {
+    Ours,
+    Unknown,
+}
+
 /// What the check of an app has found.
 pub struct AppReport {
     /// How many documents it has checked.
@@ -41,6 +59,8 @@ pub struct AppReport {
 /// What the check of a valid operation has found.
 #[derive(Default)]
 struct Findings {
+    /// False for a text that is no valid operation, and so was not checked.
+    is_operation: bool,
     errors: Vec<Problem>,
     notes: Vec<Problem>,
 }
@@ -73,29 +93,34 @@ struct Joined<'d, 's> {
     ambiguous: BTreeSet<&'d Name>,
 }
 
-/// As [`SourceChecker::app`], for the API of a catalog under the default limits.
-pub fn check_app(catalog: &Catalog, sources: &[&str]) -> AppReport {
-    SourceChecker { whole: catalog, api: catalog, limits: &Limits::default() }.app(sources)
-}
-
-/// As [`SourceChecker::module`], under the default limits.
-pub fn check_module(catalog: &Catalog, module: &str) -> Vec<SchemaError> {
-    SourceChecker { whole: catalog, api: catalog, limits: &Limits::default() }.module(module)
-}
-
 impl SourceChecker<'_> {
     /// Checks the sources of an app. A document that is not valid GraphQL gives one error.
-    pub fn app(self, sources: &[&str]) -> AppReport {
+    pub fn app(self, sources: &[AppSource<'_>]) -> AppReport {
         let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
-        let mut all = Vec::new();
+        let (mut all, mut others) = (Vec::new(), Vec::new());
         for (source, text) in sources.iter().enumerate() {
-            all.extend(documents(text).into_iter().map(|literal| Document::new(source, literal)));
+            let (ours, unknown) = match *text {
+                AppSource::Script(text) => (documents(text), possible_documents(text)),
+                AppSource::Graphql(text) => (Vec::new(), file_definitions(text)),
+            };
+            all.extend(ours.into_iter().map(|literal| Document::new(source, literal)));
+            others.extend(unknown.into_iter().map(|literal| Document::new(source, literal)));
         }
+        let ours = all.len();
+        all.append(&mut others);
+
+        let mut checked = ours;
         let mut errors = vec![Vec::new(); sources.len()];
         let mut notes = errors.clone();
-        for document in &all {
-            let joined = Joined::of(document, &all);
-            let findings = joined.findings(self, &schema);
+        for (at, document) in all.iter().enumerate() {
+            // A fragment for another API must not cause an error in one of our documents.
+            let joined = Joined::of(document, if at < ours { &all[..ours] } else { &all[..] });
+            let findings = if at < ours {
+                joined.findings(self, &schema)
+            } else {
+                self.findings(&schema, &joined.text(), Destination::Unknown)
+            };
+            checked += usize::from(at >= ours && findings.is_operation);
             for problem in findings.errors {
                 let (source, error) = joined.locate(problem);
                 errors[source].push(error);
@@ -112,7 +137,7 @@ impl SourceChecker<'_> {
             found.sort_by_key(|error| (error.line, error.column));
             found.dedup();
         }
-        AppReport { documents: all.len(), errors, notes }
+        AppReport { documents: checked, errors, notes }
     }
 
     /// The errors of the operations of a module that are valid GraphQL, but that the server rejects.
@@ -140,7 +165,7 @@ impl SourceChecker<'_> {
         let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
         let mut all = Vec::new();
         for literal in literals(module).into_iter().filter(|literal| literal.is_operation) {
-            let findings = self.findings(&schema, &literal.value);
+            let findings = self.findings(&schema, &literal.value, Destination::Ours);
             all.push((literal, findings));
         }
         all
@@ -148,15 +173,23 @@ impl SourceChecker<'_> {
 
     /// What the server may reject of a valid operation. The variables of `@skip` and `@include` are tried all true, and all
     /// false.
-    fn findings(self, schema: &Valid<Schema>, text: &str) -> Findings {
+    fn findings(self, schema: &Valid<Schema>, text: &str, destination: Destination) -> Findings {
         let SourceChecker { whole, api, limits } = self;
         let mut findings = Findings::default();
         let sent = text.replace(UNMASK, &" ".repeat(UNMASK.len()));
         let Ok(prepared) = &PreparedDocument::new(schema, limits, &sent, None) else { return findings };
+        findings.is_operation = true;
+        let is_ours = destination == Destination::Ours;
 
         // The planner needs the fields that a role's catalog hides.
-        let rehearsal =
-            (!whole.is_restricted).then_some(Rehearsal { whole, catalog: api, schema, limits, prepared, text });
+        let rehearsal = (is_ours && !whole.is_restricted).then_some(Rehearsal {
+            whole,
+            catalog: api,
+            schema,
+            limits,
+            prepared,
+            text,
+        });
         findings.errors.extend(rehearsal.and_then(|it| it.refused_literal()));
 
         let lines = Lines::of(text);
@@ -178,7 +211,7 @@ impl SourceChecker<'_> {
             let always = unsized_list::find(&plan, &Variables::all(definitions, &Input::Bool(holds)), limits);
             for list in unsized_list::find(&plan, &fewest, limits) {
                 let is_always = always.iter().any(|each| each.slot == list.slot);
-                if is_always && api.is_strict {
+                if is_always && is_ours && api.is_strict {
                     add(
                         &mut findings.errors,
                         list.location,
@@ -252,18 +285,22 @@ impl<'d, 's> Joined<'d, 's> {
         joined
     }
 
+    fn text(&self) -> String {
+        Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n")
+    }
+
     fn findings(&self, checker: SourceChecker<'_>, schema: &Valid<Schema>) -> Findings {
-        let text = Vec::from_iter(self.parts.iter().map(|part| part.literal.value.as_str())).join("\n");
+        let text = self.text();
         let problems = parse_document(schema, &text).err().unwrap_or_default();
         let Some(mut invalid) = problems.into_iter().find(|problem| self.counts(problem)) else {
-            return checker.findings(schema, &text);
+            return checker.findings(schema, &text, Destination::Ours);
         };
-        if checker.api.is_restricted && checker.whole.is_about_protected_login(&invalid.text) {
+        if checker.api.is_restricted && checker.whole.protected_login_in(&invalid.text).is_some() {
             invalid.text.push_str(PROTECTED_LOGIN);
         } else if self.needs_rule(checker, &text) {
             invalid.text.push_str(MISSING_RULE);
         }
-        Findings { errors: vec![invalid], notes: Vec::new() }
+        Findings { errors: vec![invalid], ..Findings::default() }
     }
 
     /// The index of the source that has a problem, and the error there.

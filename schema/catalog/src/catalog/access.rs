@@ -197,14 +197,13 @@ impl Catalog {
         field.rules.is_empty() && self.login_of(collection.id) == Some(field.id)
     }
 
-    /// Whether a validation error is about such a login in the input of an update.
-    pub fn is_about_protected_login(&self, message: &str) -> bool {
-        self.users().is_some_and(|users| {
-            let login = users.fields.iter().find(|field| self.is_protected_login(users, field));
-            login.is_some_and(|login| {
-                message.contains(&format!("`{}` does not exist on `{}`", login.name, users.update_type()))
-            })
-        })
+    /// The users and such a login, if an error says that the input of an update lacks it, in a document or a variable.
+    pub fn protected_login_in(&self, message: &str) -> Option<(&Collection, &Field)> {
+        let users = self.users()?;
+        let login = users.fields.iter().find(|field| self.is_protected_login(users, field))?;
+        let (name, input) = (&login.name, users.update_type());
+        let texts = [format!("`{name}` does not exist on `{input}`"), format!(".{name} is not a field of {input}.")];
+        texts.iter().any(|text| message.contains(text)).then_some((users, login))
     }
 
     /// The collection of [`ME`], unless the API lacks that field. A declared name wins over it.

@@ -21,8 +21,9 @@ pub struct Literal<'s> {
     pub value: String,
     /// It reaches `tx.run` or `tx.admin` as it is, so it has to be valid.
     pub is_operation: bool,
-    /// With its quotes.
+    /// With its quotes, if it has any.
     written: &'s str,
+    is_quoted: bool,
     /// The line and the column of its opening quote.
     start: (u32, u32),
 }
@@ -72,7 +73,7 @@ pub fn literals(source: &str) -> Vec<Literal<'_>> {
         };
         start = place_after(start, &source[scanned..tokens.offset(at)]);
         scanned = tokens.offset(at);
-        (is_candidate || is_operation).then_some(Literal { value, is_operation, written, start })
+        (is_candidate || is_operation).then_some(Literal { value, is_operation, written, is_quoted: true, start })
     };
     (0..tokens.len()).filter(|at| tokens.is_string(*at)).filter_map(literal).collect()
 }
@@ -80,11 +81,20 @@ pub fn literals(source: &str) -> Vec<Literal<'_>> {
 impl<'s> Literal<'s> {
     /// The operation that is written so, with its opening quote at `start`. `None` if it is no valid string.
     pub(super) fn operation(written: &'s str, start: (u32, u32)) -> Option<Literal<'s>> {
-        Some(Literal { value: string::value(written)?, is_operation: true, written, start })
+        Some(Literal { value: string::value(written)?, is_operation: true, written, is_quoted: true, start })
+    }
+
+    /// A piece of a GraphQL file, which begins at `start`.
+    pub(super) fn unquoted(written: &'s str, start: (u32, u32)) -> Literal<'s> {
+        Literal { value: written.to_owned(), is_operation: false, written, is_quoted: false, start }
     }
 
     /// The line and the column in the module, from 1, of the character at this byte of the value.
     pub(crate) fn place(&self, value_offset: usize) -> (u32, u32) {
+        if !self.is_quoted {
+            return place_after(self.start, self.written.get(..value_offset).unwrap_or(self.written));
+        }
+
         let index = self.value.char_indices().take_while(|(at, _)| *at < value_offset).count();
         let letters = string::decode(self.written).unwrap_or_default();
         let offset = letters.get(index).map_or(self.written.len() - 1, |(offset, _)| *offset);
@@ -297,7 +307,7 @@ fn is_method(name: &str) -> bool {
 }
 
 /// After its comments it has a selection set that starts with a name, at once or after a keyword.
-fn is_plainly_graphql(text: &str) -> bool {
+pub(super) fn is_plainly_graphql(text: &str) -> bool {
     let code = Vec::from_iter(text.lines().filter(|line| !line.trim_start().starts_with('#'))).join(" ");
     let Some((head, selections)) = code.split_once('{') else { return false };
     let first_word = head.trim_start().split([' ', '\t', '(', '@']).next().unwrap_or_default();

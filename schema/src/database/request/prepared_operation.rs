@@ -26,6 +26,8 @@ use std::time::Duration;
 use vivarium_storage::meter::Meter;
 use vivarium_storage::runtime::{self, mutant};
 
+const LOGIN_HINT: &str = " Leave the login out, and change it with /auth/email (changeEmail in the client).";
+
 /// An operation that is ready to run.
 pub(in crate::database) struct PreparedOperation {
     pub(in crate::database) caller: Authorization,
@@ -72,7 +74,8 @@ impl PreparedOperation {
         let mut meter = Meter::default().until(operation::deadline(limits, request)).keeping(bytes_max);
         let (variables, plan, mut bound) = metered(&mut meter, || {
             let variables =
-                Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)?;
+                Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)
+                    .map_err(|failures| Vec::from_iter(failures.into_iter().map(|it| with_login_hint(&caller, it))))?;
             let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
             preview::check(&plan, request, &caller).map_err(|failure| vec![failure])?;
             if let Some(unset) = unset::find(&plan, &variables).first() {
@@ -184,6 +187,30 @@ pub(crate) fn binder<'a>(
     Binder { catalog: &caller.api.catalog, planner, limits, variables }
 }
 
+/// Whether the caller has tried to update the login, and may learn that this field exists.
+fn is_about_login(caller: &Authorization, failure: &ApiError) -> bool {
+    let found = caller.policy().zip(caller.schema.catalog.protected_login_in(&failure.message));
+    found.is_some_and(|(policy, (users, login))| policy.diagnostics || policy.names(users, login))
+}
+
+/// Says how to change the login, if that is what a variable has tried.
+fn with_login_hint(caller: &Authorization, mut failure: ApiError) -> ApiError {
+    if !is_about_login(caller, &failure) {
+        return failure;
+    }
+
+    // A similar name may follow the first sentence, and would mislead.
+    let hinted = |text: &str| {
+        let sentence = text.split_once(". ").map_or(text, |(first, _)| first);
+        format!("{}.{LOGIN_HINT}", sentence.trim_end_matches('.'))
+    };
+    failure.message = hinted(&failure.message);
+    if let Some((_, problem)) = failure.extra.iter_mut().find(|(name, _)| *name == "problem") {
+        *problem = hinted(problem.as_str().unwrap_or_default()).into();
+    }
+    failure
+}
+
 /// Adds the likely cause to validation errors that are not the document's fault.
 fn with_hint(
     database: &Database,
@@ -206,9 +233,9 @@ fn with_hint(
         (None, true) => {
             " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`."
         }
-        (Some(policy), _) if policy.diagnostics && caller.schema.catalog.is_about_protected_login(&first.message) => {
+        _ if is_about_login(caller, first) => {
             first.drop_hint();
-            " Leave the login out, and change it with /auth/email (changeEmail in the client)."
+            LOGIN_HINT
         }
         (Some(policy), _) if policy.diagnostics && is_valid_for_admins() => {
             first.drop_hint();

@@ -71,15 +71,20 @@ fn no_write_of_a_user_changes_a_login_without_rules() {
 }
 
 #[test]
-fn diagnostics_advise_no_rule_for_an_update_of_the_login() {
+fn an_update_of_the_login_is_told_the_way_to_change_it() {
     run(async {
         let host = Host::open(USERS).await;
         let mut session = bearer(&host.sign_up(ANN).await.token);
-        session.diagnostics = true;
-        let text = format!(r#"mutation {{ updateUser({OWN}, data: {{ email: "{NEW}" }}) {{ __typename }} }}"#);
-        let response = json(&host.main.execute(request(&text, json!({})).into(), &session).await);
-        let message = response["errors"][0]["message"].as_str().unwrap();
-        assert!(message.contains("change it with /auth/email") && !message.contains("@access"), "{message}");
+        let literal = format!(r#"mutation {{ updateUser({OWN}, data: {{ email: "{NEW}" }}) {{ __typename }} }}"#);
+        let variable = format!("mutation ($data: UserUpdate!) {{ updateUser({OWN}, data: $data) {{ __typename }} }}");
+        for diagnostics in [false, true] {
+            session.diagnostics = diagnostics;
+            for (text, variables) in [(&literal, json!({})), (&variable, json!({ "data": { "email": NEW } }))] {
+                let response = json(&host.main.execute(request(text, variables).into(), &session).await);
+                let message = response["errors"][0]["message"].as_str().unwrap();
+                assert!(message.contains("change it with /auth/email") && !message.contains("@access"), "{message}");
+            }
+        }
     });
 }
 

@@ -127,6 +127,28 @@ fn the_check_lists_every_variable_that_may_have_no_value() {
 }
 
 #[test]
+fn the_check_lists_the_variables_of_other_documents_that_fit_the_api() {
+    let project = Project::new(WITH_RULES);
+    let unset = "query A($a: String) { notes(where: { text: { eq: $a } }) { totalCount } }";
+    let app = [
+        format!("gql`{unset}`;"),
+        format!("graphql`{unset}`;"),
+        format!("db.query('{unset}');"),
+        "gql`query ($a: String) { viewer(name: $a) { login } }`;".to_owned(),
+        "gql`{ notes(first: 5000) { nodes { id } } }`;".to_owned(),
+    ];
+    write(&project, "app.ts", &app.join("\n"));
+    let operations = ["query B { notes { nodes { ...Row } } }", &unset.replace("totalCount", "nodes { ...Row }")];
+    write(&project, "notes.graphql", &operations.join("\n"));
+    write(&project, "rows.gql", "fragment Row on Note { id }\nfragment Unused on Note { text }");
+
+    let printed = project.run(4, &["schema", "check"]);
+    let lines = Vec::from_iter(places(&printed).into_iter().map(|place| place.rsplit_once(':').unwrap().0));
+    assert_eq!(lines, ["app.ts:1", "app.ts:2", "app.ts:3", "notes.graphql:2"], "{printed}");
+    assert!(printed.contains("notes.graphql:1:11: \"notes\" has no size"), "{printed}");
+}
+
+#[test]
 fn the_check_takes_the_roles_of_the_generated_types() {
     let project = Project::new(WITH_RULES);
     write(&project, "admin.ts", "graphql('{ secrets { totalCount } }')");
