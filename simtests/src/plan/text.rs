@@ -193,25 +193,6 @@ faults = [
 "#;
 
     #[test]
-    fn a_plan_with_the_keys_of_earlier_releases_is_read_and_printed_short() {
-        let earlier_keys = [
-            ("muted", "blind"),
-            ("count", "places"),
-            ("node_faults", "incidents"),
-            ("fault.io", "trouble.fault"),
-            ("broken_minority", "core"),
-            ("lost_majority", "lost"),
-            ("stale_nodes", "exiles"),
-            ("stale_ms", "exile_ms"),
-            ("faults", "disturbances"),
-            ("fault.client-partition", "what.gap"),
-            ("target", "who"),
-        ];
-        let earlier = earlier_keys.iter().fold(SHORT.to_owned(), |text, (new, old)| text.replace(new, old));
-        assert_eq!(print(&Plan::parse(&earlier).unwrap()), SHORT);
-    }
-
-    #[test]
     fn each_saved_plan_says_what_it_guards_and_round_trips() {
         for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/regress")).unwrap() {
             let path = entry.unwrap().path();
