@@ -162,3 +162,18 @@ async fn only_a_change_that_can_lose_nothing_says_so_and_a_forced_one_counts_its
         );
     }
 }
+
+#[tokio::test]
+async fn both_sides_of_a_removed_relation_may_lose_data() {
+    let sdl = |post: &str, tag: &str| {
+        format!("type Post @collection {{ id: ID! n: Int {post} }} type Tag @collection {{ id: ID! n: Int {tag} }}")
+    };
+    let posts = r#"posts: [Post!]! @relation(inverse: "tags")"#;
+    for (tags, alone) in [("[Tag!]!", "tags: [Tag!]!"), ("Tag", "tags: Tag")] {
+        let host = Host::open(&sdl(&format!(r#"tags: {tags} @relation(inverse: "posts")"#), posts)).await;
+        for (next, expected) in [(sdl("", ""), &[true, true][..]), (sdl(alone, ""), &[false][..])] {
+            let plan = host.main.diff_schema(&next, None).await.unwrap();
+            assert_eq!(Vec::from_iter(plan.iter().map(|change| change.may_lose_data)), expected, "{plan:?}");
+        }
+    }
+}

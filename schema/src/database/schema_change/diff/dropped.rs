@@ -28,8 +28,11 @@ impl Differ<'_> {
     fn dropped_fields(&mut self, owner: Owner, type_name: &str, before: &[Field], after: &[Field]) {
         for old in before {
             let kept = after.iter().find(|field| field.id == old.id);
+            let coordinate = || format!("{type_name}.{}", kept.unwrap_or(old).name);
             if let Some(loss) = self.loss(owner, old, kept) {
-                self.name_loss(format!("{type_name}.{}", kept.unwrap_or(old).name), loss);
+                self.name_loss(coordinate(), loss);
+            } else if self.loses_related_records(old, kept) {
+                self.share_loss(&coordinate());
             }
         }
     }
@@ -51,6 +54,20 @@ impl Differ<'_> {
         }
         let is_converted = self.next.conversions.iter().any(|conversion| conversion.reads(owner, old.id));
         (!is_converted && !self.related().stays(old)).then_some(Effect::LosesValues(owner, old.id))
+    }
+
+    /// Whether a side that stores no reference loses its pairs. The other side reports that loss.
+    fn loses_related_records(&self, old: &Field, kept: Option<&Field>) -> bool {
+        let is_unchanged = kept.is_some_and(|kept| kept.kind == old.kind);
+        old.relation().is_some() && !old.is_stored() && !is_unchanged && !self.related().stays(old)
+    }
+
+    fn share_loss(&mut self, coordinate: &str) {
+        for difference in self.differences.iter_mut().filter(|each| each.coordinate == coordinate) {
+            if difference.safety == Safety::Breaking && difference.effect == Effect::None {
+                difference.effect = Effect::SharesLoss;
+            }
+        }
     }
 
     /// Gives the loss to the breaking difference at its coordinate, or adds one.

@@ -91,6 +91,8 @@ pub(super) enum Effect {
     LosesVersions,
     /// A sequence is deleted, and with it the knowledge of which numbers it has given.
     LosesSequence,
+    /// Its data is deleted, and another difference counts that.
+    SharesLoss,
 }
 
 impl Effect {
@@ -215,7 +217,8 @@ impl DataCounter<'_> {
             | Effect::LosesValues(..)
             | Effect::LosesRecords(_)
             | Effect::LosesVersions
-            | Effect::LosesSequence => String::new(),
+            | Effect::LosesSequence
+            | Effect::SharesLoss => String::new(),
             Effect::DeletesRecords(id) => {
                 let (name, size) = (name(previous, id), self.size(id).await?);
                 match size.rows {
@@ -284,7 +287,8 @@ impl DataCounter<'_> {
             | Effect::ConvertsWithin(..)
             | Effect::Joins(_)
             | Effect::ReadsRecords(_)
-            | Effect::ConcernsAll(_) => Ok(false),
+            | Effect::ConcernsAll(_)
+            | Effect::SharesLoss => Ok(false),
             Effect::LosesVersions | Effect::LosesSequence => Ok(true),
             Effect::DeletesRecords(id) | Effect::LosesRecords(id) => Ok(self.size(id).await?.rows > 0),
             Effect::DeletesLinks(links) => Ok(size::entries(self.node, self.database, links).await?.rows > 0),

@@ -211,7 +211,7 @@ impl Differ<'_> {
         let (previous, next) = (self.previous, self.next);
         let mut renamed_to = renames::embedded(previous, next);
         for known in previous.embedded.iter().filter(|known| next.embedded(known.id).is_none()) {
-            self.remove(&known.name, "Removes the type.", Effect::None, renamed_to.remove(&known.name));
+            self.remove(&known.name, "Removes the type.", Effect::SharesLoss, renamed_to.remove(&known.name));
         }
         for embedded in &next.embedded {
             let Some(known) = previous.embedded(embedded.id) else {
@@ -233,7 +233,7 @@ impl Differ<'_> {
         let (previous, next) = (self.previous, self.next);
         let mut renamed_to = renames::enums(previous, next);
         for known in previous.enums.iter().filter(|known| next.enum_type(known.id).is_none()) {
-            self.remove(&known.name, "Removes the enum.", Effect::None, renamed_to.remove(&known.name));
+            self.remove(&known.name, "Removes the enum.", Effect::SharesLoss, renamed_to.remove(&known.name));
         }
         for each in &next.enums {
             let Some(known) = previous.enum_type(each.id) else {
