@@ -376,7 +376,7 @@ for kind in CREATED UPDATED; do
   exits 1 run task.graphql --functions done.js "${many[@]}" --failures fields
   says '^FAIL exception:changed '
 done
-echo 'type Task @collection @trigger(run: "changed") { id: ID! title: String! parent: Task twin: Task }' > task.graphql
+echo 'type Task @collection @trigger(run: "changed") { id: ID! title: String! parent: Task @relation(inverse: null) twin: Task }' > task.graphql
 changed 'after?.twin' 'tx.fail("TWIN", "A task has no twin.")' > twin.js
 exits 0 run task.graphql --functions twin.js "${many[@]}"
 says '^  no step wrote Task.twin$'

@@ -186,7 +186,6 @@ fn has_later_counterpart(draft: &Draft<'_>, at: FieldAt) -> bool {
         other > at
             && draft.target(other) == Some(at.0)
             && field.inverse.is_none_or(|inverse| draft.field(inverse).is_left_out)
-            && (target != at.0 || field.list.is_some() != draft.field(at).list.is_some())
     };
     (0..draft.types[target].fields.len()).any(|place| is_counterpart((target, place)))
 }

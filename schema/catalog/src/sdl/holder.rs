@@ -7,6 +7,7 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shape, Shapes};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, OnDelete};
+use std::collections::BTreeSet;
 
 const ARGUMENT: &str = "holdsReference";
 
@@ -46,21 +47,26 @@ pub(super) fn check(shapes: &Shapes<'_>, at: FieldAt, holder: Option<FieldAt>, r
 }
 
 /// Reports each one-to-one relation that must name its holder, and does not.
-pub(super) fn check_named(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+pub(super) fn check_named(
+    catalog: &Catalog,
+    shapes: &Shapes<'_>,
+    ids: &Ids,
+    previous: Option<&Catalog>,
+    report: &mut Report<'_>,
+) {
     for at in shapes.places().filter(|at| shapes.objects[at.0].collection.is_some()) {
         let Shape::Record(target) = shapes.field(at).kind else { continue };
         let holder = catalog.collection(ids.collection(at.0)).expect("the catalog has what was declared");
         let relation = holder.field(ids.field(at)).and_then(|reference| OneToOne::of(catalog, holder, reference));
         let Some(relation) = relation.filter(|relation| relation.needs_name(catalog)) else { continue };
-        let other = shapes.field_named(target, &relation.other.name).expect("it was declared");
-        if named(shapes, at, other).is_some() {
+        let other = relation.other.map(|other| shapes.field_named(target, &other.name).expect("it was declared"));
+        if other.map_or(stated(shapes, at) == Some(true), |other| named(shapes, at, other).is_some()) {
             continue;
         }
 
-        let mut sides = [at, other].map(|side| shapes.coordinate(side));
-        let message = relation.message(&sides[0], &sides[1]);
-        sides.sort();
-        report.add_recent(shapes.field(at).name.location(), "relation-holder", sides.join(" "), message);
+        let sides = BTreeSet::from_iter(other.into_iter().chain([at]).map(|side| shapes.coordinate(side)));
+        let subject = Vec::from_iter(sides).join(" ");
+        report.add_recent(shapes.field(at).name.location(), "relation-holder", subject, relation.message(previous));
     }
 }
 
@@ -92,7 +98,8 @@ struct OneToOne<'c> {
     holder: &'c Collection,
     reference: &'c Field,
     target: &'c Collection,
-    other: &'c Field,
+    /// `None` if only a unique key over the reference makes the relation one to one.
+    other: Option<&'c Field>,
     on_delete: OnDelete,
 }
 
@@ -100,20 +107,35 @@ impl<'c> OneToOne<'c> {
     fn of(catalog: &'c Catalog, holder: &'c Collection, reference: &'c Field) -> Option<OneToOne<'c>> {
         let FieldKind::ToOne { target, inverse, on_delete, .. } = reference.kind else { return None };
         let target = catalog.collection(target)?;
-        let other = target.field(inverse?).filter(|other| matches!(other.kind, FieldKind::OneToOne { .. }))?;
-        Some(OneToOne { holder, reference, target, other, on_delete })
+        let inverse = inverse.and_then(|inverse| target.field(inverse));
+        let other = inverse.filter(|other| matches!(other.kind, FieldKind::OneToOne { .. }));
+        let mut keys = holder.indexes.iter().filter(|index| index.unique);
+        let is_unique = keys.any(|key| matches!(&key.elements[..], [only] if only.path == [reference.id]));
+        (other.is_some() || is_unique).then_some(OneToOne { holder, reference, target, other, on_delete })
     }
 
     /// Whether either side could hold the reference, or its cascade deletes users, also through further cascades.
     fn needs_name(&self, catalog: &Catalog) -> bool {
         let deletes_users = |users: &Collection| catalog.cascades_from(users.id, |each| each.id == self.holder.id);
-        !self.reference.required || self.on_delete == OnDelete::Cascade && catalog.users().is_some_and(deletes_users)
+        let is_ambiguous = self.other.is_some() && !self.reference.required;
+        is_ambiguous || self.on_delete == OnDelete::Cascade && catalog.users().is_some_and(deletes_users)
     }
 
-    /// `here` and `there` are the coordinates of the reference and of the other side.
-    fn message(&self, here: &str, there: &str) -> String {
+    /// Only `previous` can tell which side an existing database has stored.
+    fn message(&self, previous: Option<&Catalog>) -> String {
+        let here = format!("{}.{}", self.holder.name, self.reference.name);
         let rule = in_words(self.on_delete, self.holder, self.reference, self.target);
-        let reversed = in_words(self.on_delete, self.target, self.other, self.holder);
+        let Some(other) = self.other else {
+            return format!(
+                "{here} is unique and holds the reference, so {rule}. This cascade deletes users. To confirm it, add \
+                 {ARGUMENT}: true to the @relation of {here}. Otherwise remove onDelete: CASCADE, or reverse it by \
+                 moving the reference to {}.",
+                self.target.name
+            );
+        };
+
+        let there = format!("{}.{}", self.target.name, other.name);
+        let reversed = in_words(self.on_delete, self.target, other, self.holder);
         if self.reference.required {
             return format!(
                 "{here} is required and therefore holds the reference, so {rule}. This cascade deletes users. To \
@@ -121,9 +143,17 @@ impl<'c> OneToOne<'c> {
                  add {ARGUMENT}: true to {there}: then {reversed}."
             );
         }
+
+        let known = previous.and_then(|previous| previous.collection(self.holder.id)?.field(self.reference.id));
+        let today = match known {
+            Some(_) => format!("In this database, {here} holds it."),
+            None => {
+                "If a database already has this relation, the server's log names the side that holds it.".to_owned()
+            }
+        };
         format!(
             "{here} and {there} are both optional, so add {ARGUMENT}: true to the @relation of one of them. On {here}, \
-             {rule}; earlier releases chose this side. On {there}, {reversed}."
+             {rule}. On {there}, {reversed}. {today}"
         )
     }
 }

@@ -5,7 +5,7 @@ use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::Shapes;
 use crate::access::{USER, link_openings};
-use crate::catalog::{AccessOperation, Catalog, Collection, FieldKind, Rule};
+use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, Rule};
 use std::collections::BTreeSet;
 
 const RULE: &str = "access-link";
@@ -51,17 +51,9 @@ fn check_both_sides(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
 }
 
 fn of_users(catalog: &Catalog, users: &Collection, rule: &Rule) -> String {
-    let mut sides = Vec::new();
+    let mut choices = BTreeSet::new();
     for collection in &catalog.collections {
-        for field in &collection.fields {
-            let FieldKind::ManyToMany { target, inverse, .. } = field.kind else { continue };
-            if target == users.id {
-                sides.push(match inverse.and_then(|inverse| users.field(inverse)) {
-                    Some(inverse) => format!("{}.{}", users.name, inverse.name),
-                    None => format!("a new inverse field of {}.{}", collection.name, field.name),
-                });
-            }
-        }
+        choices.extend(collection.fields.iter().filter_map(|field| choice(users, collection, field)));
     }
 
     let problem = format!(
@@ -69,14 +61,42 @@ fn of_users(catalog: &Catalog, users: &Collection, rule: &Rule) -> String {
          LINK from this rule.",
         users.name
     );
-    let is_for_all_users = rule.roles == [USER] && rule.conditions().next().is_none();
-    let rules = match sides.as_slice() {
-        [] => return problem,
-        _ if is_for_all_users => "@access(to: [READ, LINK])",
-        _ => "@access(to: [READ]) and @access(to: [LINK]) with this rule's role and conditions",
+    if choices.is_empty() {
+        return problem;
+    }
+
+    let rules = if rule.roles == [USER] && rule.conditions().next().is_none() {
+        "@access(to: [READ, LINK])"
+    } else {
+        "@access(to: [READ]) and @access(to: [LINK]) with this rule's role and conditions"
     };
-    sides.sort();
-    format!("{problem} Then add {rules} to each of these fields that other users may change: {}.", sides.join(", "))
+    format!(
+        "{problem} A list that users write in their own record needs no edit. Only if callers must add other users to a \
+         list, give the opposite field {rules}; users then cannot write that field themselves. {}",
+        Vec::from_iter(choices).join(" ")
+    )
+}
+
+/// Where `LINK` belongs if callers are to write a list of users. `None` for any other field.
+fn choice(users: &Collection, owner: &Collection, field: &Field) -> Option<String> {
+    let FieldKind::ManyToMany { target, inverse, .. } = field.kind else { return None };
+    if target != users.id {
+        return None;
+    }
+
+    let list = format!("{}.{}", owner.name, field.name);
+    let Some(inverse) = inverse.and_then(|inverse| users.field(inverse)) else {
+        return Some(format!("To let callers write {list}, declare its inverse field, and put the rule on that."));
+    };
+    let opposite = format!("{}.{}", users.name, inverse.name);
+    if owner.id != users.id {
+        return Some(format!("To let callers write {list}, put the rule on {opposite}."));
+    }
+    Some(format!(
+        "Of {} and {}, put the rule only on the one that changes in the other user's record.",
+        list.as_str().min(opposite.as_str()),
+        list.as_str().max(opposite.as_str())
+    ))
 }
 
 /// The rules of a type that have `LINK`, each with its directive.

@@ -194,7 +194,7 @@ fn compile_parsed(
         source::check(&catalog, (&shapes, &numbers), previous, &mut report);
     }
     report.stop_on_errors()?;
-    recent::check(&catalog, &shapes, &numbers, &mut report);
+    recent::check(&catalog, &shapes, &numbers, previous, &mut report);
     search::check_first_analyzer(&shapes, &numbers, previous, &mut report);
     Ok(Compiled { catalog, recent: report.into_recent() })
 }

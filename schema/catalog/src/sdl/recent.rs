@@ -80,9 +80,15 @@ pub fn stored_warnings(catalog: &Catalog) -> Vec<String> {
 }
 
 /// Applies the recent rules to a catalog that has no other errors.
-pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+pub(super) fn check(
+    catalog: &Catalog,
+    shapes: &Shapes<'_>,
+    ids: &Ids,
+    previous: Option<&Catalog>,
+    report: &mut Report<'_>,
+) {
     caller_value::check(catalog, shapes, report);
-    holder::check_named(catalog, shapes, ids, report);
+    holder::check_named(catalog, shapes, ids, previous, report);
     unpaired::check(catalog, shapes, ids, report);
     repeated_records::check(catalog, shapes, ids, report);
     link_rule::check(catalog, shapes, report);

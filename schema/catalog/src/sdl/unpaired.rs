@@ -1,5 +1,5 @@
-//! Rejects two fields that lead to each other's collections and do not say whether they are one relation. Other products
-//! pair such fields, and here one of them would stay empty.
+//! Rejects two fields that lead to each other's collections, or to their own, and do not say whether they are one
+//! relation. Other products pair such fields, and here one of them would stay empty.
 
 use super::ids::Ids;
 use super::report::Report;
@@ -16,9 +16,8 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
     for at in shapes.places() {
         let Shape::Record(target) = shapes.field(at).kind else { continue };
         let Some((owner, field)) = undecided(at) else { continue };
-        let is_counterpart = |other: &FieldAt| {
-            *other > at && undecided(*other).is_some_and(|(far, other)| could_be_one(owner, field, far, other))
-        };
+        let is_counterpart =
+            |other: &FieldAt| *other > at && undecided(*other).is_some_and(|(_, other)| leads_back(owner, other));
         let mut others = (0..shapes.objects[target].fields.len()).map(|place| (target, place));
         let Some(other) = others.find(is_counterpart) else { continue };
 
@@ -45,7 +44,9 @@ pub(super) fn is_kept_apart(shapes: &Shapes<'_>, at: FieldAt) -> bool {
 pub(super) fn has_counterparts(catalog: &Catalog) -> bool {
     let has_counterpart = |owner: &Collection, field: &Field| {
         let far = field.relation().and_then(|(target, _)| catalog.collection(target));
-        far.is_some_and(|far| far.fields.iter().any(|other| could_be_one(owner, field, far, other)))
+        far.is_some_and(|far| {
+            far.fields.iter().any(|other| (far.id, other.id) != (owner.id, field.id) && leads_back(owner, other))
+        })
     };
     let has_any = |owner: &Collection| owner.fields.iter().any(|it| is_unpaired(it) && has_counterpart(owner, it));
     catalog.collections.iter().any(has_any)
@@ -56,10 +57,7 @@ fn is_unpaired(field: &Field) -> bool {
     matches!(field.relation(), Some((_, None))) && !field.is_by_value()
 }
 
-/// `field` is unpaired and leads to `far`. Within one collection, only a parent and its children are likely to be meant as
-/// one relation.
-fn could_be_one(owner: &Collection, field: &Field, far: &Collection, other: &Field) -> bool {
-    is_unpaired(other)
-        && other.relation() == Some((owner.id, None))
-        && (owner.id != far.id || field.is_to_many() != other.is_to_many())
+/// Whether a field of a target of `owner` could be the other side of an unpaired relation to that target.
+fn leads_back(owner: &Collection, other: &Field) -> bool {
+    is_unpaired(other) && other.relation() == Some((owner.id, None))
 }

@@ -3,7 +3,7 @@
 use crate::auth::fixture::{Host, apply, ask, mutate};
 use insta::assert_snapshot;
 use vivarium_schema::convert::convert;
-use vivarium_schema::database::Error;
+use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::{Database, sdl};
 
 const HOLDS: &str = "holdsReference: true";
@@ -58,14 +58,21 @@ async fn a_plan_says_who_is_deleted_when_the_reference_moves() {
     let moved = plan(&host.main, &schema("", HOLDS)).await;
     let said = "Avatar.user: Deleting a record of User also deletes the Avatar whose user refers to it.";
     assert!(moved.contains(said), "{moved}");
+
+    let applied = host.main.apply_schema(&schema("", HOLDS), ApplyOptions::default()).await;
+    let Err(Error::Breaking(changes)) = applied else { panic!("{applied:?}") };
+    assert_eq!(
+        Vec::from_iter(changes.iter().map(ToString::to_string)),
+        ["Avatar.user: This side holds the reference from now on, which reverses the cascade: deleting the User also \
+          deletes the Avatar that refers to it."]
+    );
 }
 
 #[tokio::test]
 async fn the_error_names_the_stored_side_whatever_the_order_of_the_text() {
     let host = Host::open(&schema("", HOLDS)).await;
     let Err(Error::Schema(errors)) = host.main.diff_schema(&schema("", ""), None).await else { panic!("accepted") };
-    let said = "On Avatar.user, deleting the User also deletes the Avatar that refers to it; earlier releases chose";
-    assert!(errors.len() == 1 && errors[0].message.contains(said), "{errors:?}");
+    assert!(errors.len() == 1 && errors[0].message.ends_with("In this database, Avatar.user holds it."), "{errors:?}");
 }
 
 #[test]

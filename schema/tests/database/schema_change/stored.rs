@@ -45,8 +45,11 @@ async fn it_stays_until_the_next_change_which_must_fix_all_errors() {
     assert_eq!(broken_rules(&host, &format!("{LOOSE}{NOTE}"), ApplyOptions::default()).await, RULES);
 
     let (_, errors) = sdl::declare_with_errors(LOOSE).unwrap();
-    let messages = Vec::from_iter(errors.into_iter().map(|error| error.message));
-    assert_eq!(sdl::stored_warnings(&host.main.catalog().await.unwrap()), messages);
+    assert_eq!(Vec::from_iter(errors.iter().map(|error| error.rule)), RULES);
+
+    let catalog = host.main.catalog().await.unwrap();
+    let errors = sdl::declare(&format!("{LOOSE}{NOTE}"), Some(&catalog)).unwrap_err();
+    assert_eq!(sdl::stored_warnings(&catalog), Vec::from_iter(errors.into_iter().map(|error| error.message)));
 }
 
 #[tokio::test]

@@ -183,10 +183,13 @@ impl Differ<'_> {
         let was_other_side = matches!(old.kind, FieldKind::OneToOne { .. });
         let holder = self.next.collection(owner).filter(|_| was_other_side);
         if let Some(rule) = holder.and_then(|holder| delete_rule_in_words(self.next, holder, field)) {
-            // A cascade has a line of its own.
-            let is_cascade = matches!(field.kind, FieldKind::ToOne { on_delete: OnDelete::Cascade, .. });
-            let rule = if is_cascade { String::new() } else { format!(", so {rule}") };
-            self.add(coordinate, Safety::Safe, format!("This side holds the reference from now on{rule}."));
+            let (safety, outcome) = match other_side_holder(self.previous, old) {
+                _ if !cascades(field) => (Safety::Safe, format!(", so {rule}")),
+                Some(former) if cascades(former) => (Safety::Breaking, format!(", which reverses the cascade: {rule}")),
+                // A new cascade has a line of its own.
+                _ => (Safety::Safe, String::new()),
+            };
+            self.add(coordinate, safety, format!("This side holds the reference from now on{outcome}."));
         }
     }
 
@@ -382,6 +385,16 @@ impl Differ<'_> {
             self.add(coordinate, Safety::NeedsBackfill, text);
         }
     }
+}
+
+/// The field that holds the reference of a one-to-one relation, given its other side.
+fn other_side_holder<'c>(catalog: &'c Catalog, side: &Field) -> Option<&'c Field> {
+    let FieldKind::OneToOne { target, field, .. } = side.kind else { return None };
+    catalog.collection(target)?.field(field)
+}
+
+fn cascades(field: &Field) -> bool {
+    matches!(field.kind, FieldKind::ToOne { on_delete: OnDelete::Cascade, .. })
 }
 
 /// Classifies and describes a new field.
