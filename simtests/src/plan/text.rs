@@ -193,6 +193,11 @@ faults = [
 "#;
 
     #[test]
+    fn a_plan_is_printed_short() {
+        assert_eq!(print(&Plan::parse(SHORT).unwrap()), SHORT);
+    }
+
+    #[test]
     fn each_saved_plan_says_what_it_guards_and_round_trips() {
         for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/regress")).unwrap() {
             let path = entry.unwrap().path();
