@@ -42,6 +42,39 @@ pub type LostValues = BTreeMap<(Owner, FieldId), u64>;
 /// When a document was last written: the initial value of a new `@updatedAt`.
 type WrittenMicros = i64;
 
+/// Why a record cannot be migrated, in words that follow its name.
+struct Problem {
+    text: String,
+    /// What may be said of an encrypted record instead, if `text` may quote a value.
+    without_value: Option<String>,
+}
+
+impl Problem {
+    /// `detail` may quote the value at `place`.
+    fn quoting(place: &str, detail: &str) -> Problem {
+        Problem {
+            text: format!("{place}: {detail}"),
+            without_value: Some(format!("{place}. The record is encrypted, so its value is not quoted.")),
+        }
+    }
+
+    /// A value that the type of `field` does not take.
+    fn misfit(field: &Field, sentence: &str) -> Problem {
+        Problem::quoting(&format!("does not fit in {}", field.name), sentence)
+    }
+
+    /// The same problem, of an embedded value in `field`.
+    fn inside(self, field: &Field) -> Problem {
+        Problem { text: format!("{} This is inside {}.", self.text, field.name), ..self }
+    }
+}
+
+impl From<String> for Problem {
+    fn from(text: String) -> Problem {
+        Problem { text, without_value: None }
+    }
+}
+
 impl<'a> DocumentMigrator<'a> {
     /// A migrator that uses `now_micros` for defaults.
     pub fn new(migration: Migration<'a>, now_micros: i64) -> DocumentMigrator<'a> {
@@ -86,10 +119,10 @@ impl<'a> DocumentMigrator<'a> {
         references: Vec<(FieldId, Value)>,
     ) -> Result<Option<Vec<u8>>, (Violation, String)> {
         let stored = Document::trusted(&cell.value);
-        let invalid = |kind: Violation, problem: String| {
-            (kind, format!("{} {}", record_name(collection, id), self.without_sealed_values(collection, kind, problem)))
+        let invalid = |kind: Violation, problem: Problem| {
+            (kind, format!("{} {}", record_name(collection, id), self.loggable(collection, problem)))
         };
-        let named = |problem: String| invalid(Violation::Other(Code::CheckViolation), problem);
+        let named = |problem: String| invalid(Violation::Other(Code::CheckViolation), problem.into());
         let is_own = cell.version == Version::UNCOMMITTED;
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
         let mut converted =
@@ -101,7 +134,8 @@ impl<'a> DocumentMigrator<'a> {
         let (mut changes, mut spellings) = (Vec::new(), Vec::new());
         for field in &collection.fields {
             let value = self.field(field, document.field(field.id), written);
-            let value = value.map_err(|problem| self.unconnected(collection, field, stored).unwrap_or(problem));
+            let value =
+                value.map_err(|problem| self.unconnected(collection, field, stored).map_or(problem, Problem::from));
             let refused = |problem| invalid(Violation::of_value(field, document.field(field.id)), problem);
             if let Some(value) = value.map_err(refused)? {
                 changes.push((field.id, value));
@@ -112,7 +146,8 @@ impl<'a> DocumentMigrator<'a> {
             self.respelled(document, cell, changes, &spellings).map_err(named)?.or_else(|| converted.clone());
         let filled = replaced.as_deref().map_or(stored, Document::trusted);
         let computed = compute::stored(collection, filled).map_err(|(field, fragment)| {
-            named(format!("has no {}, which cannot be computed: {fragment}.", field.name))
+            let place = format!("has no {}, which cannot be computed", field.name);
+            invalid(Violation::Other(Code::CheckViolation), Problem::quoting(&place, &format!("{fragment}.")))
         })?;
         // Planted bug: existing records are not recomputed.
         let computed = if runtime::mutant("changed-expression-not-backfilled") { Vec::new() } else { computed };
@@ -128,7 +163,8 @@ impl<'a> DocumentMigrator<'a> {
     /// Migrates an old version of a document, which no schema change has validated: values that do not fit become null.
     pub(super) fn old_document(&self, collection: &Collection, cell: &Cell) -> Result<Option<Vec<u8>>, String> {
         let stored = Document::trusted(&cell.value);
-        let converted = self.changed(stored, cell, self.converted(collection, stored)?)?;
+        let values = self.converted(collection, stored).map_err(|problem| self.loggable(collection, problem))?;
+        let converted = self.changed(stored, cell, values)?;
         let document = converted.as_deref().map_or(stored, Document::trusted);
         let replacement = |field: &Field| {
             let value = self.field(field, document.field(field.id), runtime::micros(cell.version));
@@ -141,15 +177,11 @@ impl<'a> DocumentMigrator<'a> {
         self.resealed(collection, cell, computed.or(filled))
     }
 
-    /// A refusal may be logged. What follows its colon may quote the value, unless that is missing.
-    fn without_sealed_values(&self, collection: &Collection, kind: Violation, problem: String) -> String {
+    /// A refusal may be logged, so it quotes no value of an encrypted record.
+    fn loggable(&self, collection: &Collection, problem: Problem) -> String {
         let mut both = self.previous.collection(collection.id).into_iter().chain([collection]);
-        match problem.split_once(": ") {
-            Some((place, _)) if kind != Violation::Missing && both.any(|each| each.sealed.is_some()) => {
-                format!("{place}. The record is encrypted, so its value is not quoted.")
-            }
-            _ => problem,
-        }
+        let is_sealed = both.any(|each| each.sealed.is_some());
+        problem.without_value.filter(|_| is_sealed).unwrap_or(problem.text)
     }
 
     /// `migrated`, or the document to write if the sealing of its collection changes.
@@ -218,7 +250,7 @@ impl<'a> DocumentMigrator<'a> {
     }
 
     /// The converted values of a document's fields, including those inside embedded values.
-    fn converted(&self, collection: &Collection, document: Document<'_>) -> Result<Vec<(FieldId, Value)>, String> {
+    fn converted(&self, collection: &Collection, document: Document<'_>) -> Result<Vec<(FieldId, Value)>, Problem> {
         if self.catalog.conversions.is_empty() {
             return Ok(Vec::new());
         }
@@ -238,7 +270,7 @@ impl<'a> DocumentMigrator<'a> {
             // A field with a new ID was converted as a whole above.
             if let (FieldKind::Embedded(id), Some(_)) = (field.kind, known.field(field.id)) {
                 let value = self.inside(id, document.field(field.id));
-                let value = value.map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
+                let value = value.map_err(|problem| problem.inside(field))?;
                 values.extend(value.map(|value| (field.id, value)));
             }
         }
@@ -250,7 +282,7 @@ impl<'a> DocumentMigrator<'a> {
         owner: Owner,
         (known, fields): (&[Field], &[Field]),
         held: impl Fn(FieldId) -> ValueRef<'v>,
-    ) -> Result<Vec<(FieldId, Value)>, String> {
+    ) -> Result<Vec<(FieldId, Value)>, Problem> {
         let mut values = Vec::new();
         for conversion in &self.catalog.conversions {
             let Conversion::Values { owner: at, from, to } = conversion else { continue };
@@ -283,16 +315,19 @@ impl<'a> DocumentMigrator<'a> {
     ) -> Result<Value, (Violation, String)> {
         let kept = match derived.as_ref().map(|value| value.scalar().expect("derived values are scalars")) {
             Ok(value) => self.retyped(Owner::Collection(collection.id), old, new, value),
-            Err(fragment) => Err(format!("has no {} to keep, because that cannot be computed: {fragment}.", old.name)),
+            Err(fragment) => {
+                let place = format!("has no {} to keep, because that cannot be computed", old.name);
+                Err(Problem::quoting(&place, &format!("{fragment}.")))
+            }
         };
         kept.map_err(|problem| {
-            let problem = self.without_sealed_values(collection, Violation::Unconvertible, problem);
+            let problem = self.loggable(collection, problem);
             (Violation::Unconvertible, format!("{} {problem}", record_name(collection, id)))
         })
     }
 
     /// A value of the old field in the type of the new one.
-    fn retyped(&self, owner: Owner, old: &Field, new: &Field, held: ValueRef<'_>) -> Result<Value, String> {
+    fn retyped(&self, owner: Owner, old: &Field, new: &Field, held: ValueRef<'_>) -> Result<Value, Problem> {
         Ok(match convert::value((self.previous, old), (self.catalog, new), held) {
             Ok(value) => {
                 runtime::sometimes("a value is converted to another type");
@@ -302,7 +337,10 @@ impl<'a> DocumentMigrator<'a> {
                 let forced = self.lossy.then(|| convert::forced((self.previous, old), (self.catalog, new), held));
                 let Some(forced) = forced.filter(|forced| self.nulls_required || !(new.required && forced.is_null()))
                 else {
-                    return Err(format!("holds a value in {} that does not fit: {problem}", old.name));
+                    return Err(Problem::quoting(
+                        &format!("holds a value in {} that does not fit", old.name),
+                        &problem,
+                    ));
                 };
                 runtime::sometimes("a value that does not fit another type becomes null");
                 *self.lost.lock().unwrap_or_else(PoisonError::into_inner).entry((owner, old.id)).or_default() += 1;
@@ -312,16 +350,15 @@ impl<'a> DocumentMigrator<'a> {
     }
 
     /// A value whose type is unchanged. [`DocumentMigrator::field`] validates and fills it afterwards.
-    fn copied(&self, field: &Field, value: ValueRef<'_>) -> Result<Value, String> {
+    fn copied(&self, field: &Field, value: ValueRef<'_>) -> Result<Value, Problem> {
         let FieldKind::Embedded(id) = field.kind else { return Ok(value.to_value()) };
-        let converted =
-            self.inside(id, value).map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
+        let converted = self.inside(id, value).map_err(|problem| problem.inside(field))?;
         Ok(converted.unwrap_or_else(|| value.to_value()))
     }
 
     /// Rounds the copied value of a field that becomes `real`. [`DocumentMigrator::field`] cannot do that, because it
     /// would also round, in any other backfill, what earlier releases have stored in such a field.
-    fn narrowed_to_real(&self, old: &Field, new: &Field, value: Value) -> Result<Value, String> {
+    fn narrowed_to_real(&self, old: &Field, new: &Field, value: Value) -> Result<Value, Problem> {
         if !new.column_type().is_some_and(|(ty, modifiers)| ty == ColumnType::Real && ty.narrows(modifiers, old)) {
             return Ok(value);
         }
@@ -332,12 +369,12 @@ impl<'a> DocumentMigrator<'a> {
         };
         match rounded {
             Err(_) if self.nulls_required => Ok(Value::Null),
-            rounded => rounded.map_err(|sentence| format!("does not fit in {}: {sentence}", new.name)),
+            rounded => rounded.map_err(|sentence| Problem::misfit(new, &sentence)),
         }
     }
 
     /// Converts the fields inside an embedded value or a list of them; `None` if nothing changes.
-    fn inside(&self, id: TypeId, value: ValueRef<'_>) -> Result<Option<Value>, String> {
+    fn inside(&self, id: TypeId, value: ValueRef<'_>) -> Result<Option<Value>, Problem> {
         let (Some(known), Some(embedded)) = (self.previous.embedded(id), self.catalog.embedded(id)) else {
             return Ok(None);
         };
@@ -368,22 +405,24 @@ impl<'a> DocumentMigrator<'a> {
     }
 
     /// Validates a field's value, and returns a replacement if it needs one.
-    fn field(&self, field: &Field, value: ValueRef<'_>, written: WrittenMicros) -> Result<Option<Value>, String> {
+    fn field(&self, field: &Field, value: ValueRef<'_>, written: WrittenMicros) -> Result<Option<Value>, Problem> {
         if !field.is_stored() || field.computed.is_some() {
             return Ok(None);
         }
         if value.is_null() {
-            return if field.required { self.filled(field, written).map(Some) } else { Ok(None) };
+            return if field.required { Ok(Some(self.filled(field, written)?)) } else { Ok(None) };
         }
         let Some(list) = field.list else { return self.element(field, value, written) };
         let ValueRef::List(items) = value else {
-            return Err(format!("holds a value that is not a list in {}.", field.name));
+            return Err(format!("holds a value that is not a list in {}.", field.name).into());
         };
         let mut changed = false;
         let mut elements = Vec::with_capacity(items.len());
         for item in items.iter() {
             if item.is_null() && list.element_required {
-                return Err(format!("has an element that is null in {}, whose elements are required now.", field.name));
+                return Err(
+                    format!("has an element that is null in {}, whose elements are required now.", field.name).into()
+                );
             }
             let replaced = if item.is_null() { None } else { self.element(field, item, written)? };
             changed |= replaced.is_some();
@@ -392,12 +431,12 @@ impl<'a> DocumentMigrator<'a> {
         Ok(changed.then_some(Value::List(elements)))
     }
 
-    fn element(&self, field: &Field, value: ValueRef<'_>, written: WrittenMicros) -> Result<Option<Value>, String> {
+    fn element(&self, field: &Field, value: ValueRef<'_>, written: WrittenMicros) -> Result<Option<Value>, Problem> {
         match (field.kind, value) {
             (FieldKind::Enum(id), ValueRef::Int(number)) => {
                 let known = self.catalog.enum_type(id).and_then(|each| each.value(number));
                 if known.is_none() {
-                    return Err(format!("holds a value in {} that the enum no longer has.", field.name));
+                    return Err(format!("holds a value in {} that the enum no longer has.", field.name).into());
                 }
                 Ok(None)
             }
@@ -406,12 +445,12 @@ impl<'a> DocumentMigrator<'a> {
                     || field.column_type().is_some_and(|(ty, modifiers)| ty.fits_every_value(modifiers)) =>
             {
                 let fits = field.fit(value.to_value());
-                let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
+                let fits = fits.map_err(|sentence| Problem::misfit(field, &sentence))?;
                 Ok((!is_identical(value, &fits)).then_some(fits))
             }
             (FieldKind::Scalar(Scalar::Decimal), ValueRef::Decimal(decimal)) => {
                 let fits = scalar::coerce(Scalar::Decimal, field.precision, &Input::String(decimal.to_string()));
-                let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
+                let fits = fits.map_err(|sentence| Problem::misfit(field, &sentence))?;
                 // `@precision` gives all values the same scale.
                 Ok((!is_identical(value, &fits)).then_some(fits))
             }
@@ -420,7 +459,7 @@ impl<'a> DocumentMigrator<'a> {
                 let mut changes: BTreeMap<FieldId, Value> = BTreeMap::new();
                 for inner in &embedded.fields {
                     let replaced = self.field(inner, record.field(inner.id), written);
-                    let replaced = replaced.map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
+                    let replaced = replaced.map_err(|problem| problem.inside(field))?;
                     changes.extend(replaced.map(|value| (inner.id, value)));
                 }
                 if changes.is_empty() {

@@ -227,7 +227,7 @@ fn error(request: &Request, failure: &ApiError) -> Value {
 /// Adds `setting` to the message of an [`ErrorKind::OperationTimeout`]. The code that finds a deadline exceeded does not
 /// know which setting it comes from.
 pub fn naming_timeout(message: &str, setting: &str) -> String {
-    format!("{} ({setting}).", message.trim_end_matches('.'))
+    format!("{message} The setting {setting} limits its time.")
 }
 
 /// Whether the same request may succeed later without a change.

@@ -33,7 +33,7 @@ fn an_exceeded_deadline_names_the_setting_that_the_caller_has() {
     let limits = "public_timeout_ms = 500\n[limits]\nfunction_interrupts_max = 4000000000\nfunction_time_ms = 600000";
     let app = Application::with(&format!("{UNLIMITED}{limits}"), &[]);
     let message = refused(&app.ask(r#"mutation { misbehave(how: "loop") }"#), 504, "DEADLINE_EXCEEDED");
-    assert!(message.contains("(rate_limits.public_timeout_ms)"), "{message}");
+    assert!(message.ends_with(". The setting rate_limits.public_timeout_ms limits its time."), "{message}");
 }
 
 #[test]
