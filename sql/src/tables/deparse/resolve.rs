@@ -191,6 +191,13 @@ impl<'a> Resolver<'a> {
             _ => None,
         });
         let arguments: Vec<Node> = arguments.collect::<Option<_>>()?;
+        if name == "nullif" {
+            // It converts its operands as `=` does.
+            let [left, right] = <[Node; 2]>::try_from(arguments).ok()?;
+            let operands = operator(left, "=", right)?.operands;
+            return Some(Node::new(Form::Call("NULLIF(".to_owned()), operands[0].ty, operands));
+        }
+
         let (parameters, ty) = signature(&name, &arguments)?;
         let is_construct = ["coalesce", "greatest", "least"].contains(&name.as_str());
         let ignores_time_zone = is_construct || ["timezone", "num_nulls", "num_nonnulls"].contains(&name.as_str());
