@@ -173,7 +173,7 @@ impl Session<'_> {
                             .with_detail(&sentence)
                             .with_hint("Rewrite them first: UPDATE ... SET column = column::new_type::text."),
                     ),
-                    _ => of_new_constraint(source, &step.sdl, violation, &sentence),
+                    _ => of_new_constraint(source, &step.sdl, violation),
                 };
                 named.unwrap_or_else(|| of_violation(violation, sentence))
             }

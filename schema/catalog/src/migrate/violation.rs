@@ -1,8 +1,8 @@
 //! The ways in which an existing record can violate a new schema. SQL reports each with a code of its own.
 
-use crate::Code;
 use crate::catalog::{ColumnType, Field, FieldKind, Scalar};
-use vivarium_storage::ValueRef;
+use crate::{Code, GlobalId};
+use vivarium_storage::{IndexId, ValueRef};
 
 /// Why a record cannot be migrated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,12 +17,12 @@ pub enum Violation {
     OutOfRange,
     /// A number would have to be rounded to its field's scale.
     Inexact,
-    /// A `@check` fails.
-    Check,
-    /// Another record has the same unique key.
-    Unique,
+    /// A `@check` fails: the one at this position among those of the collection, or else one of an embedded type.
+    Check(GlobalId, Option<usize>),
+    /// Another record has the same key in this index. `None` if the target catalog does not have the index.
+    Unique(GlobalId, Option<IndexId>),
     /// A key leads to no record.
-    Reference,
+    Reference(GlobalId),
     /// Anything else, with its code.
     Other(Code),
 }
@@ -31,8 +31,8 @@ impl Violation {
     /// The code that GraphQL and REST report.
     pub fn code(self) -> Code {
         match self {
-            Violation::Unique => Code::UniqueViolation,
-            Violation::Reference => Code::ReferenceViolation,
+            Violation::Unique(..) => Code::UniqueViolation,
+            Violation::Reference(_) => Code::ReferenceViolation,
             Violation::Other(code) => code,
             _ => Code::CheckViolation,
         }

@@ -1,9 +1,9 @@
 //! Tests migrated documents against the `@check` constraints of the target catalog.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind, TypeId};
-use crate::compute;
 use crate::filter::CompiledCheck;
-use crate::migrate::record_name;
+use crate::migrate::{Violation, record_name};
+use crate::{GlobalId, compute};
 use std::collections::BTreeMap;
 use vivarium_storage::{Cell, CollectionId, Document, DocumentId, FieldId, ValueRef};
 
@@ -40,34 +40,31 @@ impl<'a> Checks<'a> {
     /// `targets` are the records whose keys the checks test, by reference.
     ///
     /// # Errors
-    /// A message that names the record and the check that it violates.
+    /// The check that the record violates, and a message that names both.
     pub(super) fn test(
         &self,
         collection: &Collection,
         (id, stored): (DocumentId, Document<'_>),
         targets: &[(FieldId, Cell)],
-    ) -> Result<(), String> {
+    ) -> Result<(), (Violation, String)> {
         let computed = compute::read(collection, stored);
-        self.checks(collection, computed.as_deref().map_or(stored, Document::trusted), targets)
-            .map_err(|problem| format!("{} {problem}", record_name(collection, id)))
-    }
+        let document = computed.as_deref().map_or(stored, Document::trusted);
+        let violated = |position: Option<usize>, problem: String| {
+            let record = GlobalId { collection: collection.id, document: id };
+            (Violation::Check(record, position), format!("{} {problem}", record_name(collection, id)))
+        };
 
-    fn checks(
-        &self,
-        collection: &Collection,
-        document: Document<'_>,
-        targets: &[(FieldId, Cell)],
-    ) -> Result<(), String> {
         let compiled = collection.checks.iter().zip(&self.collections[&collection.id]);
-        for (check, compiled) in compiled {
+        for (position, (check, compiled)) in compiled.enumerate() {
             if !compiled.holds_with(document, targets) {
-                return Err(broken(
-                    &collection.name,
-                    check.message.as_deref(),
-                    check.field.and_then(|id| collection.field(id)),
-                ));
+                let field = check.field.and_then(|id| collection.field(id));
+                return Err(violated(Some(position), broken(&collection.name, check.message.as_deref(), field)));
             }
         }
+        self.checks_of_members(collection, document).map_err(|problem| violated(None, problem))
+    }
+
+    fn checks_of_members(&self, collection: &Collection, document: Document<'_>) -> Result<(), String> {
         collection.fields.iter().try_for_each(|field| match field.kind {
             FieldKind::Embedded(id) => self.embedded_checks(id, document.field(field.id)),
             _ => Ok(()),

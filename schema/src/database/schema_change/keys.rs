@@ -4,6 +4,7 @@
 //! Nor does a key change that a pending check tests.
 
 use super::record_migrator::InvalidDocument;
+use crate::GlobalId;
 use crate::catalog::{Catalog, Collection, Conversion, Field, FieldKind, KeyConversion, KeyDirection, Scalar};
 use crate::migrate::{Migration, Violation, record_name};
 use crate::view::{KeyReader, relation_prefix};
@@ -91,7 +92,8 @@ pub(super) async fn guard(
                     let name = record_name(collection, record);
                     let verb = if conversion.is_some() { "converted" } else { "checked" };
                     let sentence = format!("{name} must keep its key until the references to it are {verb}.");
-                    return Err(InvalidDocument::Data(Violation::Reference, sentence));
+                    let record = GlobalId { collection: collection.id, document: record };
+                    return Err(InvalidDocument::Data(Violation::Reference(record), sentence));
                 }
             }
         }
@@ -172,5 +174,5 @@ fn dangling(
         Vec::from_iter(fields.map(|field| field.name.as_str())).join(" and "),
         previous.collection(conversion.target).map_or("record", |target| &target.name)
     );
-    InvalidDocument::Data(Violation::Reference, sentence)
+    InvalidDocument::Data(Violation::Reference(GlobalId { collection: holder.id, document: id }), sentence)
 }

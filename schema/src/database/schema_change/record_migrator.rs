@@ -313,7 +313,7 @@ impl<'a> RecordMigrator<'a> {
                 targets.extend(found.into_iter().flatten().map(|cell| (field, cell)));
             }
             let tested = self.checks.test(collection, (*id, result), &targets);
-            tested.map_err(|sentence| InvalidDocument::Data(Violation::Check, sentence))?;
+            tested.map_err(|(kind, sentence)| InvalidDocument::Data(kind, sentence))?;
             all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)
@@ -482,5 +482,6 @@ pub(super) fn duplicate_key(collection: &Collection, name: &str, id: DocumentId,
         record_name(collection, first),
         record_name(collection, second),
     );
-    InvalidDocument::Data(Violation::Unique, sentence)
+    let index = collection.indexes.iter().find(|index| index.unique && index.name == name).map(|index| index.id);
+    InvalidDocument::Data(Violation::Unique(GlobalId { collection: collection.id, document: first }, index), sentence)
 }

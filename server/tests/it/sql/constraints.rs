@@ -246,3 +246,23 @@ fn the_words_in_a_value_do_not_decide_its_sqlstate() {
     session.fails("INSERT INTO fans (email) VALUES ('Email is required')", "22P02");
     session.fails("INSERT INTO fans (email) VALUES (NULL)", "23502");
 }
+
+#[test]
+fn the_new_constraint_that_a_row_violates_is_named() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE pairs (a int, b int); INSERT INTO pairs VALUES (1, 1), (2, 1)");
+    for (constraints, code, message) in [
+        (
+            "ADD CONSTRAINT low CHECK (a > 0), ADD CONSTRAINT high CHECK (a < 2)",
+            "23514",
+            "check constraint \"high\" of relation \"pairs\" is violated by some row",
+        ),
+        (
+            "ADD CONSTRAINT one UNIQUE (a), ADD CONSTRAINT two UNIQUE (b)",
+            "23505",
+            "could not create unique index \"two\"",
+        ),
+    ] {
+        assert_eq!(session.fails(&format!("ALTER TABLE pairs {constraints}"), code), message);
+    }
+}
