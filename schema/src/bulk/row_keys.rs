@@ -36,8 +36,12 @@ impl RowKey {
         values.chain(id).map(hash).collect()
     }
 
-    /// The hashes of the links in a row's value of a relation, as they are written. An invalid value has none.
-    pub fn of_links(catalog: &Catalog, field: &Field, value: &Value) -> Vec<RowKey> {
+    /// The links in a row's value of a relation: the name of the key that each uses, and a hash of that key's values.
+    /// An invalid value has none.
+    pub fn of_links(catalog: &Catalog, field: &Field, value: &Value) -> Vec<(String, RowKey)> {
+        let Some(target) = field.relation().and_then(|(target, _)| catalog.collection(target)) else {
+            return Vec::new();
+        };
         let Ok(Some(input)) = row::of_field(catalog, field, value, &InputPath::Root(&[])) else { return Vec::new() };
         let keys = match input.field("connect") {
             Some(Input::List(keys)) => keys.as_slice(),
@@ -45,11 +49,18 @@ impl RowKey {
             None => &[],
         };
 
-        let hash = |key: &Input| {
-            let digest = Sha256::digest(format!("{} {key:?}", field.name));
-            RowKey(*digest.first_chunk().expect("SHA-256 has 32 bytes"))
+        let link = |key: &Input| {
+            let Input::Object(members) = key else { return None };
+            let (name, given) = members.iter().find(|(_, given)| *given != Input::Null)?;
+            let index = target.keys().find(|index| target.key_field(catalog, index) == *name);
+            // Equal values have one encoding, however they are written. A compound key has its parts inside.
+            let encoded = index
+                .and_then(|index| encode(catalog, target, index, if index.elements.len() > 1 { given } else { key }));
+            let bytes = encoded.unwrap_or_else(|| format!("{given:?}").into_bytes());
+            let digest = Sha256::new().chain_update(field.id.0.to_be_bytes()).chain_update(bytes).finalize();
+            Some((name.clone(), RowKey(*digest.first_chunk().expect("SHA-256 has 32 bytes"))))
         };
-        keys.iter().map(hash).collect()
+        keys.iter().filter_map(link).collect()
     }
 }
 

@@ -627,6 +627,9 @@ fn a_line_takes_a_link_only_in_an_update_and_never_from_an_earlier_line() {
     run("Desk.csv", "code,clerk\na,ann\nb,bob\nc,ann\n").fail(4, "line 4, field clerk: The line would take a link");
     run("Clerk.csv --on-conflict ignore", "name,desk\ndi,a\n").fail(4, moved);
     run("Desk.csv --on-conflict update", "code,clerk\na,ann\nb,ann\n").fail(4, "line 3, field clerk: Line 2 links");
+    let ann = server.data(r#"{ clerk(by: { name: "ann" }) { id } }"#, json!({}))["clerk"]["id"].take();
+    let by_two_keys = format!("{}\n{}\n", json!({ "code": "a", "clerk": "ann" }), json!({ "code": "b", "clerk": ann }));
+    run("Desk.jsonl --on-conflict update", &by_two_keys).fail(4, "Use name in all lines.");
     assert_eq!(values("Desk", "clerk"), json!(["ann", "bob"]));
     run("Desk.csv --on-conflict update", "code,clerk\na,bob\nb,ann\n").succeed();
     assert_eq!(values("Desk", "clerk"), json!(["bob", "ann"]));
