@@ -56,6 +56,15 @@ pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Re
         })
     };
     let (sample, reader) = peek(reader)?;
+
+    // UTF-16 without a mark can be valid UTF-8, and UTF-32 can be valid UTF-16.
+    let is_declared_utf8 = encoding == UTF_8 && options.encoding.is_some();
+    if sample.contains(&0) && !is_declared_utf8 {
+        let reason = "The text has zero characters, so the file is probably in another encoding. For UTF-16, pass \
+                      --encoding utf-16le or --encoding utf-16be. Convert UTF-32 to UTF-8 first. If the zero characters \
+                      belong to the text, pass --encoding utf-8.";
+        return Ok(Err(InputError::ambiguous("encoding", reason)));
+    }
     Ok(Ok(Text { reader, sample, has_bom }))
 }
 
@@ -177,15 +186,12 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, I
     if let Some((encoding, _)) = Encoding::for_bom(sample) {
         return Ok(encoding);
     }
-
-    // UTF-16 without a mark can be valid UTF-8.
-    let is_line_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
-    if sample.iter().take_while(|byte| !is_line_end(byte)).any(|byte| *byte == 0) {
-        let reason = "Line 1 has zero bytes, which UTF-8 text does not have. If the file is in UTF-16, pass --encoding \
-                      utf-16le or --encoding utf-16be.";
-        return Err(InputError::ambiguous("encoding", reason));
+    // The caller asks about zero bytes, which point to another encoding than an invalid byte does.
+    if sample.contains(&0) {
+        return Ok(UTF_8);
     }
 
+    let is_line_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
     // The sample may end inside a character.
     let invalid = std::str::from_utf8(sample).err().filter(|error| error.error_len().is_some());
     let Some(invalid) = invalid else { return Ok(UTF_8) };
@@ -289,6 +295,12 @@ mod tests {
         for bytes in [&b"a\0,\0b\0\n\0"[..], b"\0a\0,\0b\0\n", b"Z\xc3\xbcrich\nK\xc3\xb6ln\nJos\xe9\n"] {
             assert_eq!(read(bytes, None).unwrap_err().option, Some("encoding"), "{bytes:?}");
         }
+
+        let blank_first_line = b"\n\0a\0\n\0";
+        let utf32 = b"\xff\xfe\0\0a\0\0\0";
+        assert_eq!(read(blank_first_line, None).unwrap_err().option, Some("encoding"));
+        assert_eq!(read(utf32, None).unwrap_err().option, Some("encoding"));
+        assert_eq!(read(b"a\0b", Some("utf-8")).unwrap(), "a\0b");
     }
 
     #[test]
