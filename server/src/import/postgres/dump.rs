@@ -131,7 +131,11 @@ impl Dump {
         unreadable: impl Fn(io::Error) -> CliError,
     ) -> Result<(), CliError> {
         let (sample, bytes) = read::peek(bytes).map_err(&unreadable)?;
-        let encoding = options.encoding.clone().or_else(|| declared_encoding(&sample));
+        let encoding = match &options.encoding {
+            Some(given) => Some(given.clone()),
+            None => declared_encoding(&sample)
+                .map_err(|reason| CliError::new(Exit::Refused, format!("{name}: {reason}")))?,
+        };
         let text = read::text(bytes, &ReadOptions { encoding, ..options.clone() }).map_err(unreadable)?;
         self.add_text(
             name,
@@ -177,12 +181,32 @@ fn archive_format(sample: &[u8]) -> Option<&'static str> {
     formats.into_iter().find(|(mark, _)| sample.starts_with(mark)).map(|(_, format)| format)
 }
 
-/// The encoding that a dump declares, unless that is UTF-8 or unknown.
-fn declared_encoding(sample: &[u8]) -> Option<String> {
+/// The label of the encoding that a dump declares; `None` for UTF-8, and if it declares none.
+///
+/// # Errors
+/// When that encoding cannot be decoded.
+fn declared_encoding(sample: &[u8]) -> Result<Option<String>, String> {
     let text = String::from_utf8_lossy(sample);
-    let name = text.lines().find_map(|line| line.strip_prefix("SET client_encoding = '")?.strip_suffix("';"))?;
-    let label = name.replace("WIN", "windows-").replace("LATIN9", "l9").replace("KOI8", "koi8-").replace('_', "-");
-    (name != "UTF8" && encoding_rs::Encoding::for_label(label.as_bytes()).is_some()).then_some(label)
+    let declared = text.lines().find_map(|line| line.strip_prefix("SET client_encoding = '")?.strip_suffix("';"));
+    let Some(name) = declared else { return Ok(None) };
+
+    let label = match name {
+        "UTF8" | "SQL_ASCII" => return Ok(None),
+        "EUC_CN" => "gb2312".to_owned(),
+        "UHC" => "windows-949".to_owned(),
+        "WIN866" => "ibm866".to_owned(),
+        "LATIN7" => "iso-8859-13".to_owned(),
+        "LATIN8" => "iso-8859-14".to_owned(),
+        "LATIN9" => "iso-8859-15".to_owned(),
+        "LATIN10" => "iso-8859-16".to_owned(),
+        _ => name.replace("WIN", "windows-").replace("KOI8", "koi8-").replace('_', "-"),
+    };
+    if encoding_rs::Encoding::for_label(label.as_bytes()).is_none() {
+        return Err(format!(
+            "The dump is in the encoding {name}, which is not supported. Dump it again with pg_dump --encoding=UTF8."
+        ));
+    }
+    Ok(Some(label))
 }
 
 #[cfg(test)]
@@ -191,12 +215,15 @@ mod tests {
 
     #[test]
     fn a_dump_is_read_in_the_encoding_that_it_declares() {
-        let of = |name: &str, row: &[u8]| {
-            declared_encoding(&[format!("--\nSET client_encoding = '{name}';\r\n").as_bytes(), row].concat())
-        };
-        assert_eq!(of("LATIN1", b"M\xfcller").as_deref(), Some("LATIN1"));
-        assert_eq!(of("WIN1251", b"plain").as_deref(), Some("windows-1251"));
-        assert_eq!(of("LATIN1", "Müller".as_bytes()).as_deref(), Some("LATIN1"));
-        assert_eq!([of("UTF8", b"x"), of("SQL_ASCII", b"x")], [None, None]);
+        let of = |name: &str| declared_encoding(format!("--\nSET client_encoding = '{name}';\r\nMüller").as_bytes());
+        for (name, label) in [("LATIN1", "LATIN1"), ("WIN1251", "windows-1251"), ("EUC_CN", "gb2312")] {
+            assert_eq!(of(name), Ok(Some(label.to_owned())));
+        }
+        for name in ["UHC", "WIN866", "LATIN7", "LATIN8", "LATIN9", "LATIN10", "KOI8R", "SJIS", "ISO_8859_5"] {
+            assert!(of(name).unwrap().is_some(), "{name}");
+        }
+
+        assert_eq!([of("UTF8"), of("SQL_ASCII")], [Ok(None), Ok(None)]);
+        assert!(of("EUC_TW").unwrap_err().contains("encoding EUC_TW"));
     }
 }
