@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use ring::digest::{SHA256, SHA384, SHA512, digest};
-use x509_cert::Certificate;
+use x509_cert::certificate::{CertificateInner, Raw};
 use x509_cert::der::Decode;
 use x509_cert::der::oid::ObjectIdentifier;
 use x509_cert::der::oid::db::rfc4519::COMMON_NAME;
@@ -13,7 +13,7 @@ const ECDSA_WITH_SHA_1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840
 /// What binds a sign-in to its TLS connection, `tls-server-end-point` of RFC 5929: the hash of a certificate in DER, with
 /// the function of its signature. `None` for a signature that names none, as Ed25519.
 pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
-    let signature = Certificate::from_der(certificate).ok()?.signature_algorithm().oid;
+    let signature = parse(certificate)?.signature_algorithm().oid;
     let functions = [
         // SHA-256 takes the place of MD5 and SHA-1.
         (oids::MD_5_WITH_RSA_ENCRYPTION, &SHA256),
@@ -33,7 +33,7 @@ pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
 
 /// Whether the subject's common name is this host, or a wildcard for its first label.
 pub fn has_common_name(certificate: &[u8], host: &str) -> bool {
-    let Ok(certificate) = Certificate::from_der(certificate) else { return false };
+    let Some(certificate) = parse(certificate) else { return false };
     let mut attributes = certificate.tbs_certificate().subject().iter();
     let Some(name) = attributes.find(|attribute| attribute.oid == COMMON_NAME) else { return false };
 
@@ -48,8 +48,17 @@ pub fn has_common_name(certificate: &[u8], host: &str) -> bool {
 
 /// The end of its validity, `notAfter` of RFC 5280. `None` for 9999-12-31, which means that there is no end.
 pub fn expiry(certificate: &[u8]) -> Option<Timestamp> {
-    let end = Certificate::from_der(certificate).ok()?.tbs_certificate().validity().not_after;
+    let end = parse(certificate)?.tbs_certificate().validity().not_after;
     Timestamp::from_second(i64::try_from(end.to_unix_duration().as_secs()).ok()?).ok()
+}
+
+fn parse(certificate: &[u8]) -> Option<CertificateInner<Raw>> {
+    let parsed = CertificateInner::<Raw>::from_der(certificate);
+    parsed
+        .inspect_err(
+            |error| tracing::warn!(%error, "a certificate cannot be read, so its expiry and its name are unknown"),
+        )
+        .ok()
 }
 
 #[cfg(test)]
@@ -61,6 +70,8 @@ mod tests {
         let key = rcgen::KeyPair::generate().unwrap();
         let read = |year| {
             let mut parameters = rcgen::CertificateParams::default();
+            // RFC 5280 allows 20 bytes, and some authorities use more.
+            parameters.serial_number = Some(rcgen::SerialNumber::from_slice(&[1; 32]));
             parameters.not_after = rcgen::date_time_ymd(year, 12, 31) + std::time::Duration::from_secs(3723);
             expiry(parameters.self_signed(&key).unwrap().der()).map(|time| time.to_string())
         };
