@@ -24,6 +24,8 @@ export interface GraphQLFault {
     fields?: string[];
     /** Of `INVALID_CURSOR`: the collection whose history is too short. */
     collection?: string;
+    /** Of `INVALID_CURSOR`: the oldest version that can be read. */
+    oldest?: string;
     /** Of `REJECTED`: the first argument of `tx.fail`. */
     reason?: string;
     /** Of `FUNCTION_FAILED`, for admins and under --dev. */

@@ -60,7 +60,8 @@ test('long: a collection with a history is read and restored without the relativ
 
   await button(page, 'Order').click();
   const error = await page.getByRole('alert').filter({ hasText: 'Order is kept since' }).innerText();
-  assert.ok(error.includes((await page.getByLabel('As of').inputValue()).slice(0, 19)), error);
+  const since = Date.parse(`${/since (.{19})\./.exec(error)[1].replace(' ', 'T')}+09:00`);
+  assert.ok(Math.abs(since - Date.now()) < 3_600_000, error);
   assert.doesNotMatch(error, /\d{16}|Z\)/);
 
   await button(page, 'Customer').click();

@@ -48,15 +48,20 @@ export function withAsOf({ query, operationName }: Operation, moment?: string): 
   };
 }
 
-/** The server writes a moment as its version, and its time in UTC in parentheses. */
-const inLocalTime = (message: string): string =>
-  message.replace(/(\d{16}) \(\d{4}-[\d:.T-]+Z\)/g, (_, version) => timeText(version));
+/** The error for a moment that is too old, in the browser's time zone. The server writes versions and UTC. */
+function tellTooOld({ extensions }: GraphQLFault): string | undefined {
+  if (extensions?.code !== 'INVALID_CURSOR' || !extensions.oldest) return undefined;
+  const since = timeText(extensions.oldest);
+  return extensions.collection
+    ? `${extensions.collection} is kept since ${since}. Choose a later moment. @history keeps a collection longer.`
+    : `This cannot be read at a moment before ${since}. Choose a later moment.`;
+}
 
-/** Like `execute`. Errors have local times, and their locations refer to the text without the directive. */
+/** Like `execute`. The locations of errors refer to the text without the directive. */
 export async function executeAsOf(operation: Operation, moment: string | undefined, options?: Options): Promise<Reply> {
   const { query, place } = withAsOf(operation, moment);
   const reply = await execute({ ...operation, query }, options);
-  for (const fault of (place && reply.body.errors) || []) fault.message = inLocalTime(fault.message);
+  for (const fault of (place && reply.body.errors) || []) fault.message = tellTooOld(fault) ?? fault.message;
   for (const location of reply.body.errors?.flatMap(fault => fault.locations ?? []) ?? []) {
     if (location.line === place?.line && location.column > place.column)
       location.column = Math.max(place.column, location.column - (query.length - operation.query.length));

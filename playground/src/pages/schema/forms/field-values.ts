@@ -212,9 +212,7 @@ function hasCounterpart({ outline, type, field }: FieldPlace, values: FieldValue
     !argumentOf(directiveOf(other, 'relation'), 'inverse') &&
     !inverseOf(outline, values.type, other);
   const others = outline.types.get(values.type)?.fields.filter(other => other !== field && other.type === type.name);
-  return (
-    others?.some(other => isUndecided(other) && (values.type !== type.name || other.list !== values.list)) ?? false
-  );
+  return others?.some(isUndecided) ?? false;
 }
 
 /** The arguments of `@relation` on a field that had none; undefined if it needs none. */
