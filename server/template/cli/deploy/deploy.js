@@ -21,7 +21,7 @@ import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.
 /** @typedef {import('./settings.js').Settings} Settings */
 /** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
-/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' | 'WARNING' }} Change */
+/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
 
 /** A package begins with its description, which is far shorter than this. */
 const PACKAGE_HEAD_BYTES = 256 * 1024;
@@ -29,7 +29,7 @@ const PACKAGE_HEAD_BYTES = 256 * 1024;
 const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
 const SAFETY_LABELS = { SAFE: 'safe', ACCESS: 'access', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
 
-/** @type {(change: Change) => boolean} */
+/** @type {(change: { safety: string }) => boolean} */
 const isWarning = ({ safety }) => safety === 'WARNING';
 
 /** @param {Options} options */
