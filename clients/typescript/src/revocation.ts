@@ -22,14 +22,8 @@ export async function revoke(session: Session, token: string): Promise<void> {
 
 /** Repeats the unconfirmed revocations of all tabs and of earlier pages: now, and whenever the server is back. */
 export function resumeRevocations(session: Session): void {
-  let previous = session.state.value.status;
-  const repeat = () => Promise.allSettled(unrevoked(session).map(token => revoke(session, token)));
-  repeat();
-  session.state.watch(() => {
-    const { status } = session.state.value;
-    if (previous === 'offline' && status === 'online') repeat();
-    previous = status;
-  });
+  session.onReturn = () => void Promise.allSettled(unrevoked(session).map(token => revoke(session, token)));
+  session.onReturn();
 }
 
 function unrevoked(session: Session): string[] {

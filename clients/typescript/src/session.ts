@@ -87,6 +87,8 @@ export class Session {
   device: Promise<Device> | undefined;
   /** Is set when a socket opens, which ends the waits for the network. */
   readonly reconnected = new Cell(undefined);
+  /** Is called when the server is back after an outage. Unlike a listener of `state`, it causes no probes. */
+  onReturn: (() => void) | undefined;
   /** The sockets that are open or opening, by node and token. */
   readonly sockets = new Map<string, Promise<unknown>>();
   /** Until then no socket is tried. */
@@ -132,7 +134,9 @@ export class Session {
   }
 
   setStatus(status: SessionState['status']): void {
-    if (status !== this.state.value.status) this.update({ status });
+    const previous = this.state.value.status;
+    if (status !== previous) this.update({ status });
+    if (previous === 'offline' && status === 'online') this.onReturn?.();
   }
 
   async token(): Promise<Token> {

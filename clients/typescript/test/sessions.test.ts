@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { connect, NetworkError } from '@vivarium-db/client';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { dispatch, Me, Network, newUser, Posts, record, Send, SharedStorage, startChat } from './posts.js';
@@ -62,6 +63,19 @@ test('a sign-out during an outage revokes the session later, in the same page or
     await until('an empty storage', () => session.items.size === 0);
     assert.ok(await isRevoked(token));
   }
+});
+
+test('an offline client stops asking the server when its last listener has left', async t => {
+  const network = new Network();
+  network.isOnline = false;
+  const db = open({ session: new SharedStorage(), fetch: network.fetch });
+  const { reaches, stop } = record(t, db.session);
+  await reaches(state => state.status === 'offline');
+  stop();
+  const { failures } = network;
+  // The next probe would follow within 200 ms.
+  await setTimeout(500);
+  assert.equal(network.failures, failures);
 });
 
 test('a sign-in revokes the session that it replaces, but only in a storage', async () => {
