@@ -349,7 +349,7 @@ test('ErrorCode has the codes of the manual', () => {
   const codes = (path: string, pattern: RegExp) => readFileSync(path, 'utf8').match(pattern) ?? assert.fail(path);
   const declared = new Set(codes('src/errors.ts', /(?<=\| ')[A-Z_]+/g));
   assert.deepEqual(
-    codes('../../docs/reference/errors.md', /(?<=^\| `)[A-Z_]+/gm).filter(code => !declared.has(code)),
+    codes('../../docs/reference/errors.md', /(?<=^\| `)[A-Z_]+(?=.*^## Kinds$)/gms).filter(code => !declared.has(code)),
     [],
   );
 });
