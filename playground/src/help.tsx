@@ -67,7 +67,9 @@ export function Help({ onClose }: { onClose(): void }) {
               <button
                 type="button"
                 class="link"
-                onClick={() => saveRoute('/metrics', 'metrics.txt', MAIN).catch(error => toast(messageOf(error)))}
+                onClick={() =>
+                  saveRoute('/metrics', 'metrics.txt', { database: MAIN }).catch(error => toast(messageOf(error)))
+                }
               >
                 metrics
               </button>

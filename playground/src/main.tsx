@@ -6,6 +6,7 @@ import { App } from './app';
 import { pageOf } from './pages';
 import { followHash, route } from './router';
 import { followSystem } from './state/settings';
+import { guardDoubleClicks } from './ui/double-click';
 import './styles/tokens.css';
 import './styles/base.css';
 import './styles/shell.css';
@@ -16,6 +17,7 @@ import './styles/live.css';
 restoreConnection();
 followSystem();
 followHash();
+guardDoubleClicks();
 // The page's scripts arrive while the shell is drawn. The shell asks for them again, and reports a failure.
 const first = pageOf(route.value.page);
 first.load().catch(() => undefined);

@@ -1,1 +1,1 @@
-import{er as e,ir as t,tr as n}from"./app.js";function r(r){let i=e(()=>({}),[r]),[a,o]=t(),s=n(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{ar as e,nr as t,tr as n}from"./app.js";function r(r){let i=n(()=>({}),[r]),[a,o]=e(),s=t(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};

@@ -4,6 +4,7 @@ import type { ComponentChildren, InputHTMLAttributes, TargetedSubmitEvent } from
 import { useRef, useState } from 'preact/hooks';
 import { messageOf } from '../api/errors';
 import { Dialog } from './Dialog';
+import { useLifetime } from './useLifetime';
 
 /** Returns the text of a form's field by its name. */
 export type FormValues = (name: string) => string;
@@ -23,6 +24,7 @@ export function FormDialog({ title, action, destructive, isWaiting, onSubmit, on
   const [error, setError] = useState('');
   const [busy, setBusy] = useState(false);
   const running = useRef(false);
+  const lifetime = useLifetime();
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     if (running.current || isWaiting) return;
@@ -32,16 +34,19 @@ export function FormDialog({ title, action, destructive, isWaiting, onSubmit, on
     setError('');
     try {
       await onSubmit(name => String(data.get(name) ?? ''));
-      onClose();
+      // The user may have cancelled meanwhile, and opened another dialog.
+      if (!lifetime.aborted) onClose();
     } catch (failure) {
       setError(messageOf(failure));
       running.current = false;
       setBusy(false);
     }
   };
+  // The dialog closes when its action ends, and text that was typed meanwhile would seem saved.
+  const ignoreWhileRunning = (event: Event) => running.current && event.preventDefault();
   return (
     <Dialog label={title} onClose={onClose}>
-      <form onSubmit={event => void submit(event)}>
+      <form onSubmit={event => void submit(event)} onBeforeInput={ignoreWhileRunning}>
         <div class="body form">
           <h2>{title}</h2>
           {children}

@@ -5,7 +5,12 @@ import { signal } from '@preact/signals';
 interface Toast {
   id: number;
   text: string;
-  action?: { name: string; act(): void };
+  action?: {
+    name: string;
+    act(): void;
+    /** Whether it is still offered, by signals. An Undo that replaces a whole text must end with the next edit. */
+    applies?(): boolean;
+  };
 }
 
 const toasts = signal<Toast[]>([]);
@@ -37,7 +42,7 @@ export function Toasts() {
       {toasts.value.map(({ id, text, action }) => (
         <div key={id} class="toast">
           <span class="grow">{text}</span>
-          {action && (
+          {action && action.applies?.() !== false && (
             <button
               type="button"
               class="plain"

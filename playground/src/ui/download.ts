@@ -14,6 +14,10 @@ export function saveFile(name: string, parts: BlobPart[], type?: string): void {
  * Saves the response of a route. A plain link would count as an anonymous user, because it carries none of the page's
  * headers. Browsers keep a large blob on disk.
  */
-export async function saveRoute(route: string, name: string, database?: string): Promise<void> {
-  saveFile(name, [await received((await requestOk(route, { database, warn: toast })).blob())]);
+export async function saveRoute(
+  route: string,
+  name: string,
+  options?: { database?: string; signal?: AbortSignal },
+): Promise<void> {
+  saveFile(name, [await received((await requestOk(route, { ...options, warn: toast })).blob())]);
 }

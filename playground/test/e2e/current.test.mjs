@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { downloadOf, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { downloadOf, holdResponse, open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const SCHEMA = `
 type Ticket @collection @history @access(to: [READ], role: "user") {
@@ -111,6 +111,20 @@ describe('current', () => {
     assert.match(await paste('2026-03-29 02:30'), /Correct 1 invalid value/);
     await page.locator('.pending').getByText('the clocks skip this one').waitFor();
     await button('Discard all').click();
+  });
+
+  test('a double click discards one change, and its Undo brings back only that one', async () => {
+    await cell(1, 3).click();
+    await paste('one\ntwo\nthree');
+    await page.getByLabel('Discard this change').first().dblclick();
+    await page.getByText('2 pending changes').waitFor();
+    await cell(2, 3).click();
+    await page.keyboard.type('later');
+    await page.keyboard.press('Enter');
+    await button('Undo').last().click();
+    await page.getByText('3 pending changes').waitFor();
+    await commit();
+    assert.deepEqual(await Promise.all([1, 2, 3].map(stateOf)), ['one', 'later', 'three']);
   });
 
   test('an export has the rows, the order and the columns of the grid, and pastes back', async () => {
@@ -233,6 +247,20 @@ describe('current', () => {
     const { kv } = await server.data('{ kv(bucket: "carts", key: "ada") { value expiresAt } }');
     assert.equal(kv.value, 'mine');
     assert.ok(Math.abs(Date.parse(kv.expiresAt) - Date.now() - 3_600_000) < 60_000, kv.expiresAt);
+  });
+
+  test('what is typed into an entry while it is saved stays, and can be saved next', async () => {
+    await button('ada').click();
+    await write(page, 'Value', '"sent"');
+    const held = await holdResponse(page, '/graphql', /putKv/);
+    await button('Save').click();
+    await held.arrived;
+    await write(page, 'Value', '"later"');
+    held.release();
+    await page.getByText('What you typed since is not saved yet.').waitFor();
+    await button('Save').click();
+    await button('Save').waitFor({ state: 'detached' });
+    assert.equal((await server.data('{ kv(bucket: "carts", key: "ada") { value } }')).kv.value, 'later');
   });
 
   test('the Plan tab shows the plan of the operation in the editor', async () => {

@@ -112,6 +112,15 @@ describe('drafts', () => {
     await discard();
   });
 
+  test('the Undo of a discard ends with the next edit, which it would replace', async () => {
+    await edit('stars: Int', 'stars: Int @index');
+    await discard();
+    await button('Undo').waitFor();
+    await edit('title: String', 'title: String @index');
+    await button('Undo').waitFor({ state: 'detached', timeout: 3_000 });
+    await discard();
+  });
+
   test('an edit that is made during Apply stays in the draft', async () => {
     await edit('  stars: Int\n', '  stars: Int\n  votes: Int\n');
     await planned('Review.votes');

@@ -78,7 +78,7 @@ class Walk {
 
   async stored(sdl) {
     const fields = `number state group size colour ${isPlain(sdl, 'note') ? 'note' : ''}`;
-    const { items } = await this.server.data(`{ items(first: ${ROWS}) { nodes { ${fields} } } }`);
+    const { items } = await this.server.data(`{ items(first: 1000) { nodes { ${fields} } } }`);
     return new Map(items.nodes.map(item => [item.number, { note: null, ...item }]));
   }
 
@@ -162,6 +162,16 @@ class Walk {
     this.edited.clear();
   }
 
+  /** No Undo may take back what was written after it was offered. */
+  async discardEditAndUndo() {
+    await this.discard();
+    await this.planned(() => this.edit());
+    const text = await textOf(this.page, 'Schema');
+    const undo = this.page.locator('.toast', { hasText: 'to the schema' }).getByRole('button', { name: 'Undo' });
+    if ((await undo.count()) > 0) await undo.last().click();
+    assert.equal(await textOf(this.page, 'Schema'), text);
+  }
+
   async merge() {
     const merge = this.button(/^(Merge|Compare with) version/);
     if ((await merge.count()) === 0) return;
@@ -194,10 +204,38 @@ class Walk {
     this.pending.set(number, state);
   }
 
+  async create() {
+    const number = ROWS + ++this.written;
+    const state = `typed ${this.written}`;
+    await this.cell(1, 3).click();
+    await this.page.evaluate(text => navigator.clipboard.writeText(text), `number\tstate\n${number}\t${state}`);
+    await this.page.keyboard.press('Control+v');
+    this.pending.set(number, state);
+    await this.page
+      .locator('.pending')
+      .getByText(new RegExp(`^${this.pending.size} pending`))
+      .waitFor();
+  }
+
+  /** Discards one change, does something else, and presses the Undo of the discard. */
+  async discardOneAndUndo() {
+    const [number, state] = [...this.pending].find(([, text]) => text !== 'open') ?? [];
+    const entry = this.page.locator('.pending li', { hasText: new RegExp(`${state}(?!\\d)`) });
+    if (!state || (await entry.count()) !== 1) return;
+    await entry.getByLabel('Discard this change').click();
+    this.pending.delete(number);
+    await this.pick([this.typeState, this.create, this.commit]).call(this);
+
+    const toast = this.page.locator('.toast', { hasText: 'Discarded 1 change.' }).last();
+    if ((await toast.count()) === 0) return;
+    await toast.getByRole('button', { name: 'Undo' }).click();
+    if (!this.pending.has(number)) this.pending.set(number, state);
+  }
+
   async setAllStates() {
     await this.page.getByLabel('Select row 1', { exact: true }).check();
     await this.button(/^Select (all|up to)/).click();
-    await this.page.getByText(`${ROWS} selected`).waitFor();
+    await this.page.getByText(`${this.records.size} selected`).waitFor();
     await this.writeAsOther(ROWS - 5);
     await this.button('Set a field…').click();
     await this.page.getByLabel('Field', { exact: true }).selectOption('state');
@@ -222,7 +260,9 @@ class Walk {
       await this.page.keyboard.press('Control+Shift+s');
       return false;
     });
-    for (const [number, state] of this.pending) this.records.get(number).state = state;
+    const blank = { group: null, size: null, colour: null, note: null };
+    for (const [number, state] of this.pending)
+      this.records.set(number, { ...blank, number, ...this.records.get(number), state });
     this.pending.clear();
   }
 
@@ -302,6 +342,9 @@ export const SCHEMA_STEPS = {
 export const ALL_STEPS = {
   ...SCHEMA_STEPS,
   type: [4, inGrid(walk => walk.typeState())],
+  create: [2, inGrid(walk => walk.create())],
+  'discard one and undo': [3, inGrid(walk => walk.discardOneAndUndo())],
+  'discard, edit and undo': [1, onSchema(walk => walk.discardEditAndUndo())],
   'set all': [2, inGrid(walk => walk.setAllStates())],
   commit: [4, inGrid(walk => walk.commit())],
   'discard changes': [1, inGrid(walk => walk.discardChanges())],

@@ -6,12 +6,12 @@ import type { Collection } from '../../src/collection';
 import {
   commit,
   drop,
+  dropForNow,
   edits,
   mutationOf,
   pack,
   put,
   refused,
-  returner,
   settle,
   unpack,
 } from '../../src/pages/data/edits';
@@ -125,19 +125,27 @@ test('a refused commit says all that is wrong, each at its change and with its f
   expect(refused.value).toEqual([]);
 });
 
-test('discarded changes come back beside those that were made since', async () => {
-  put(create('new-1'));
-  put(create('new-2'));
-  const back = returner();
-  drop();
-  put(create('new-3'));
-  back();
-  expect(edits.value.map(edit => edit.id)).toEqual(['new-1', 'new-2', 'new-3']);
+test('only the discarded changes come back, and none that was changed or saved since', async () => {
+  const ids = () => edits.value.map(edit => edit.id);
+  put(create('back-1'));
+  put(create('back-2'));
+  const back = dropForNow('back-1');
+  put(create('back-2', 'Later'));
+  expect(back()).toBeUndefined();
+  expect(edits.value).toEqual([create('back-2', 'Later'), create('back-1')]);
 
+  const afterCommit = dropForNow('back-1');
+  answer({ data: {} });
+  await commit();
+  afterCommit();
+  expect(ids()).toEqual(['back-1']);
+  await commit();
+  expect(back()).toContain('saved since');
+  expect(ids()).toEqual([]);
+
+  put(create('back-3'));
   answer();
   await commit();
-  const again = returner();
-  drop();
-  again();
+  dropForNow()();
   expect(put(create('new-4')), 'what became of them is still not known').toContain('Commit again first');
 });

@@ -12,6 +12,7 @@ import { Editor, useEditor } from '../../ui/Editor';
 import { FormDialog } from '../../ui/FormDialog';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
+import { useLifetime } from '../../ui/useLifetime';
 import { serverNow } from '../past/as-of';
 import { Conflict, deleteEntry, draftSlot, type Entry, loadEntry, putEntry } from './kv';
 
@@ -94,6 +95,9 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
   /** The entry as it was when the user asked to delete it. */
   const [deleting, setDeleting] = useState<Entry>();
   const isSaving = useRef(false);
+  /** What was typed after the last save began. */
+  const later = useRef<Draft | undefined>(undefined);
+  const lifetime = useLifetime();
   const editor = useEditor();
   const keyInput = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -110,8 +114,7 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
   const differs = (one: Draft) => JSON.stringify(one) !== JSON.stringify(stored);
   const isChanged = differs(draft);
   const maySave = mayPut && (!entry || isChanged);
-  const change = (part: Partial<Draft>) => {
-    const next = { ...draft, ...part };
+  const keep = (next: Draft) => {
     setTyped(differs(next) ? next : null);
     setTheirs(undefined);
     try {
@@ -121,19 +124,38 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
       setError('This browser has no room to keep the text over a reload.');
     }
   };
+  const change = (part: Partial<Draft>) => {
+    // A version is that of one key.
+    const next = { ...draft, ...part, ...('key' in part && { version: undefined }) };
+    later.current = next;
+    keep(next);
+  };
   const finish = (message?: string) => {
     sessionStorage.removeItem(slot);
     if (message) toast(message);
     onDone(message !== undefined);
   };
+  /** The form closes only if it still shows what was sent. Later typing stays, as a change of the saved version. */
+  const afterSave = ({ key, version }: Entry) => {
+    const typedSince = later.current;
+    if (lifetime.aborted) {
+      if (sessionStorage.getItem(slot) === JSON.stringify(draft)) sessionStorage.removeItem(slot);
+      toast(`Saved ${key}.`);
+    } else if (typedSince && JSON.stringify(typedSince) !== JSON.stringify(draft)) {
+      keep({ ...typedSince, version: typedSince.key === key ? version : undefined });
+      toast(`Saved ${key}. What you typed since is not saved yet.`);
+    } else finish(`Saved ${key}.`);
+  };
   const save = async (over: Draft) => {
     setChecked(true);
     if (isSaving.current || Object.keys(faultsOf(draft)).length > 0) return;
     isSaving.current = true;
+    later.current = undefined;
     setError('');
     try {
-      await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(over), version: over.version });
-      finish(`Saved ${draft.key}.`);
+      afterSave(
+        await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(over), version: over.version }),
+      );
     } catch (failure) {
       if (failure instanceof Conflict)
         await loadEntry(bucket, draft.key).then(setTheirs, other => setError(messageOf(other)));

@@ -1,6 +1,6 @@
 //! The rows of the grid, in its order, as a file that an import or a paste reads back. The server writes the values.
 
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { declaredSchema } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { exportLines, exportPath } from '../../api/files';
@@ -10,6 +10,8 @@ import { membersOf } from '../../json';
 import { Dialog } from '../../ui/Dialog';
 import { saveFile, saveRoute } from '../../ui/download';
 import { toast } from '../../ui/Toast';
+import { useLifetime } from '../../ui/useLifetime';
+import { useLoaded } from '../../ui/useLoaded';
 import { counted, recordsOf } from '../../words';
 import { executeAsOf } from '../past/as-of';
 import type { View } from './browse';
@@ -44,28 +46,27 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
   const [written, setWritten] = useState<number>();
   const [fault, setFault] = useState('');
   const [busy, setBusy] = useState(false);
-  const stopped = useRef(false);
+  const lifetime = useLifetime();
+  const { value: keepsIds } = useLoaded(async () => !withIds && needsIds(collection), [withIds]);
   const name = `${collection.name}.${format === 'jsonl' ? 'jsonl' : 'csv'}`;
   const conditions = [view.search && `the search “${view.search}”`, view.filter].filter(Boolean);
   const pending = edits.value.filter(edit => edit.collection.name === collection.name).length;
   const run = async () => {
     setFault('');
-    stopped.current = false;
     setBusy(true);
     try {
       // Nothing to choose or to turn: the browser writes what the server sends.
       if (format === 'jsonl' && isWhole && !isOrdered(view))
-        return await saveRoute(exportPath(collection.name, withIds), name);
+        return await saveRoute(exportPath(collection.name, withIds), name, { signal: lifetime });
       setWritten(0);
-      const found = await chosen(view, collection, withIds, setWritten, () => stopped.current);
-      if (stopped.current) return;
+      const found = await chosen(view, collection, withIds, setWritten, lifetime);
       const shown = isWhole ? undefined : shownFields(collection, layoutOf(collection)).map(field => field.name);
       const lines = shown ? found.map(line => withMembers(line, shown)) : found;
       const parts =
         format !== 'jsonl'
           ? [toCsv(lines, columnsOf((await declaredSchema()).sdl, collection.name), format, shown)]
           : lines.map(line => `${line}\n`);
-      saveFile(name, parts);
+      if (!lifetime.aborted) saveFile(name, parts);
     } catch (error) {
       setFault(messageOf(error));
     } finally {
@@ -73,13 +74,7 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
     }
   };
   return (
-    <Dialog
-      label={`Export ${recordsOf(collection)}`}
-      onClose={() => {
-        stopped.current = true;
-        onClose();
-      }}
-    >
+    <Dialog label={`Export ${recordsOf(collection)}`} onClose={onClose}>
       <div class="body">
         <h2>Export {recordsOf(collection)}</h2>
         <p>{isNarrowed(view) ? `Records that match ${conditions.join(' and ')}` : 'All records'}</p>
@@ -107,6 +102,9 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
             ids
           </label>
         </p>
+        {!withIds && keepsIds && (
+          <p class="warn">The file has ids anyway: an import could not recognise these records without them.</p>
+        )}
         <p>
           <label class="check">
             <input type="checkbox" checked={isWhole} onChange={event => setWhole(event.currentTarget.checked)} /> All
@@ -139,12 +137,12 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
 const isOrdered = (view: View): boolean => isNarrowed(view) || view.sort !== undefined;
 
 /** The place of each record of the view, by its id. All pages are of one version, because a write moves records. */
-async function idsOf(view: View, collection: Collection): Promise<Map<string, number>> {
+async function idsOf(view: View, collection: Collection, signal: AbortSignal): Promise<Map<string, number>> {
   const query = pageQuery(collection, 'id', view, PAGE);
   const places = new Map<string, number>();
   let version: string | undefined;
   for (let after: string | undefined; ;) {
-    const reply = await executeAsOf({ query, variables: JSON.stringify({ after }) }, version);
+    const reply = await executeAsOf({ query, variables: JSON.stringify({ after }) }, version, { signal });
     const { nodes, pageInfo } = dataOf(reply)[collection.plural];
     for (const { id } of nodes) places.set(id, places.size);
     if (!pageInfo.hasNextPage) return places;
@@ -173,15 +171,15 @@ async function chosen(
   collection: Collection,
   withIds: boolean,
   report: (count: number) => void,
-  stopped: () => boolean,
+  signal: AbortSignal,
 ): Promise<string[]> {
-  const ids = isOrdered(view) ? await idsOf(view, collection) : undefined;
+  const ids = isOrdered(view) ? await idsOf(view, collection, signal) : undefined;
   // Records are found by their ids, which are taken out of the file again where it can do without.
   const isWithoutIds = ids !== undefined && !withIds && !(await needsIds(collection));
   const lines: { place: number; line: string }[] = [];
   let chars = 0;
   for await (const line of exportLines(collection.name, withIds || ids !== undefined, toast)) {
-    if (stopped()) break;
+    signal.throwIfAborted();
     const place = ids ? ids.get(ID.exec(line)?.[1] ?? '') : lines.length;
     if (place === undefined) continue;
     lines.push({ place, line: isWithoutIds ? line.replace(ID, '{') : line });

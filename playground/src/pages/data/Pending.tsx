@@ -6,20 +6,21 @@ import { SHORTCUTS, shown } from '../../shortcuts';
 import { openTab } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
 import { count, counted } from '../../words';
+import { again } from './browse';
 import { commitAndTell, focusRecords, isAllTaken } from './commit';
 import { type Conflict, conflicts, forgetReread } from './conflicts';
 import { Choice, Conflicting, Diff, Refused, Stranded } from './Diff';
 import { close } from './draft';
 import {
-  drop,
+  dropForNow,
   type Edit,
   edits,
   isCommitting,
+  isUnknown,
   mutationOf,
   nextTransaction,
   type Refusal,
   refused,
-  returner,
   strandedOf,
   textOf,
   transactionsOf,
@@ -33,11 +34,20 @@ const LISTED = 50;
 /** Discards a change, or all, and offers them back. */
 function discard(id?: string): void {
   const before = edits.value.length;
-  const act = returner();
+  const mayBeSaved = isUnknown.value;
   close();
-  drop(id);
-  const gone = before - edits.value.length;
-  if (gone > 0) toast(`Discarded ${counted(gone, 'change')}.`, { name: 'Undo', act });
+  const back = dropForNow(id);
+  const act = () => {
+    const why = back();
+    if (why) toast(why);
+  };
+
+  const gone = counted(before - edits.value.length, 'change');
+  if (edits.value.length < before) {
+    const unsure = `Stopped waiting for ${gone}. The commit got no answer, so it may have been saved: check the records.`;
+    toast(mayBeSaved ? unsure : `Discarded ${gone}.`, { name: 'Undo', act });
+    if (mayBeSaved) void again();
+  }
   if (edits.value.length > 0) return;
   forgetReread();
   focusRecords();

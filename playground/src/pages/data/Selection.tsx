@@ -1,13 +1,14 @@
 //! The bar of the selected records, and the dialog that gives all of them one value.
 
 import { useSignal } from '@preact/signals';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
 import { fieldNamed, type Input } from '../../collection';
 import { parseJson } from '../../json';
 import { asOf } from '../../state/past';
 import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
+import { useLifetime } from '../../ui/useLifetime';
 import { count, countedRecords } from '../../words';
 import { copy, recordsIn, type Sheet } from './actions';
 import { found } from './browse';
@@ -95,14 +96,13 @@ function SetDialog({
     setFault('');
   };
   // Cancel ends a submit that is still reading.
-  const closed = useMemo(() => new AbortController(), []);
-  useEffect(() => () => closed.abort(), []);
+  const lifetime = useLifetime();
   const submit = async () => {
     if (!(await areLinked(FINDER))) return;
     if (input.kind === 'relation' && cell.value.empty) return setFault('Choose a record.');
     const value = cell.value;
     const current = await currentRows(collection, rows);
-    if (closed.signal.aborted) return;
+    if (lifetime.aborted) return;
     const list = current.flatMap(row => editOf(collection, row) ?? []).map(edit => withCell(edit, input, value));
     const why =
       list.find(edit => edit.faults?.[input.name])?.faults?.[input.name] ??

@@ -11,7 +11,7 @@ import { count, counted } from '../../words';
 import { again, readByIds } from './browse';
 import { conflicts, forgetReread, merge } from './conflicts';
 import { awaitLookups, close, editOf } from './draft';
-import { checkEdits, commit, type Edit, edits, putAll, refused } from './edits';
+import { checkEdits, commit, type Edit, edits, editsById, putAll, refused } from './edits';
 import { areLinked } from './Finder';
 import { approve } from './PendingPreview';
 import { cellIn, type Typed, untouched, withCell } from './typing';
@@ -72,7 +72,9 @@ const isReversible = (edit: Edit): edit is Update =>
   !edit.collection.update.some(input => (input.kind === 'relation' || isUpload(input)) && input.name in edit.data);
 
 function undoOf(list: readonly Edit[]) {
-  return list.every(isReversible) ? { name: 'Undo', act: () => void reverse(list) } : undefined;
+  // The old values would replace what was typed into these records since.
+  const applies = () => !list.some(edit => editsById.value.has(edit.id));
+  return list.every(isReversible) ? { name: 'Undo', act: () => void reverse(list), applies } : undefined;
 }
 
 /** Makes the old values pending changes, which show what they replace. */

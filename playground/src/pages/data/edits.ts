@@ -79,7 +79,7 @@ const BUSY = 'Wait for the commit to end.';
 const UNKNOWN = 'Commit again first: the last commit got no answer.';
 
 /** Whether the answer to a commit was lost. Until it is known, the edits stay as they were sent. */
-const isUnknown = signal(false);
+export const isUnknown = signal(false);
 export const isCommitting = signal(false);
 
 /** Why the record with this id cannot get a pending change now, as a sentence. */
@@ -142,6 +142,13 @@ export function walk(direction: 'undo' | 'redo'): string | undefined {
   return undefined;
 }
 
+/** The ids that new records had while they were pending. */
+const created = new Set<string>();
+
+function noteCreated(list: readonly Edit[]): void {
+  for (const { kind, id } of list) if (kind === 'create') created.add(id);
+}
+
 /** Some edits were written, and these are left. No step may bring the others back. */
 function written(left: readonly Edit[]): void {
   Object.assign(steps, { done: [], undone: [], last: '' });
@@ -179,16 +186,33 @@ export function drop(id?: string): void {
   else change(id === undefined ? [] : edits.value.filter(one => one.id !== id));
 }
 
-/** What brings the present edits back after some of them were discarded. */
-export function returner(): () => void {
+/**
+ * Discards like `drop`, and returns what brings exactly those edits back. That answers what it could not do, as a
+ * sentence: it replaces no later change, and creates no record a second time.
+ */
+export function dropForNow(id?: string): () => string | undefined {
   const list = edits.value;
   const wasUnknown = isUnknown.value;
+  drop(id);
+  const dropped = list.filter(edit => !editsById.value.has(edit.id));
+
   return () => {
-    const added = edits.value.filter(edit => !list.some(one => one.id === edit.id));
-    edits.value = added.length > 0 ? [...list, ...added] : list;
-    isUnknown.value = wasUnknown;
-    refused.value = [];
+    if (wasUnknown) return resume(list);
+    const back = dropped.filter(edit => !editsById.value.has(edit.id) && !created.has(edit.id));
+    const why = back.length > 0 ? putAll(back) : undefined;
+    return (
+      why ??
+      (back.length < dropped.length ? 'Records that you have changed or saved since keep those changes.' : undefined)
+    );
   };
+}
+
+/** A commit without an answer comes back only as it was sent, so that the server knows it again by its key. */
+function resume(list: readonly Edit[]): string | undefined {
+  if (edits.value.length > 0) return 'That commit cannot come back beside other pending changes.';
+  written(list);
+  isUnknown.value = true;
+  return undefined;
 }
 
 export interface Mutation {
@@ -307,6 +331,7 @@ export function settle(query: string): number {
   const done = key === undefined ? undefined : keys.get(key);
   if (!key || !done) return 0;
   keys.delete(key);
+  noteCreated(done);
   // One that was changed since is still to be made, but for a record that is there now.
   const isDone = (edit: Edit) => done.some(one => one === edit || (one.kind === 'create' && one.id === edit.id));
   const left = edits.value.filter(edit => !isDone(edit));
@@ -393,6 +418,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
       isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
       if (refusals.length === 0) {
         isWritten = true;
+        noteCreated(list);
         written(edits.value.filter(edit => !list.includes(edit)));
         continue;
       }

@@ -24,10 +24,10 @@ import {
   isChanged,
   mergeApplied,
   plan,
-  restore,
   subject,
   text,
   trouble,
+  undoTo,
 } from './declared';
 import { isReady, queueReady, staged } from './files';
 import { NextSteps } from './NextSteps';
@@ -67,13 +67,12 @@ function discardAndTell(): void {
   const files = staged.value;
   staged.value = [];
   void discard();
-  toast('Discarded the changes to the schema.', {
-    name: 'Undo',
-    act: () => {
-      staged.value = files.filter(one => !one.isReading);
-      void restore(before);
-    },
-  });
+  const undo = undoTo(before);
+  const act = () => {
+    staged.value = [...files.filter(one => !one.isReading), ...staged.value];
+    undo.act();
+  };
+  toast('Discarded the changes to the schema.', { ...undo, act });
 }
 
 export interface ChangesProps {

@@ -32,6 +32,7 @@ import {
   text,
   textReplaced,
   trouble,
+  undoTo,
 } from './declared';
 import { stage, staged } from './files';
 import { type FormRequest, OpenForm } from './forms/OpenForm';
@@ -94,10 +95,7 @@ export default function Schema() {
     show('compare', chosen);
     const before = isChanged() ? subject.value : undefined;
     void restore({ sdl: past.sdl, base: applied.value?.version ?? 0 });
-    toast(
-      `Version ${past.version} is the draft now. Apply it to restore it.`,
-      before === undefined ? undefined : { name: 'Undo', act: () => void restore(before) },
-    );
+    toast(`Version ${past.version} is the draft now. Apply it to restore it.`, before && undoTo(before));
   };
   const asked = parameters.get('new');
   useEffect(() => {
@@ -198,7 +196,7 @@ export default function Schema() {
             const before = subject.value;
             write(sdl);
             choose(name);
-            if (!name) toast('Removed it from the draft.', { name: 'Undo', act: () => void restore(before) });
+            if (!name) toast('Removed it from the draft.', undoTo(before));
           }}
           onClose={() => setForm(undefined)}
         />

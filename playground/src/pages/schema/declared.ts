@@ -267,5 +267,11 @@ export async function restore({ sdl, base }: Draft): Promise<void> {
   await keep(storedDraft());
 }
 
+/** The Undo of a change that has just replaced `before`. It ends with the next change, which it would discard. */
+export function undoTo(before: Draft) {
+  const after = subject.value;
+  return { name: 'Undo', act: () => void restore(before), applies: () => subject.value === after };
+}
+
 /** Replaces the text by one that was made from it. */
 export const propose = (sdl: string): Promise<void> => restore({ sdl, base: base.value });

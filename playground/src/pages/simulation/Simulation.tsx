@@ -159,7 +159,8 @@ function useWorkload(editor: EditorRef, canRun: boolean): () => void {
     if (!editor.current || previous === text) return;
     amendDocument(editor.current, text);
     const undo = () => (editor.current ? amendDocument(editor.current, previous) : keepDraft(previous));
-    if (previous.trim()) toast('The workload was replaced.', { name: 'Undo', act: undo });
+    const applies = () => draft.value === text;
+    if (previous.trim()) toast('The workload was replaced.', { name: 'Undo', act: undo, applies });
   };
   return () =>
     canGenerate ? generateWorkload().then(replace, complain) : toast('This database has no collections yet.');
