@@ -35,9 +35,8 @@ def test_graphql_errors_have_their_class_and_details(db: Vivarium) -> None:
 
 
 def test_every_code_of_the_manual_has_a_class() -> None:
-    assert set(re.findall(r"^\| `([A-Z_]+)`", (ROOT / "docs/reference/errors.md").read_text(), re.M)) == set(
-        errors.BY_CODE
-    )
+    codes, _ = (ROOT / "docs/reference/errors.md").read_text().split("\n## Kinds\n")
+    assert set(re.findall(r"^\| `([A-Z_]+)`", codes, re.M)) == set(errors.BY_CODE)
 
 
 def test_the_version_is_the_servers() -> None:
