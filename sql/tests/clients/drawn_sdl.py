@@ -24,7 +24,6 @@ def draw_sdl(random: Random) -> str:
     inner = f"type Inner {{ {member(random, 'a')} }}"
     outer = f"type Outer {{ {member(random, 'a')} {member(random, 'b')} {random.choice(['', 'c: Inner'])} }}"
     collections = [f'type {name} @collection @table(key: "key") {{ {" ".join(fields[name])} }}' for name in names]
-    # Of two optional sides, the one that is declared first holds the reference.
     return "\n".join([*([inner] if "Inner" in outer else []), outer, *reversed(collections)])
 
 
@@ -49,4 +48,6 @@ def relation(random: Random, holder: str, target: str) -> tuple[str, str]:
     is_required = holder != target and random.random() < 0.2
     action = random.choice(["RESTRICT", "CASCADE", *([] if is_required else ["SET_NULL"])])
     key = f"@foreignKey(onUpdate: {random.choice(['CASCADE', 'NO_ACTION'])})" if random.random() < 0.3 else ""
-    return f'a: {target}{"!" if is_required else ""} @relation(inverse: "{inverse}", onDelete: {action}) {key}', other
+    holds = ", holdsReference: true" if kind == "one to one" else ""
+    directive = f'@relation(inverse: "{inverse}", onDelete: {action}{holds})'
+    return f"a: {target}{'!' if is_required else ''} {directive} {key}", other

@@ -43,7 +43,7 @@ async fn cursors_page_through_their_own_search() {
         assert!(names.len() == 3 && whole.starts_with(&names.join(" ")), "{names:?} {whole}");
         assert_eq!(names[0], if order.contains("name") { "c" } else { "b" });
         let other = ask(db, admin, &format!("{{ {} }}", page("calm", &format!("{order} {after}")))).await;
-        assert_error(&other, "INVALID_CURSOR", "another search");
+        assert_error(&other, "INVALID_CURSOR", "or search");
     }
     assert_eq!(read(db, r#"notes(search: { text: "wave" }, last: 1, offset: 2) { nodes { name } }"#).await, "b");
 }

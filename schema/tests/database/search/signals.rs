@@ -84,7 +84,7 @@ async fn what_cannot_boost_or_sort_is_refused() {
     let cursor = read(db, r#"items(search: { text: "wave" }, first: 1) { pageInfo { endCursor } }"#).await;
     let other =
         format!("{{ items({}, after: {cursor:?}) {{ totalCount }} }}", boosted(r#"{ field: "sold", pivot: 1 }"#));
-    assert_error(&ask(db, &Session::admin(), &other).await, "INVALID_CURSOR", "another search");
+    assert_error(&ask(db, &Session::admin(), &other).await, "INVALID_CURSOR", "or search");
 }
 
 #[tokio::test]

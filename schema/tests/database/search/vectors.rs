@@ -157,14 +157,14 @@ fn a_hybrid_search_is_live_and_its_cursors_belong_to_its_vector() {
         let rest = format!("after: {cursor:?}) {{ nodes {{ name }} }}");
         assert_eq!(read(database, &list("[1, 0]", &rest)).await, "both");
         let refusal = async |vector| ask(database, admin, &format!("{{ {} }}", list(vector, &rest))).await;
-        assert_error(&refusal("[1, 1]").await, "INVALID_CURSOR", "another search");
+        assert_error(&refusal("[1, 1]").await, "INVALID_CURSOR", "or search");
         let extensions = assert_error(&refusal("[1]").await, "BAD_USER_INPUT", "the field has 2");
         assert_eq!(extensions["inputPath"], json!(["search", "near", "v"]));
         let with = async |members: &str| {
             let list = list("[1, 0]", &rest).replace("near:", &format!("{members}, near:"));
             ask(database, admin, &format!("{{ {list} }}")).await
         };
-        assert_error(&with("nearWeight: 2").await, "INVALID_CURSOR", "another search");
+        assert_error(&with("nearWeight: 2").await, "INVALID_CURSOR", "or search");
         for members in ["depth: 0", "depth: 1001", "textWeight: 0", "nearWeight: -1"] {
             assert_error(&with(members).await, "BAD_USER_INPUT", "more than 0 and at most 1000");
         }
