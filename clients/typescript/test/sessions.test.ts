@@ -7,7 +7,9 @@ import { dispatch, Me, Network, newUser, Posts, record, Send, SharedStorage, sta
 import { FaultyProxy } from './proxy.js';
 
 const { server, open, stored, key, cli } = await startChat();
-after(() => server.stop());
+/** A server allows an address 20 sign-ins a minute, which is too few for all these tests. */
+const second = await startChat();
+after(() => Promise.all([server.stop(), second.server.stop()]));
 
 const WHO = '{ me { email name } }';
 
@@ -41,7 +43,8 @@ test('a session outlives its page, and other tabs follow it', async t => {
 });
 
 const isRevoked = (token: string) =>
-  open({ token })
+  second
+    .open({ token })
     .request(WHO)
     .then(
       () => false,
@@ -51,8 +54,8 @@ const isRevoked = (token: string) =>
 test('a sign-out during an outage revokes the session later, in the same page or in the next', async () => {
   const session = new SharedStorage();
   const network = new Network();
-  const db = open({ session, fetch: network.fetch, retries: 0 });
-  for (const resume of [() => db.request('{ __typename }'), () => open({ session })]) {
+  const db = second.open({ session, fetch: network.fetch, retries: 0 });
+  for (const resume of [() => db.request('{ __typename }'), () => second.open({ session })]) {
     const { token } = (await db.auth.signUp(newUser())) ?? assert.fail();
     network.isOnline = false;
     await assert.rejects(db.auth.signOut(), NetworkError);
@@ -68,7 +71,7 @@ test('a sign-out during an outage revokes the session later, in the same page or
 test('an offline client stops asking the server when its last listener has left', async t => {
   const network = new Network();
   network.isOnline = false;
-  const db = open({ session: new SharedStorage(), fetch: network.fetch });
+  const db = second.open({ session: new SharedStorage(), fetch: network.fetch });
   const { reaches, stop } = record(t, db.session);
   await reaches(state => state.status === 'offline');
   stop();
@@ -79,11 +82,11 @@ test('an offline client stops asking the server when its last listener has left'
 });
 
 test('a sign-in revokes the session that it replaces, but only in a storage', async () => {
-  const onServer = open();
+  const onServer = second.open();
   const kept = (await onServer.auth.signUp(newUser())) ?? assert.fail();
   await onServer.auth.signUp(newUser());
 
-  const inPage = open({ session: new SharedStorage() });
+  const inPage = second.open({ session: new SharedStorage() });
   const replaced = (await inPage.auth.signUp(newUser())) ?? assert.fail();
   const current = (await inPage.auth.signUp(newUser())) ?? assert.fail();
   await until('the revocation', () => isRevoked(replaced.token));
@@ -92,7 +95,7 @@ test('a sign-in revokes the session that it replaces, but only in a storage', as
 });
 
 test('a login changes with the password, and a wrong password signs nobody out', async () => {
-  const db = open();
+  const db = second.open();
   const ada = newUser();
   const { email } = newUser();
   await db.auth.signUp(ada);
