@@ -261,7 +261,9 @@ test("a write beyond the browser's quota is refused at once, and later ones go o
   const outcomes = await page.evaluate(
     async ([url, mutation]) => {
       const add = Reflect.get(window, 'connect')({ url, session: localStorage, offline: true }).write('add', mutation);
-      const large = add({ text: 'Too large', file: new Blob([new Uint8Array(5_000_000)]) });
+      // The browser compresses what it stores.
+      const bytes = new Uint8Array(5_000_000).map(() => Math.random() * 256);
+      const large = add({ text: 'Too large', file: new Blob([bytes]) });
       const refusal = await large.then(String, (/** @type {Error} */ error) => error.name);
       return [refusal, Object.keys(await (await add({ text: 'Small' })).result())];
     },
