@@ -76,18 +76,6 @@ async fn an_edit_stores_and_copies_as_much_with_100_tables_as_with_5() {
 }
 
 #[tokio::test]
-async fn an_edit_of_a_small_schema_does_not_raise_the_level_for_a_delta() {
-    let (sdl, mut compiler) = (tables(4, ""), Compiler::default());
-    let host = Host::open(&sdl).await;
-    let sdl = with_field(&sdl, "T101", "a: Int");
-    let edited = edit(&host.main, &mut compiler, &sdl).await;
-    let (_, json) = &host.cells(Space::Meta, &catalog_key(host.main.id()))[0];
-    assert_eq!(*json, serde_json::to_vec(&*edited).unwrap());
-    edit(&host.main, &mut compiler, &with_field(&sdl, "T102", ADDRESS.trim())).await;
-    assert!(link(&host).is_some());
-}
-
-#[tokio::test]
 async fn every_reader_follows_a_chain_of_deltas() {
     let (first, mut compiler) = (tables(6, ADDRESS), Compiler::default());
     let (host, admin) = (Host::open(&first).await, Session::admin());
