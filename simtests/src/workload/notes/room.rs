@@ -8,7 +8,7 @@ pub const COMMENTS_PER_ROOM: u64 = 3;
 /// The weight of a heavy comment. The sum of two is no `Decimal`, which is a field error.
 pub const HEAVY: &str = "50000000000000000000000000000";
 /// The variables of [`field`]. No value is sent, so every response has one warning.
-pub(super) const VARIABLES: &str = "($unsent: Int)";
+pub(super) const VARIABLES: &str = "($unsent: Int @optional)";
 /// The root field that reads all rooms.
 pub(super) const ALL_ROOMS: &str = "rooms(orderBy: [{ number: ASC }], first: 5) { nodes { number \
     seats(orderBy: [{ number: ASC }], first: 10) { nodes { number isActive } } \
