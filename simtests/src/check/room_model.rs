@@ -41,7 +41,7 @@ impl RoomState {
         }
     }
 
-    /// A room as a user sees it, with the paths of the response's errors and the number of its warnings.
+    /// A room as a user sees it, with the paths of the response's errors.
     pub fn read(&self, room: u64, user: u64) -> Value {
         if !self.rooms.contains(&room) {
             return Value::Null;
@@ -57,7 +57,7 @@ impl RoomState {
         };
         let errors = Vec::from_iter((heavy > 1).then_some(["result", "comments", "aggregate", "weight", "sum"]));
         let comments = json!({ "aggregate": { "weight": { "sum": sum } }, "nodes": nodes });
-        json!({ "comments": comments, "errors": errors, "warnings": 1 })
+        json!({ "comments": comments, "errors": errors })
     }
 
     /// All rooms as an admin sees them.

@@ -130,7 +130,7 @@ fn reply(response: &Response) -> Reply {
     parse(&response.body, response.version)
 }
 
-/// The result of a room also gets the field errors and the warnings of its response, so that the model judges them.
+/// The result of a room also gets the field errors of its response, so that the model judges them.
 fn parse(body: &[u8], version: Option<Version>) -> Reply {
     let mut reply = Reply::parse(body, version.map(|version| version.0)).expect("a response is JSON");
     if reply.data["result"].get("comments").is_none() || reply.errors.iter().any(|(code, _)| code != OVERFLOW) {
@@ -139,7 +139,6 @@ fn parse(body: &[u8], version: Option<Version>) -> Reply {
     let response: Value = serde_json::from_slice(body).expect("a response is JSON");
     let paths = response["errors"].as_array().into_iter().flatten().map(|error| error["path"].clone());
     reply.data["result"]["errors"] = paths.collect();
-    reply.data["result"]["warnings"] = response["extensions"]["warnings"].as_array().map_or(0, Vec::len).into();
     if !std::mem::take(&mut reply.errors).is_empty() {
         sometimes("the result of a room has a field error");
     }

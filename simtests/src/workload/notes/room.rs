@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub const COMMENTS_PER_ROOM: u64 = 3;
 /// The weight of a heavy comment. The sum of two is no `Decimal`, which is a field error.
 pub const HEAVY: &str = "50000000000000000000000000000";
-/// The variables of [`field`]. No value is sent, so every response has one warning.
+/// The variables of [`field`]. No value is sent, so its condition is omitted.
 pub(super) const VARIABLES: &str = "($unsent: Int @optional)";
 /// The root field that reads all rooms.
 pub(super) const ALL_ROOMS: &str = "rooms(orderBy: [{ number: ASC }], first: 5) { nodes { number \
