@@ -54,7 +54,11 @@ const POST_FIELDS: [Computed; 9] = [
     computed("titles", Kind::Text, r#"String @computed(expr: "join(topic.posts.title, ',')")"#),
     computed("lastTitle", Kind::Text, r#"String @computed(expr: "max(topic.posts.title)")"#),
     computed("peerCount", Kind::Number, r#"Int @computed(expr: "count(topic.posts)")"#),
-    computed("peerLikes", Kind::Number, r#"Int @computed(expr: "sum(labels.posts.likes)")"#),
+    computed(
+        "peerLikes",
+        Kind::Number,
+        r#"Int @computed(expr: "sum(labelPeers.likes)") labelPeers: [Post!]! @computed(expr: "labels.posts")"#,
+    ),
     computed("peers", Kind::Records, r#"[Post!]! @computed(expr: "topic.posts")"#),
     computed("likedPeers", Kind::Records, r#"[Post!]! @computed(expr: "topic.posts", orderBy: { title: DESC })"#),
     computed("near", Kind::Records, r#"[Post!]! @computed(expr: "reach(labels.posts, 1, 1)")"#),
