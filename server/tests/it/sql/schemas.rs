@@ -37,6 +37,6 @@ fn tables_of_one_name_stay_apart_in_sql_and_in_graphql() {
     // DDL keeps `@strict`, which refuses nothing that REST sends.
     session.run("DROP SCHEMA archive CASCADE; ALTER TABLE notes ADD rank integer");
     let refusal = server.post("/graphql", None, &query("{ notes { nodes { body } } }"));
-    assert!(refusal.text().contains("The schema has @strict"), "{}", refusal.text());
+    assert!(refusal.text().contains("the schema has @strict"), "{}", refusal.text());
     assert_eq!(server.get("/rest/notes?body=new", None).status, 200);
 }
