@@ -67,12 +67,15 @@ impl Assignments {
     }
 
     /// The positions of the columns that get marked values, if the positions `read` of a row are marked.
+    /// What stays in its own place does not count.
     pub fn marked_columns(&self, lineage: &mut Lineage<'_>, read: &BTreeSet<usize>) -> BTreeSet<usize> {
         let mut marked = BTreeSet::new();
         for assignment in &self.0 {
             for (field, column) in assignment.columns().iter().enumerate() {
                 let is_marked = match assignment {
-                    Assignment::Column(_, value) => value.as_ref().is_some_and(|value| lineage.is_marked(value, read)),
+                    Assignment::Column(_, value) => value.as_ref().is_some_and(|value| {
+                        lineage.is_marked(value, read) && !lineage.only_edits(value, *column, read)
+                    }),
                     Assignment::Row(_, record) => lineage.is_field_marked(record, field, read),
                 };
                 marked.extend(is_marked.then_some(*column));

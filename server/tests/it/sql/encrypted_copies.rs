@@ -148,6 +148,9 @@ fn a_list_takes_encrypted_values_only_if_all_its_members_are_encrypted() {
         format!("UPDATE patients SET kin = {list}"),
         format!("INSERT INTO patients (ward, kin) SELECT 2, {list} FROM patients"),
         format!("{upsert} {list}"),
+        format!("UPDATE patients SET kin = kin || {list}"),
+        "UPDATE patients SET kin = jsonb_set(kin, '{0,name}', kin -> 0 -> 'phone')".to_owned(),
+        "UPDATE patients p SET kin = q.friends FROM patients q".to_owned(),
         "UPDATE patients SET kin = jsonb_build_array(jsonb_build_object('name', kin -> 0 ->> 'phone'))".to_owned(),
     ] {
         let message = session.fails(&statement, "0A000");
@@ -156,7 +159,10 @@ fn a_list_takes_encrypted_values_only_if_all_its_members_are_encrypted() {
 
     session.run(&format!("UPDATE patients SET cards = {list}, friends = {list}"));
     session.run(&format!("{upsert} excluded.kin"));
-    assert_eq!(session.rows("SELECT kin -> 0 ->> 'name' FROM patients"), "Bob");
+    session.run("UPDATE patients SET kin = kin, ward = ward");
+    session.run(&format!("{upsert} coalesce(patients.kin, '[]') || excluded.kin"));
+    session.run(r#"UPDATE patients SET kin = jsonb_set(kin, '{1,name}', '"Cy"') - 0"#);
+    assert_eq!(session.rows("SELECT kin -> 0 ->> 'name' FROM patients"), "Cy");
     assert!(!has_secret(&server.dir.path("data")));
 }
 

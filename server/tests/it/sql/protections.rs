@@ -29,7 +29,7 @@ fn no_statement_drops_a_rule_or_encryption() {
     let (mut session, before) = (server.session("INSERT INTO patients (diagnosis) VALUES ('flu')"), sdl(&server));
     for (statement, lost) in [
         (
-            "ALTER TABLE patients ADD copy varchar(9); UPDATE patients SET copy = diagnosis;
+            "ALTER TABLE patients ADD copy varchar(9); UPDATE patients SET copy = 'flu';
              ALTER TABLE patients DROP diagnosis; ALTER TABLE patients RENAME copy TO diagnosis",
             "Patient.diagnosis: Drops its @encrypted",
         ),

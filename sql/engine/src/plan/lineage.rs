@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Aggregate, Expr, Invocation, Node, Op, Plan, Recursive, Slots, SubqueryKind};
 use crate::{
-    Expression, Query, Supplied, deeper,
+    Expression, Query, Supplied, Type, deeper,
     function::{Body, Callee},
 };
 
@@ -48,6 +48,12 @@ impl<'a> Lineage<'a> {
     /// Whether an expression is marked, if these positions of its row are.
     pub fn is_marked(&mut self, expression: &Expression, marked: &BTreeSet<usize>) -> bool {
         !self.is_unmarked(&expression.expr, &(&expression.expr.slots() - marked))
+    }
+
+    /// Whether an expression only edits the `jsonb` at the position `own`: it adds, replaces or removes parts, and all
+    /// that it adds is unmarked. So no marked member gets another name.
+    pub fn only_edits(&mut self, expression: &Expression, own: usize, marked: &BTreeSet<usize>) -> bool {
+        self.is_edit(&expression.expr, own, &(&expression.expr.slots() - marked))
     }
 
     /// As [`Lineage::is_marked`], for one field of a [`Binder::row_assignment`](crate::Binder::row_assignment).
@@ -243,6 +249,19 @@ impl<'a> Lineage<'a> {
             self.receivers.insert(callee.name.clone());
         }
         are_unmarked
+    }
+
+    fn is_edit(&mut self, expr: &Expr, own: usize, unmarked: &Slots) -> bool {
+        let is_call = |names: &[&str]| matches!(&expr.op, Op::Call(callee) if callee.result == Type::Jsonb && names.contains(&callee.name.as_str()));
+        deeper(|| {
+            if is_call(&["jsonb_set", "-", "#-"]) {
+                self.is_edit(&expr.args[0], own, unmarked) && self.are_unmarked(&expr.args[1..], unmarked)
+            } else if is_call(&["||"]) || matches!(expr.op, Op::Coalesce) {
+                expr.args.iter().all(|operand| self.is_edit(operand, own, unmarked))
+            } else {
+                expr.as_slot() == Some(own) || self.is_unmarked(expr, unmarked)
+            }
+        })
     }
 
     fn is_unmarked(&mut self, expr: &Expr, unmarked: &Slots) -> bool {
