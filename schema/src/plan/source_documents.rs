@@ -97,7 +97,8 @@ impl SourceChecker<'_> {
     /// Checks the sources of an app. A document that is not valid GraphQL gives one error.
     pub fn app(self, sources: &[AppSource<'_>]) -> AppReport {
         let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
-        let (mut all, mut others) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut others = Vec::new();
         for (source, text) in sources.iter().enumerate() {
             let (ours, unknown) = match *text {
                 AppSource::Script(text) => (documents(text), possible_documents(text)),

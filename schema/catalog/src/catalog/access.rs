@@ -201,7 +201,8 @@ impl Catalog {
     pub fn protected_login_in(&self, message: &str) -> Option<(&Collection, &Field)> {
         let users = self.users()?;
         let login = users.fields.iter().find(|field| self.is_protected_login(users, field))?;
-        let (name, input) = (&login.name, users.update_type());
+        let name = &login.name;
+        let input = users.update_type();
         let texts = [format!("`{name}` does not exist on `{input}`"), format!(".{name} is not a field of {input}.")];
         texts.iter().any(|text| message.contains(text)).then_some((users, login))
     }

@@ -32,7 +32,8 @@ pub fn possible_documents(source: &str) -> Vec<Literal<'_>> {
 pub fn file_definitions(text: &str) -> Vec<Literal<'_>> {
     let parsed = ast::Document::parse(text, "operations").unwrap_or_else(|invalid| invalid.partial);
     let mut found = Vec::new();
-    let (mut scanned, mut start) = (0, (1, 1));
+    let mut scanned = 0;
+    let mut start = (1, 1);
     for definition in &parsed.definitions {
         if matches!(definition, Definition::OperationDefinition(_) | Definition::FragmentDefinition(_))
             && let Some(span) = definition.location()
@@ -60,7 +61,8 @@ fn arguments(tokens: &Tokens<'_>) -> BTreeSet<usize> {
 /// `strings` are tokens, ascending.
 fn literals_at<'s>(source: &str, tokens: &Tokens<'s>, strings: impl IntoIterator<Item = usize>) -> Vec<Literal<'s>> {
     let mut found = Vec::new();
-    let (mut scanned, mut start) = (0, (1, 1));
+    let mut scanned = 0;
+    let mut start = (1, 1);
     for at in strings {
         let offset = tokens.offset(at);
         (scanned, start) = (offset, place_after(start, &source[scanned..offset]));

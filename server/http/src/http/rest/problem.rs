@@ -170,7 +170,8 @@ impl Error {
 /// Whether a parameter has the end of a time, a space and an offset: `14:30:00+02:00` after the `+` was decoded.
 fn has_lost_plus(value: &str) -> bool {
     value.match_indices(' ').any(|(at, _)| {
-        let (time, offset) = (&value[..at], &value[at + 1..]);
+        let time = &value[..at];
+        let offset = &value[at + 1..];
         time.contains(':')
             && time.ends_with(|last: char| last.is_ascii_digit())
             && offset.starts_with(|first: char| first.is_ascii_digit())
