@@ -1,14 +1,15 @@
 //! A restored backup has exactly the cells that the cluster held at its recovery point, with their versions, except
-//! those that describe the old cluster and the tokens of sessions.
+//! those that describe the old cluster, tokens and pending sign-ups.
 
 use super::Violation;
 use super::cells::{self, Cells, LEVELS, LOST_VERSIONS, MEMBERS, SHARD_MAP, VOTERS};
 use vivarium_storage::Space;
 use vivarium_storage::engine::REQUIRED_LEVEL_KEY;
 
-/// The first byte of credentials, and the kinds of the tokens of sessions and mails, of mailed codes and of spent flows.
+/// The first byte of a credential's key.
 const CREDENTIALS: u8 = 0x0b;
-const TOKENS: [u8; 4] = [4, 5, 10, 11];
+/// The credential kinds that a backup omits: session and email tokens, sign-in codes, finished flows, pending sign-ups.
+const TOKENS: [u8; 8] = [4, 5, 10, 11, 12, 13, 14, 15];
 /// The first and the last byte of the mark with which a restore holds the expired data of a database.
 const EXPIRY: u8 = 0x12;
 const HOLD: u8 = 3;

@@ -28,7 +28,7 @@ export async function planted(changes, tx) {
 }"#;
 const DEPTH: usize = 3;
 /// The byte after the owner in the keys of sessions, mailed tokens and codes, and spent flows.
-const TOKENS: [u8; 4] = [4, 5, 10, 11];
+const TOKENS: [u8; 8] = [4, 5, 10, 11, 12, 13, 14, 15];
 
 /// The children of a node. Adds the paths of all requests below it to `paths`.
 fn children(rng: &mut Rng, depth: usize, paths: &mut Vec<String>) -> Json {
