@@ -1,15 +1,16 @@
-//! The second click of a double click presses no other button than the first one did.
+//! The second click of a double click presses no button, and closes no dialog.
 
 /**
- * The first click may remove a row or open a dialog, so that another button is under the pointer. A button × may also
- * stay in its place, and then belong to the next row or tab.
+ * The first click may have written something, removed a row, or moved a dialog from under the pointer. Only a button with
+ * `data-repeats`, such as a zoom, takes further clicks, and only if it has also got the first.
  */
 export function guardDoubleClicks(): void {
   let pressed: Element | null = null;
   const onClick = (event: MouseEvent) => {
-    const button = (event.target as Element).closest('button');
-    if (event.detail <= 1) pressed = button;
-    else if (button && (button !== pressed || button.textContent === '×')) {
+    const target = event.target as Element;
+    const control = target.matches('dialog') ? target : target.closest('button');
+    if (event.detail <= 1) pressed = control;
+    else if (control && !(control === pressed && control.hasAttribute('data-repeats'))) {
       event.preventDefault();
       event.stopPropagation();
     }

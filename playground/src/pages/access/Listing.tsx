@@ -51,12 +51,19 @@ export function usePages<T>(load: (cursor?: string) => Promise<Page<T>>) {
   const next = value?.next;
   const pager = (next || cursor) && (
     <div class="bar foot">
-      <button type="button" class="plain" disabled={!cursor} onClick={() => setCursors(cursors.slice(0, -1))}>
+      <button
+        type="button"
+        class="plain"
+        data-repeats
+        disabled={!cursor}
+        onClick={() => setCursors(cursors.slice(0, -1))}
+      >
         Previous
       </button>
       <button
         type="button"
         class="plain"
+        data-repeats
         disabled={!next}
         onClick={() => next && next !== cursor && setCursors([...cursors, next])}
       >

@@ -24,6 +24,7 @@ export function ColumnsDialog({ collection, onClose }: { collection: Collection;
       <button
         type="button"
         class="ghost icon"
+        data-repeats
         aria-label={`Move ${name} ${step < 0 ? 'up' : 'down'}`}
         aria-disabled={!onto}
         onClick={event => {

@@ -56,6 +56,7 @@ export default function Scrubber({ moment }: { moment: string }) {
   const step = (name: string, sign: string, to?: number) => (
     <button
       type="button"
+      data-repeats
       class="plain icon"
       aria-label={name}
       title={name}

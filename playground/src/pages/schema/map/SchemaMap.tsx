@@ -134,10 +134,22 @@ export function SchemaMap({ diagram, chosen, recordsOf, onChoose, onOpen }: Prop
           <label class="check">
             <input type="checkbox" checked={hasFields} onChange={() => setWantsFields(!hasFields)} /> Fields
           </label>
-          <button type="button" class="ghost icon" aria-label="Zoom out" onClick={() => viewport.zoom(1 / ZOOM_STEP)}>
+          <button
+            type="button"
+            class="ghost icon"
+            data-repeats
+            aria-label="Zoom out"
+            onClick={() => viewport.zoom(1 / ZOOM_STEP)}
+          >
             −
           </button>
-          <button type="button" class="ghost icon" aria-label="Zoom in" onClick={() => viewport.zoom(ZOOM_STEP)}>
+          <button
+            type="button"
+            class="ghost icon"
+            data-repeats
+            aria-label="Zoom in"
+            onClick={() => viewport.zoom(ZOOM_STEP)}
+          >
             +
           </button>
           <button type="button" class="ghost" title={KEYS} onClick={() => viewport.fit()}>
