@@ -38,6 +38,10 @@ export const replaced = signal(0);
 
 export const activeTab = (): Tab | undefined => tabs.value.find(tab => tab.id === activeId.value);
 
+/** The headers of a tab live as long as the browser's tab, and are never part of a link. */
+export const headersOf = (id: string): string => sessionStorage.getItem(`headers.${id}`) ?? '';
+export const keepHeaders = (id: string, text: string): void => sessionStorage.setItem(`headers.${id}`, text);
+
 /** A tab's name: that of its first operation. */
 export function titleOf(query: string): string {
   const named = /^\s*(?:query|mutation|subscription)\s+([_A-Za-z]\w*)/m.exec(query);
@@ -96,10 +100,11 @@ export function selectTab(id: string): void {
 }
 
 /** Opens a new tab and selects it. Never replaces another. */
-export async function openTab(content: Content): Promise<Tab> {
+export async function openTab(content: Content, headers = ''): Promise<Tab> {
   await flush();
   const order = Math.max(0, ...tabs.value.map(tab => tab.order)) + 1;
   const tab: Tab = { ...content, id: newId(), order, revision: 1, writer: PAGE };
+  if (headers) keepHeaders(tab.id, headers);
   tabs.value = [...tabs.value, tab];
   selectTab(tab.id);
   if (tab.isSecret) return tab;
@@ -193,6 +198,7 @@ async function write(seen: Tab, writer?: string): Promise<Tab> {
   if (written) return written;
   if (other && isAlike(other, seen)) return other;
   const copy: Tab = { ...seen, id: newId(), revision: 1, order: seen.order + 0.5, writer };
+  keepHeaders(copy.id, headersOf(seen.id));
   await put('tabs', copy);
   return copy;
 }

@@ -14,6 +14,8 @@ import {
   activeTab,
   closeTab,
   edit,
+  headersOf,
+  keepHeaders,
   openTab,
   replaced,
   selectTab,
@@ -25,7 +27,7 @@ import { Editor, type EditorRef, useEditor } from '../../ui/Editor';
 import { Splitter } from '../../ui/Split';
 import { Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
-import { headersOf, keepHeaders, parseHeaders } from './headers';
+import { parseHeaders } from './headers';
 import { cancel, forget, running } from './run';
 
 /** The states of editors of tabs that are not shown: cursor and scroll outlive a look at another tab. */
@@ -81,7 +83,10 @@ function close(tab: Tab): void {
   forget(tab.id);
   void closeTab(tab.id).then(closed => {
     if (closed?.query.trim())
-      toast(`Closed ${titleOf(closed.query)}.`, { name: 'Undo', act: () => void openTab(closed) });
+      toast(`Closed ${titleOf(closed.query)}.`, {
+        name: 'Undo',
+        act: () => void openTab(closed, headersOf(closed.id)),
+      });
   });
 }
 

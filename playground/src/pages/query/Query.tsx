@@ -20,6 +20,7 @@ import {
   activeTab,
   type Content,
   edit,
+  headersOf,
   loadTabs,
   openTab,
   replaced,
@@ -41,7 +42,7 @@ import { FirstSteps } from '../FirstSteps';
 import { FeedView } from '../live/FeedView';
 import { TimeTravelBar } from '../past/TimeTravel';
 import { Docs, type DocsPlace } from './Docs';
-import { headersOf, parseHeaders } from './headers';
+import { parseHeaders } from './headers';
 import { type Actions, Operation } from './Operation';
 import { type Meant, operationAt } from './operation';
 import { addIndexes } from './quicken';

@@ -1,4 +1,4 @@
-//! Headers of a tab, one on a line. They live as long as the browser's tab and are never part of a link.
+//! Headers of a tab, one on a line.
 
 const NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
 
@@ -23,8 +23,3 @@ export function parseHeaders(text: string): Headers {
   }
   return { headers };
 }
-
-const key = (tab: string) => `headers.${tab}`;
-
-export const headersOf = (tab: string): string => sessionStorage.getItem(key(tab)) ?? '';
-export const keepHeaders = (tab: string, text: string): void => sessionStorage.setItem(key(tab), text);

@@ -7,13 +7,13 @@ import { record } from '../../state/history';
 import { asOf, READ_ONLY } from '../../state/past';
 import { health } from '../../state/server';
 import { newId } from '../../state/store';
-import { activeTab, type Tab, titleOf } from '../../state/tabs';
+import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { settle } from '../data/edits';
 import { Feed } from '../live/feed';
 import { executeAsOf } from '../past/as-of';
-import { headersOf, parseHeaders } from './headers';
+import { parseHeaders } from './headers';
 import { type Meant, operationAt } from './operation';
 
 export interface Plan {
@@ -28,6 +28,8 @@ export interface Outcome {
   reply?: Reply;
   /** Why there is no answer. */
   problem?: string;
+  /** The problem is a mutation that was cancelled, and may have run. */
+  isInDoubt?: boolean;
   plan?: Plan;
   /** A subscription, which keeps running while other tabs are used. */
   feed?: Feed;
@@ -85,25 +87,27 @@ function obstacle(tab: Tab, meant: Meant): string | undefined {
   return undefined;
 }
 
-const cancelled = (meant: Meant): string =>
-  meant.kind === 'mutation'
-    ? 'Cancelled. The mutation may have run already: running it again unchanged does not repeat it.'
-    : 'Cancelled.';
+const IN_DOUBT = 'Cancelled. The mutation may have run already: running it again unchanged does not repeat it.';
+/** A measured mutation has no idempotency key. */
+const MEASURED_IN_DOUBT = 'Cancelled. The mutation may have run already. Check the data before you run it again.';
 
-async function alone(tab: Tab, meant: Meant, work: (signal: AbortSignal) => Promise<Outcome>): Promise<void> {
+/** Work that writes has a `doubt`, which replaces the tab's outcome as soon as anything cancels it. */
+async function alone(
+  tab: Tab,
+  doubt: string | undefined,
+  work: (signal: AbortSignal) => Promise<Outcome>,
+): Promise<void> {
   cancel();
   const controller = new AbortController();
   running.value = controller;
   const before = outcomes.value.get(tab.id);
+  if (doubt) controller.signal.onabort = () => keep(tab.id, { problem: doubt, isInDoubt: true });
   try {
     keep(tab.id, await work(controller.signal));
   } catch (error) {
-    if (running.value === controller) {
-      keep(
-        tab.id,
-        isCancelled(error) ? { ...before, feed: undefined, problem: cancelled(meant) } : { problem: messageOf(error) },
-      );
-    }
+    if (running.value !== controller) return;
+    if (!isCancelled(error)) keep(tab.id, { problem: messageOf(error) });
+    else if (!doubt && !before?.isInDoubt) keep(tab.id, { ...before, feed: undefined, problem: 'Cancelled.' });
   } finally {
     if (running.value === controller) running.value = undefined;
   }
@@ -138,7 +142,7 @@ export async function run(cursor: number): Promise<void> {
   if (problem) return keep(tab.id, { problem });
   if (meant.kind === 'subscription') return startFeed(tab, meant);
   const moment = asOf.value;
-  await alone(tab, meant, async signal => {
+  await alone(tab, meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
     const reply = await send(tab, meant, { signal });
     if (tab.isSecret) return { reply, moment };
     const fault = reply.body.errors?.[0];
@@ -200,11 +204,12 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
     return keep(tab.id, { problem: 'To see the plan of a live query, run it as a query.' });
   const subject = subjectOf(tab, meant);
   const moment = asOf.value;
-  await alone(tab, meant, async signal => {
+  await alone(tab, measured && meant.kind === 'mutation' ? MEASURED_IN_DOUBT : undefined, async signal => {
     const before = outcomes.value.get(tab.id);
     const reply = await send(tab, meant, { signal, explain: measured ? 'analyze' : 'plan' });
     const plan = { subject, nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
-    // An estimate runs nothing, so what was answered before still stands.
+    // An estimate runs nothing, so what was answered before still stands, and so does a doubt.
+    if (!measured && before?.isInDoubt) return { ...before, plan };
     return measured || plan.faults ? { reply, moment, plan } : { reply: before?.reply, moment: before?.moment, plan };
   });
 }
