@@ -1,5 +1,6 @@
 //! A value that a component loads from the server, and loads again after a reconnection.
 
+import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { messageOf } from '../api/errors';
 import { returned } from '../state/server';
@@ -8,6 +9,13 @@ export interface Loaded<T> {
   value?: T;
   error?: string;
   reload(): void;
+}
+
+const generation = signal(0);
+
+/** Loads every value again, after a change whose own dialog is gone. */
+export function reloadAll(): void {
+  generation.value += 1;
 }
 
 export function useLoaded<T>(load: () => Promise<T>, inputs: readonly unknown[] = []): Loaded<T> {
@@ -22,6 +30,6 @@ export function useLoaded<T>(load: () => Promise<T>, inputs: readonly unknown[] 
     return () => {
       isCurrent = false;
     };
-  }, [...inputs, reloads, returned.value]);
+  }, [...inputs, reloads, returned.value, generation.value]);
   return { ...state, reload: () => setReloads(count => count + 1) };
 }

@@ -1,7 +1,7 @@
 //! Asks before a change to the cluster. The consequences follow the cluster's state while the dialog is open.
 
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import {
   pauseMoves,
   preferRegions,
@@ -181,25 +181,17 @@ interface ConfirmProps {
 
 function Confirm({ consequences, run, done, children, ...form }: ConfirmProps) {
   const [isWaiting, setWaiting] = useState(false);
-  const isOpen = useRef(true);
-  useEffect(
-    () => () => {
-      isOpen.current = false;
-    },
-    [],
-  );
   const submit = async () => {
     setWaiting(true);
     try {
       await run();
       toast(done);
     } catch (failure) {
-      if (isCancelled(failure)) return;
+      if (isCancelled(failure)) throw failure;
       const reason =
         failure instanceof NoAnswer
           ? 'No answer came, so the change may or may not have been made. Look before you try again.'
           : capitalized(messageOf(failure));
-      if (!isOpen.current) toast(`${form.action}: ${reason}`);
       throw new Error(reason);
     } finally {
       setWaiting(false);

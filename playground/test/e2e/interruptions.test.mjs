@@ -1,0 +1,153 @@
+//! A write happens once, and the page tells what came of it, also after a double click or an interruption. One page serves
+//! all tests.
+
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { browser, closePages } from './browser.mjs';
+import { holdResponse, open, Server, shows, textOf, write } from './stage.mjs';
+
+describe('interruptions', () => {
+  let server;
+  let page;
+  before(async () => {
+    server = new Server('type Note @collection { id: ID! text: String! }');
+    server.options = ['--dev'];
+    await server.start();
+    await server.createKey('root', 'admin');
+    ({ page } = await open(await browser(), server, { hash: `#key=${server.key}` }));
+    await shows(page, 'Operation', 'nodes');
+  });
+  after(async () => {
+    await closePages();
+    await server?.remove();
+  });
+
+  const button = name => page.getByRole('button', { name, exact: true });
+  const tab = name => page.getByRole('tab', { name, exact: true });
+  const runButton = () => page.getByRole('button', { name: /^Run mutation(?! and)/ });
+  const countOf = async text =>
+    (await server.data(`{ notes(where: { text: { eq: "${text}" } }) { totalCount } }`)).notes.totalCount;
+
+  async function openCreate(name) {
+    await page.evaluate(() => location.assign('#/query'));
+    await button('New tab').click();
+    await page.locator('[role=tab][aria-selected=true]', { hasText: 'untitled' }).waitFor();
+    await tab('Result').click();
+    await write(page, 'Operation', `mutation ${name} { createNote(data: { text: "${name}" }) { note { text } } }`);
+    await runButton().waitFor();
+  }
+
+  /** The page's response to the first click, which `meanwhile` awaits, comes before the second. */
+  async function doubleClick(target, meanwhile) {
+    await target.hover();
+    await page.mouse.down();
+    await page.mouse.up();
+    await meanwhile();
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+  }
+
+  test('a double click runs a mutation once, and two clicks run it twice', async () => {
+    await openCreate('Twice');
+    await doubleClick(runButton(), async () => {
+      await shows(page, 'Result', 'Twice');
+      await runButton().waitFor();
+    });
+    await runButton().waitFor();
+    assert.equal(await countOf('Twice'), 1);
+
+    await Promise.all([
+      page.waitForResponse(response => /createNote/.test(response.request().postData() ?? '')),
+      runButton().click(),
+    ]);
+    await runButton().waitFor();
+    assert.equal(await countOf('Twice'), 2);
+  });
+
+  test('a mutation that a plan or another tab interrupts does not show the earlier result', async () => {
+    const interruptions = {
+      Planned: async () => {
+        await tab('Plan').click();
+        await runButton().waitFor();
+        await tab('Result').click();
+      },
+      Left: async () => {
+        await page.getByRole('tablist', { name: 'Open operations' }).getByRole('tab').first().click();
+        await page.keyboard.press('Control+Enter');
+        await shows(page, 'Result', 'nodes');
+        await tab('Left').click();
+      },
+    };
+    for (const [name, interrupt] of Object.entries(interruptions)) {
+      await openCreate(name);
+      await runButton().click();
+      await shows(page, 'Result', name);
+      const held = await holdResponse(page, '/graphql', /createNote/);
+      await runButton().click();
+      await held.arrived;
+      await interrupt();
+      await page.getByRole('alert').getByText('The mutation may have run already').waitFor();
+      assert.ok(!(await textOf(page, 'Result')).includes(name));
+      held.release();
+
+      await runButton().click();
+      await shows(page, 'Result', name);
+      assert.equal(await countOf(name), 2);
+    }
+  });
+
+  test('a closed tab comes back with its headers', async () => {
+    await openCreate('Closed');
+    await tab('Headers').click();
+    await page.getByLabel('Headers, one on a line').fill('Idempotency-Key: order-1');
+    await button('Close Closed').click();
+    await button('Undo').click();
+    await page.locator('[role=tab][aria-selected=true]', { hasText: 'Closed' }).waitFor();
+    await tab('Headers').click();
+    assert.equal(await page.getByLabel('Headers, one on a line').inputValue(), 'Idempotency-Key: order-1');
+  });
+
+  /** Delays the next matching request before the server gets it. Returns the function that lets it go. */
+  async function holdRequest(body) {
+    const released = Promise.withResolvers();
+    await page.route('**/admin/graphql', async route => {
+      if (body.test(route.request().postData() ?? '')) await released.promise;
+      await route.fallback();
+    });
+    return released.resolve;
+  }
+
+  const dialogButton = name => page.getByRole('dialog').getByRole('button', { name, exact: true });
+
+  test('an action whose dialog was cancelled too late is reported, and the list follows it', async () => {
+    await server.createKey('late', 'admin');
+    await page.evaluate(() => location.assign('#/access/keys'));
+    for (const outcome of ['has succeeded', 'Create key: ']) {
+      const release = await holdRequest(/revokeKey|createKey/);
+      if (outcome === 'has succeeded') {
+        await button('Revoke late').click();
+        await dialogButton('Revoke key').click();
+      } else {
+        await button('New key').click();
+        await page.getByLabel('Name', { exact: true }).fill('root');
+        await page.getByLabel('Roles, separated by commas').fill('admin');
+        await page.getByLabel('Cluster key').check();
+        await dialogButton('Create key').click();
+      }
+      await dialogButton('Cancel').click();
+      await page.getByRole('dialog').waitFor({ state: 'detached' });
+      release();
+      await page.locator('.toast').getByText(outcome).waitFor();
+      await button('Revoke late').waitFor({ state: 'detached' });
+    }
+  });
+
+  test('the second click of a double click does not close a dialog that has moved', async () => {
+    await page.evaluate(() => location.assign('#/access/keys'));
+    await button('New key').click();
+    await doubleClick(dialogButton('Create key'), () => page.mouse.move(2, 2));
+    await page.getByLabel('Name', { exact: true }).fill('still open');
+    await page.mouse.click(2, 2);
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+  });
+});
