@@ -258,6 +258,24 @@ describe('commits', () => {
     assert.deepEqual(await server.data(EVERYTHING), expected);
   }
 
+  test('an undo that is rejected after its dialog has closed says so', async () => {
+    await beginUndo(await update('Fern', '{ stock: 41 }'));
+    await dialog.getByText('One new commit writes the following.').waitFor();
+    const interrupt = async route => {
+      if (route.request().postData()?.includes('ifPreview')) {
+        await button(dialog, 'Cancel').click();
+        await update('Fern', '{ stock: 42 }');
+      }
+      await route.fallback();
+    };
+    await page.route('**/graphql', interrupt);
+    await button(dialog, 'Undo').click();
+    await page.locator('.toast').getByText('Nothing was undone').waitFor();
+    await page.unroute('**/graphql', interrupt);
+    assert.equal((await server.data('{ note(by: { title: "Fern" }) { stock } }')).note.stock, 42);
+    await button(page, 'Back to now').first().click();
+  });
+
   test('a write between the check and the undo fails the whole undo', async () => {
     const created = await commit('createNote(data: { title: "Ash" })');
     await raced(created, () => commit(`createComment(data: { text: "late", note: ${note('Ash')} })`));

@@ -13,6 +13,7 @@ import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
+import { useLifetime } from '../../ui/useLifetime';
 import { count, counted } from '../../words';
 import { loadPreview, PreviewRefused, type Shown } from '../preview/shown';
 import { type Verbs, Writes } from '../preview/Writes';
@@ -34,6 +35,7 @@ const OBSTACLES_SHOWN_MAX = 8;
 const VERBS: Verbs = { CREATED: 'restore', UPDATED: 'revert', DELETED: 'delete' };
 const RACED = 'A record was written at the same moment. Nothing was undone: try again.';
 const STALE = 'The undo would now write something else. Nothing was undone: check the new list.';
+const CHANGED = 'Records have changed since the preview. Nothing was undone.';
 const TOO_LARGE = 'The undo is too large for one mutation. Nothing was undone.';
 const UNKNOWN = 'The server did not answer, so the undo may or may not have happened. Trying again is safe.';
 
@@ -78,6 +80,8 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
   const [asked, setAsked] = useState(0);
   const [error, setError] = useState('');
   const [isWriting, setIsWriting] = useState(false);
+  // Closing the dialog does not stop the undo, so a message then tells its outcome.
+  const lifetime = useLifetime();
   useEffect(() => {
     const controller = new AbortController();
     loadPlan(version, controller.signal, setAsked).then(setPlan, failure =>
@@ -93,13 +97,15 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
     setError('');
     try {
       const next = await undo(plan, preview);
+      if (next && lifetime.aborted) return toast(CHANGED);
       if (next?.preview) setError(STALE);
       if (next) return setPlan(next);
       toast(`Undid the commit of ${clockText(String(version))}: ${counted(size, 'record')}.`);
       travelTo(undefined);
       refreshCounts();
     } catch (failure) {
-      setError(messageOf(failure));
+      if (lifetime.aborted) toast(`Undo: ${messageOf(failure)}`);
+      else setError(messageOf(failure));
     } finally {
       setIsWriting(false);
     }
