@@ -164,6 +164,41 @@ describe('drafts', () => {
     await discard();
   });
 
+  test('each tab has its own drafts, and a new tab begins with the newest', async () => {
+    const tab = async hash => (await open(await browser(), server, { hash, context: watched.context })).page;
+    const other = await tab(TEXT);
+    await shows(other, 'Schema', 'Review');
+    await edit('type Review', '# first\ntype Review');
+    await page.waitForResponse(response => response.request().postData()?.includes('# first'));
+    await applyAsOther('type Review', '"Theirs."\ntype Review');
+    await other.evaluate(() => dispatchEvent(new Event('focus')));
+    await shows(other, 'Schema', 'Theirs');
+    await write(other, 'Schema', '# second');
+    await other.reload();
+    await shows(other, 'Schema', '# second');
+    await page.reload();
+    await shows(page, 'Schema', '# first');
+
+    await other.close();
+    await button('Discard').click();
+    const later = await tab(TEXT);
+    await shows(later, 'Schema', '# second');
+    await later.getByRole('button', { name: 'Discard' }).click();
+
+    for (const [one, sql] of [
+      [later, 'SELECT 1'],
+      [page, 'SELECT 2'],
+    ]) {
+      await one.evaluate(() => location.assign('#/sql'));
+      await write(one, 'SQL', sql);
+    }
+    await later.reload();
+    await shows(later, 'SQL', 'SELECT 1');
+    await later.close();
+    await page.evaluate(to => location.assign(to), TEXT);
+    await page.getByText('No changes.').waitFor();
+  });
+
   test('a form that was open while another admin applied writes only its own change', async () => {
     await page.getByRole('button', { name: /^Review/ }).click();
     await page.getByRole('button', { name: /votes/ }).click();

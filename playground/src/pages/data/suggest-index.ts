@@ -80,7 +80,7 @@ async function write(change: (sdl: string) => string | undefined, done: string, 
   } catch {
     return toast('Fix the errors in the schema first.');
   }
-  if (next) await propose(next);
+  if (next) propose(next);
   toast(
     next ? `${done} Review the cost, then apply.` : `Nothing was added to ${type}. Check its indexes in the schema.`,
   );

@@ -66,7 +66,7 @@ function discardAndTell(): void {
   const before = subject.value;
   const files = staged.value;
   staged.value = [];
-  void discard();
+  discard();
   const undo = undoTo(before);
   const act = () => {
     staged.value = [...files.filter(one => !one.isReading), ...staged.value];

@@ -50,7 +50,7 @@ export function NoCollections({ onNew }: { onNew(): void }) {
           Create a collection
         </button>
         {applied.value?.version === 0 && (
-          <button type="button" class="plain" onClick={() => void propose(FIRST_SCHEMA)}>
+          <button type="button" class="plain" onClick={() => propose(FIRST_SCHEMA)}>
             Use the example
           </button>
         )}

@@ -73,7 +73,7 @@ export default function Schema() {
   };
   /** One step of undo, where the editor is open. */
   const write = (sdl: string) => {
-    if (!editor.current) return void propose(sdl);
+    if (!editor.current) return propose(sdl);
     replaceDocument(editor.current, sdl);
     settled.value = sdl;
   };
@@ -94,7 +94,7 @@ export default function Schema() {
   const openPast = (past: PastSchema) => {
     show('compare', chosen);
     const before = isChanged() ? subject.value : undefined;
-    void restore({ sdl: past.sdl, base: applied.value?.version ?? 0 });
+    restore({ sdl: past.sdl, base: applied.value?.version ?? 0 });
     toast(`Version ${past.version} is the draft now. Apply it to restore it.`, before && undoTo(before));
   };
   const asked = parameters.get('new');
@@ -102,7 +102,7 @@ export default function Schema() {
     if (!isLoaded || !asked) return;
     show(view, chosen);
     if (asked === 'rule' && chosen) return openForm({ kind: 'rule', type: chosen });
-    if (isExample()) void propose('');
+    if (isExample()) propose('');
     openForm({ kind: 'collection' });
   }, [isLoaded, asked]);
   useEffect(() => {

@@ -13,8 +13,9 @@ import {
   schemaHistory,
 } from '../../api/admin';
 import { messageOf } from '../../api/errors';
-import { Leavings, whenLeaving } from '../../state/leaving';
-import { all, put, remove, type Stored } from '../../state/store';
+import { TabDraft } from '../../state/drafts';
+import { whenLeaving } from '../../state/leaving';
+import { all, remove, type Stored } from '../../state/store';
 import { merge } from './merge';
 
 /** A text that is not applied yet. */
@@ -24,7 +25,7 @@ export interface Draft {
   base: number;
 }
 
-interface StoredDraft extends Draft, Stored {
+interface StoredDraft extends Draft {
   /** When its database was created. A later database may have the same name. Drafts of earlier releases have none. */
   created?: string | null;
 }
@@ -40,8 +41,7 @@ export interface Plan {
   faults: SchemaFault[];
 }
 
-const DRAFT = 'schema';
-const leavings = new Leavings<StoredDraft>('localStorage', 'drafts');
+const stored = new TabDraft<StoredDraft>('schema');
 let created: string | null | undefined;
 
 export const applied = signal<DeclaredSchema | undefined>(undefined);
@@ -100,12 +100,19 @@ export const isExample = (): boolean => applied.value?.version === 0 && text.val
 
 export const isChanged = () => text.value !== (applied.value?.sdl ?? '');
 
-/** The newest text that is not applied, if there is one. */
+/** This tab's text that is not applied, if there is one. */
 export async function loadDraft(): Promise<Draft | undefined> {
-  if (unkept) await keep(storedDraft());
   created = await databaseCreation();
-  for (const draft of leavings.left()) await keep(draft);
-  const found = (await all<StoredDraft>('drafts')).find(one => one.id === DRAFT);
+  if (unkept) keep();
+
+  // Earlier releases kept one draft for all tabs.
+  const [earlier] = stored.read() ? [] : await all<StoredDraft & Stored>('drafts');
+  if (earlier) {
+    stored.write(earlier);
+    await remove('drafts', earlier.id);
+  }
+
+  const found = stored.read();
   return found?.created === undefined || found.created === created ? found : undefined;
 }
 
@@ -152,7 +159,7 @@ export async function followApplied(): Promise<void> {
 
   const wasUntouched = text.value === before?.sdl && base.value === before.version;
   // The text may be what was applied, by the command line for instance.
-  if (isBehind.value && (wasUntouched || !isChanged())) await discard();
+  if (isBehind.value && (wasUntouched || !isChanged())) discard();
   else await compare();
 }
 
@@ -164,7 +171,8 @@ export async function takeApplied(schema: DeclaredSchema): Promise<void> {
     base.value = schema.version;
     lastPlan.value = undefined;
   });
-  await Promise.all([keep(storedDraft()), compare()]);
+  keep();
+  await compare();
 }
 
 /** Merges the versions that were applied since the draft was begun into it. Returns the number of conflicts. */
@@ -174,7 +182,7 @@ export async function mergeApplied(): Promise<number> {
   const common = base.value === 0 ? '' : history.find(one => one.version === base.value)?.sdl;
 
   const merged = merge({ common, mine: text.value, theirs }, `version ${version}`);
-  await restore({ sdl: merged.text, base: version });
+  restore({ sdl: merged.text, base: version });
   return merged.conflicts;
 }
 
@@ -201,23 +209,17 @@ export function type(sdl: string): void {
   clearTimeout(soon);
   soon = setTimeout(() => {
     if (!plan.value) void compare();
-    void keep(storedDraft());
+    keep();
   }, COMPARE_AFTER_MS);
 }
 
-const storedDraft = (): StoredDraft => ({ id: DRAFT, sdl: text.value, base: base.value, created });
-
-/** Keeps a draft; one that says what is applied is none. */
-async function keep(draft: StoredDraft): Promise<void> {
-  if (draft.sdl === applied.value?.sdl) await remove('drafts', draft.id);
-  else await put('drafts', draft);
-  if (text.value === draft.sdl) unkept = false;
-  leavings.settle(draft.id);
+/** Stores the draft; one that says what is applied is none. */
+function keep(): void {
+  stored.write(isChanged() ? { sdl: text.value, base: base.value, created } : undefined);
+  unkept = false;
 }
 
-whenLeaving(() => {
-  if (unkept) leavings.leave(storedDraft());
-});
+whenLeaving(() => unkept && keep());
 
 /** Asks the server for the plan of a subject. */
 export async function planOf(of: Subject): Promise<Plan> {
@@ -253,25 +255,22 @@ function untouched(): Draft {
 }
 
 /** Back to what is applied. */
-export async function discard(): Promise<void> {
+export function discard(): void {
   show(untouched());
-  leavings.settle(DRAFT);
-  await remove('drafts', DRAFT);
+  stored.write(undefined);
 }
 
 /** Replaces the draft. An earlier one comes back with its own base, so it reverts nothing that was applied since. */
-export async function restore({ sdl, base }: Draft): Promise<void> {
+export function restore({ sdl, base }: Draft): void {
   show({ sdl, base });
-  // Until it is stored, leaving the page must not lose it.
-  unkept = true;
-  await keep(storedDraft());
+  keep();
 }
 
 /** The Undo of a change that has just replaced `before`. It ends with the next change, which it would discard. */
 export function undoTo(before: Draft) {
   const after = subject.value;
-  return { name: 'Undo', act: () => void restore(before), applies: () => subject.value === after };
+  return { name: 'Undo', act: () => restore(before), applies: () => subject.value === after };
 }
 
 /** Replaces the text by one that was made from it. */
-export const propose = (sdl: string): Promise<void> => restore({ sdl, base: base.value });
+export const propose = (sdl: string): void => restore({ sdl, base: base.value });

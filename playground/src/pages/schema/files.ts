@@ -116,13 +116,13 @@ async function infer(id: number): Promise<void> {
   const draft = draftWithout(one).sdl;
   const rows = { count: found.rows, complete: found.complete };
   change(id, { collection: found.collection, types: typesOf(found), rows, hints, remarks, renamed: undefined });
-  await propose(spliced(draft, appendDefinition(draft, sdl)));
+  propose(spliced(draft, appendDefinition(draft, sdl)));
 }
 
 /** Takes a file away, and its types out of the draft if that can be read. */
 export function unstage(one: Staged): void {
   staged.value = staged.value.filter(other => other.id !== one.id);
-  if (one.types.length > 0 && outlineOf(text.value)) void propose(draftWithout(one).sdl);
+  if (one.types.length > 0 && outlineOf(text.value)) propose(draftWithout(one).sdl);
 }
 
 /** A type has another name now, or was removed: its file follows it. */

@@ -4,7 +4,8 @@ import { signal } from '@preact/signals';
 import { scoped } from '../../api/connection';
 import { isCancelled, messageOf } from '../../api/errors';
 import { type RunRequest, simulate } from '../../api/simulation';
-import { keepSetting, setting } from '../../state/settings';
+import { TabDraft } from '../../state/drafts';
+import { setting } from '../../state/settings';
 import { size } from '../../words';
 import { newRun, type Run, withEvent } from './run';
 
@@ -22,12 +23,13 @@ export interface Options {
   migrates: boolean;
 }
 
-const DRAFT = scoped('simulation.draft');
+const stored = new TabDraft<string>('simulation');
 /** Several times the largest page that the simulator writes. */
 const REPORT_BYTES_MAX = 16e6;
 const REPORT_TITLE = 'Vivarium simulation</title>';
 
-export const draft = signal(setting(DRAFT) ?? '');
+/** Earlier releases kept one draft for all tabs, as a setting. */
+export const draft = signal(stored.read() ?? setting(scoped('simulation.draft')) ?? '');
 export const options = signal<Options>({ seeds: '100', from: '1', allow: '', migrates: false });
 export const run = signal<Run | undefined>(undefined);
 /** That of the last failure, or the file that was opened since. */
@@ -37,7 +39,7 @@ let controller: AbortController | undefined;
 
 export function keepDraft(text: string): void {
   draft.value = text;
-  keepSetting(DRAFT, text);
+  stored.write(text);
 }
 
 export async function start(request: RunRequest): Promise<void> {

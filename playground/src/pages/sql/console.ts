@@ -5,10 +5,11 @@ import { admin } from '../../api/admin';
 import { scoped } from '../../api/connection';
 import { isCancelled, isRefusal, messageOf } from '../../api/errors';
 import { executeSql, type SqlReply } from '../../api/sql';
+import { TabDraft } from '../../state/drafts';
 import { record } from '../../state/history';
 import { asOf, READ_ONLY } from '../../state/past';
 import { look } from '../../state/server';
-import { keepSetting, setting } from '../../state/settings';
+import { setting } from '../../state/settings';
 import { newId } from '../../state/store';
 
 /** A part of the editor's text. */
@@ -24,10 +25,11 @@ export interface Outcome extends Script {
   problem?: string;
 }
 
-const DRAFT = scoped('sql.draft');
+const stored = new TabDraft<string>('sql');
 const READ_ONLY_TRANSACTION = '25006';
 
-export const draft = signal(setting(DRAFT) ?? '');
+/** Earlier releases kept one draft for all tabs, as a setting. */
+export const draft = signal(stored.read() ?? setting(scoped('sql.draft')) ?? '');
 export const outcome = signal<Outcome | undefined>(undefined);
 /** The script that waits for a yes, because it writes. */
 export const asking = signal<Script | undefined>(undefined);
@@ -37,7 +39,7 @@ export const running = signal<{ requestId: string; controller: AbortController; 
 
 export function keepDraft(text: string): void {
   draft.value = text;
-  keepSetting(DRAFT, text);
+  stored.write(text);
 }
 
 export async function run(script: Script, mode: 'read' | 'write'): Promise<void> {
