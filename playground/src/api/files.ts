@@ -201,12 +201,8 @@ export async function previewFile(
 }
 
 /** Writes the records of a file, each once, however often the file is sent. */
-export const importFile = (
-  upload: Upload,
-  { onConflict, withoutTriggers }: Consents,
-  signal: AbortSignal,
-): Promise<Imported> =>
-  send('/admin/import/file', upload, { onConflict, withoutTriggers: String(withoutTriggers) }, signal);
+export const importFile = (upload: Upload, { onConflict, withoutTriggers }: Consents): Promise<Imported> =>
+  send('/admin/import/file', upload, { onConflict, withoutTriggers: String(withoutTriggers) });
 
 /** Where a browser gets all records of a collection as lines of JSON: hidden fields and links too. */
 export const exportPath = (collection: string, withIds: boolean): string =>

@@ -199,6 +199,22 @@ describe('current', () => {
     assert.equal(await stateOf(1), 'done');
   });
 
+  test('a running import is locked, and reports its result although its dialog was closed', async () => {
+    const dialog = page.getByRole('dialog');
+    await button('Import').click();
+    const file = { name: 'more.csv', mimeType: 'text/csv', buffer: Buffer.from('number,state\n901,new\n1,other\n') };
+    await dialog.locator('input[type=file]').setInputFiles(file);
+    await dialog.getByRole('cell', { name: '901' }).waitFor();
+    const held = await holdResponse(page, '/admin/import/file?*', /^/);
+    await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+    await held.arrived;
+    assert.ok(await dialog.getByLabel('Field for state').isDisabled());
+    await dialog.getByText('The import goes on if you close this.').waitFor();
+    await button('Close').click();
+    held.release();
+    await page.getByText('more.csv: 1 new record, 1 rejected. Import it again to see why.').waitFor();
+  });
+
   test('downloads are whole although the tab has no key', async () => {
     await go('#/data/Person');
     await button('Export').click();

@@ -18,14 +18,17 @@ import {
   TOO_LARGE,
 } from '../../api/files';
 import type { Collection } from '../../collection';
+import { refreshCounts } from '../../state/counts';
 import { collections, schema } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { FILE_ENDINGS, useFileDrop } from '../../ui/file-drop';
+import { toast } from '../../ui/Toast';
+import { useLifetime } from '../../ui/useLifetime';
 import { useStateOf } from '../../ui/useStateOf';
 import { counted, recordsOf, size } from '../../words';
 import { Ask } from './import/Ask';
 import { Columns } from './import/Columns';
-import { Outcome, saveRejected } from './import/Outcome';
+import { Outcome, saveRejected, tellImported } from './import/Outcome';
 import { Rows } from './import/Rows';
 import { columnName, plain, someOf } from './question';
 import './import/import.css';
@@ -56,6 +59,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
   const [done, setDone] = useState<Imported>();
   const [fault, setFault] = useState('');
   const [busy, setBusy] = useState('');
+  const lifetime = useLifetime();
   const controller = useRef<AbortController | undefined>(undefined);
 
   /** One thing at a time: what began before is given up. */
@@ -72,10 +76,20 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     }
     if (controller.current === mine) setBusy('');
   };
+  // The server cannot stop an import, so the page waits for its result, also after the dialog has closed.
   const start = (chosen: File, read: ReadOptions, agreed = consents) =>
-    work('Importing', async signal => {
+    work('Importing', async () => {
       const upload = { collection: collection.name, file: chosen, options: read, label };
-      const imported = await importFile(upload, agreed, signal);
+      const imported = await importFile(upload, agreed).catch(error => {
+        const text = `${messageOf(error)} Some rows may have been imported; importing the file again repeats none.`;
+        if (lifetime.aborted) toast(`${chosen.name}: ${text}`);
+        throw new Error(text);
+      });
+
+      if (lifetime.aborted) {
+        void refreshCounts();
+        return toast(`${chosen.name}: ${tellImported(imported)}`);
+      }
       setDone(imported);
       onDone(imported);
     });
@@ -102,6 +116,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     void look(chosen, {});
   };
   const say = (more: ReadOptions) => {
+    if (busy === 'Importing') return;
     const next = { ...options, ...more };
     setOptions(next);
     setDone(undefined);
@@ -168,7 +183,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
             </button>
           </p>
         )}
-        {!question && isListRejected && !options.listSeparator && <Ask question={LISTS} say={say} />}
+        {!question && !isImporting && isListRejected && !options.listSeparator && <Ask question={LISTS} say={say} />}
         {preview && !isOver && unknown.length > 0 && (
           <p class="note warn-note" role="alert">
             <span class="grow">
@@ -186,6 +201,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
               preview={preview}
               options={options}
               unknown={unknown}
+              isLocked={isImporting}
               collection={collection.name}
               onField={(title, columns) => {
                 setUnknown(unknown.filter(one => one !== title));
@@ -235,10 +251,11 @@ export function Import({ collection, given, onClose, onDone }: Props) {
         {busy && (
           <span class="grow muted" role="status">
             <progress aria-label={busy} /> {busy}
+            {isImporting && '. The import goes on if you close this.'}
           </span>
         )}
         <button type="button" class="ghost" onClick={onClose}>
-          {isOver ? 'Close' : 'Cancel'}
+          {isOver || isImporting ? 'Close' : 'Cancel'}
         </button>
         {!isOver && (
           <button

@@ -12,6 +12,7 @@ interface ColumnsProps {
   options: ReadOptions;
   unknown: readonly string[];
   collection: string;
+  isLocked: boolean;
   /** A column has a field, or none. `columns` is the option that says so of all. */
   onField(title: string, columns: string[]): void;
 }
@@ -30,7 +31,7 @@ function numbered(columns: Preview['columns']): Preview['columns'] {
 const UNKNOWN = '?';
 
 /** Which field each column goes into. Members of JSON objects are listed only where they are no field. */
-export function Columns({ preview, options, unknown, collection, onField }: ColumnsProps) {
+export function Columns({ preview, options, unknown, collection, isLocked, onField }: ColumnsProps) {
   const [known, setKnown] = useState(
     () => collections.value.find(one => one.name === collection)?.fields.map(field => field.name) ?? [],
   );
@@ -71,6 +72,7 @@ export function Columns({ preview, options, unknown, collection, onField }: Colu
               <td>
                 <select
                   aria-label={`Field for ${columnName(title)}`}
+                  disabled={isLocked}
                   value={unknown.includes(title) ? UNKNOWN : (field ?? '')}
                   onChange={event =>
                     onField(title, [

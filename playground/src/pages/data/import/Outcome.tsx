@@ -19,6 +19,18 @@ export async function saveRejected(file: File, preview: Preview, { rejects }: Im
   saveFile(name, titles.length > 0 ? ['\ufeff', rows] : [rows]);
 }
 
+/** The result in a sentence or two, for an import whose dialog is closed. */
+export function tellImported({ created, there, updated, rejected, question }: Imported): string {
+  const parts = [
+    counted(created, 'new record'),
+    updated > 0 && `${count(updated)} updated`,
+    there > 0 && `${count(there)} already there`,
+    rejected > 0 && `${count(rejected)} rejected`,
+    question && 'stopped at a question',
+  ];
+  return `${parts.filter(Boolean).join(', ')}.${rejected > 0 || question ? ' Import it again to see why.' : ''}`;
+}
+
 export function Outcome({ done, save }: { done: Imported; save(): Promise<void> }) {
   const { created, there, differ, updated, rejected, rejects } = done;
   const [fault, setFault] = useState('');
