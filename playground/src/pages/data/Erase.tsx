@@ -11,6 +11,7 @@ import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
+import { useLifetime } from '../../ui/useLifetime';
 import { useLoaded } from '../../ui/useLoaded';
 import { counted, countedRecords } from '../../words';
 import { again } from './browse';
@@ -35,17 +36,19 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
     if (isPending(row)) setFault(PENDING);
     else erasurePreview(collection.name, [row.id]).then(setCounts, error => setFault(messageOf(error)));
   }, []);
+  const lifetime = useLifetime();
   const erase = async () => {
     setBusy(true);
     try {
       const mutation = `mutation ($ids: [ID!]!) { erased: ${collection.writes.erase}(ids: $ids) { affectedCount } }`;
       const { erased } = await ask(mutation, { ids: [row.id] });
       withdrawUndo();
-      onErased();
+      if (!lifetime.aborted) onErased();
       toast(`Erased ${counted(erased.affectedCount, 'record')}.`);
       refreshCounts();
       await again();
     } catch (error) {
+      if (lifetime.aborted) toast(`Erasing ${summary(row)} failed. ${messageOf(error)}`);
       setFault(messageOf(error));
       setBusy(false);
     }
