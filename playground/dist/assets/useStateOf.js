@@ -1,1 +1,1 @@
-import{ar as e,nr as t,tr as n}from"./app.js";function r(r){let i=n(()=>({}),[r]),[a,o]=e(),s=t(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{ir as e,rr as t,sr as n}from"./app.js";function r(r){let i=t(()=>({}),[r]),[a,o]=n(),s=e(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
