@@ -86,8 +86,12 @@ describe('records', () => {
     assert.deepEqual(await dialog.getByRole('listitem').allTextContents(), ['1 member', '1 letter', '2 stamps']);
     await shot(page, 'records-erase');
     await watched.accessible('what an erasure takes along');
+    await create('Stamp', [{ letter: { connect: { text: 'hello' } } }]);
     await button(dialog, 'Erase for good').click();
-    await page.getByText('Erased 4 records.').waitFor();
+    await dialog.getByText('Nothing was erased').waitFor();
+    await dialog.getByText('3 stamps').waitFor();
+    await button(dialog, 'Erase for good').click();
+    await page.getByText('Erased 5 records.').waitFor();
     await status(page, '1 record');
     assert.deepEqual(await server.data(`{ memberHistory(by: { id: "${ann.id}" }) { kind } }`), { memberHistory: [] });
     await handOver(watched);

@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ErasureCount, erasurePreview } from '../../api/admin';
 import { copyNames } from '../../api/copies';
-import { messageOf } from '../../api/errors';
+import { messageOf, NoAnswer } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
 import { refreshCounts } from '../../state/counts';
@@ -25,6 +25,8 @@ interface Props {
   onErased(): void;
 }
 
+const IN_DOUBT = 'The server did not answer, so the records may or may not be erased. Check the grid.';
+
 const named = (name: string) => collections.value.find(one => one.name === name) ?? { name, plural: name };
 
 export function EraseDialog({ collection, row, onClose, onErased }: Props) {
@@ -39,7 +41,16 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
   const lifetime = useLifetime();
   const erase = async () => {
     setBusy(true);
+    setFault('');
     try {
+      // The mutation takes no preview, and the dialog may have been open for minutes.
+      const now = await erasurePreview(collection.name, [row.id]);
+      if (lifetime.aborted) return;
+      if (JSON.stringify(now) !== JSON.stringify(counts)) {
+        setCounts(now);
+        throw new Error('Nothing was erased: the related records have changed. Check the new list.');
+      }
+
       const mutation = `mutation ($ids: [ID!]!) { erased: ${collection.writes.erase}(ids: $ids) { affectedCount } }`;
       const { erased } = await ask(mutation, { ids: [row.id] });
       withdrawUndo();
@@ -48,8 +59,9 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
       refreshCounts();
       await again();
     } catch (error) {
-      if (lifetime.aborted) toast(`Erasing ${summary(row)} failed. ${messageOf(error)}`);
-      setFault(messageOf(error));
+      const text = error instanceof NoAnswer ? IN_DOUBT : messageOf(error);
+      if (lifetime.aborted) toast(`Erasing ${summary(row)}: ${text}`);
+      setFault(text);
       setBusy(false);
     }
   };
