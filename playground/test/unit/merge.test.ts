@@ -34,3 +34,19 @@ test('different changes of one line conflict, and so do texts without a common o
   expect(text).toContain('<<<<<<< your draft\n  @access(to: [READ, UPDATE])\n=======\n>>>>>>> version 2\n{');
   expect(merge({ mine: COMMON, theirs: '' }, 'version 2').conflicts).toBe(1);
 });
+
+test('a line stays in its type, although other types have the same lines', () => {
+  const type = (name: string, ...fields: string[]) =>
+    `type ${name} {\n${['id', ...fields].map(field => `  ${field}: Int\n`).join('')}}\n`;
+  const sets = [[], ['a'], ['b'], ['a', 'b']];
+  for (const own of sets)
+    for (const others of sets)
+      for (let at = 0; at <= own.length; at += 1) {
+        const common = type('Post', ...own);
+        const mine = type('Post', ...own.toSpliced(at, 0, 'new'));
+        const theirs = `${type('Post', ...own, 'late')}\n${type('Comment', ...others)}`;
+        const { text, conflicts } = merge({ common, mine, theirs }, 'version 2');
+        expect(conflicts).toBe(0);
+        expect(text.split('\n\n')).toEqual([expect.stringContaining('new: Int'), type('Comment', ...others)]);
+      }
+});

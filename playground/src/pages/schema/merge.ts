@@ -19,12 +19,25 @@ interface Hunk {
 /** The diff compares characters, so each distinct line gets one. Surrogates begin above this. */
 const DISTINCT_LINES_MAX = 0xd800;
 
+const DEFINITION = /^\s*(?:extend\s+)?(?:type|enum|input|interface|union)\s+\w+/;
+
+/** Each line behind the name of its definition, so that the diff never takes a line of one type for that of another. */
+function qualified(lines: string[]): string[] {
+  let definition = '';
+  return lines.map(line => {
+    definition = DEFINITION.exec(line)?.[0].trim() ?? definition;
+    return `${definition}\n${line}`;
+  });
+}
+
 function hunksOf(side: Hunk['side'], common: string[], edited: string[]): Hunk[] {
-  const codes = new Map([...new Set([...common, ...edited])].map((line, at) => [line, String.fromCharCode(at)]));
+  const before = qualified(common);
+  const after = qualified(edited);
+  const codes = new Map([...new Set([...before, ...after])].map((line, at) => [line, String.fromCharCode(at)]));
   if (codes.size > DISTINCT_LINES_MAX) return [{ side, from: 0, to: common.length, lines: edited }];
 
   const encoded = (lines: string[]) => lines.map(line => codes.get(line)).join('');
-  return diff(encoded(common), encoded(edited)).map(({ fromA, toA, fromB, toB }) => ({
+  return diff(encoded(before), encoded(after)).map(({ fromA, toA, fromB, toB }) => ({
     side,
     from: fromA,
     to: toA,
