@@ -102,12 +102,10 @@ async function isStillAgreed({ plan: agreed, accepted, unfit = 0, force }: Conse
   return false;
 }
 
-/** From its first access rule on, the server takes this tab for an admin only with the key. */
-function adoptKey({ token, file }: FirstKey): void {
+/** From its first access rule on, the server takes this tab for an admin only with the key. Returns a notice. */
+export function adoptKey({ token, file }: FirstKey): string {
   storeCredential({ kind: 'key', token });
-  toast(
-    `The schema has access rules, so the server created an admin key. This tab uses it.${file ? ` It is in ${file}.` : ''}`,
-  );
+  return `The schema has access rules, so the server created an admin key. This tab uses it.${file ? ` It is in ${file}.` : ''}`;
 }
 
 async function send(sent: Subject, agreed: Consent, dryRun: boolean): Promise<Outcome> {
@@ -117,7 +115,7 @@ async function send(sent: Subject, agreed: Consent, dryRun: boolean): Promise<Ou
   const result = await applySchema(sent.sdl, { dryRun, force: agreed.force, accept, expectedVersion: sent.base });
   switch (result.__typename) {
     case 'AppliedSchema':
-      if (result.firstKey) adoptKey(result.firstKey);
+      if (result.firstKey) toast(adoptKey(result.firstKey));
       if (!dryRun) await takeApplied({ sdl: sent.sdl, version: result.version });
       break;
     case 'InvalidSchema':
