@@ -81,7 +81,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     work('Importing', async () => {
       const upload = { collection: collection.name, file: chosen, options: read, label };
       const imported = await importFile(upload, agreed).catch(error => {
-        const text = `${messageOf(error)} Some rows may have been imported; importing the file again repeats none.`;
+        const text = `${messageOf(error)} Some rows may have been imported. Check the records before you import the file again.`;
         if (lifetime.aborted) toast(`${chosen.name}: ${text}`);
         throw new Error(text);
       });

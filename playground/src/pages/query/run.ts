@@ -87,9 +87,8 @@ function obstacle(tab: Tab, meant: Meant): string | undefined {
   return undefined;
 }
 
-const IN_DOUBT = 'Cancelled. The mutation may have run already: running it again unchanged does not repeat it.';
-/** A measured mutation has no idempotency key. */
-const MEASURED_IN_DOUBT = 'Cancelled. The mutation may have run already. Check the data before you run it again.';
+/** The idempotency key of an unanswered mutation does not outlive its tab, a reload or another mutation. */
+const IN_DOUBT = 'Cancelled. The mutation may have run already. Check the data before you run it again.';
 
 /** Work that writes has a `doubt`, which replaces the tab's outcome as soon as anything cancels it. */
 async function alone(
@@ -204,7 +203,7 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
     return keep(tab.id, { problem: 'To see the plan of a live query, run it as a query.' });
   const subject = subjectOf(tab, meant);
   const moment = asOf.value;
-  await alone(tab, measured && meant.kind === 'mutation' ? MEASURED_IN_DOUBT : undefined, async signal => {
+  await alone(tab, measured && meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
     const before = outcomes.value.get(tab.id);
     const reply = await send(tab, meant, { signal, explain: measured ? 'analyze' : 'plan' });
     const plan = { subject, nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
