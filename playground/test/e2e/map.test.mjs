@@ -144,7 +144,9 @@ type Pet @collection @history(retain: "P30D")
         (await applied()).sdl,
         commented.replace('\n}', '\n  pets: [Pet!]! @relation(inverse: "owner")\n}') + pet,
       );
-      await watched.clean();
+      // The first rule creates the admin key, so the server rejects a request that was already sent without it.
+      await watched.clean('401');
+      watched.wrong.length = 0;
     });
 
     test('the map is walked, zoomed and moved by keyboard and mouse, and marks what a change costs', async () => {
