@@ -25,8 +25,10 @@ impl FeatureLevel {
     pub const PERIODIC_SWEEP: FeatureLevel = FeatureLevel(9);
     /// The level of release 0.5.0. A node serves no request until its store requires it, so nothing else checks for it.
     pub const FLOOR: FeatureLevel = FeatureLevel(11);
+    /// Everything that release 0.6.0 newly stores. A store requires it only from its first use on.
+    pub const RELEASE_0_6: FeatureLevel = FeatureLevel(12);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel(11);
+    pub const CURRENT: FeatureLevel = FeatureLevel::RELEASE_0_6;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub fn running() -> FeatureLevel {

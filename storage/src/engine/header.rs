@@ -11,7 +11,7 @@ use std::path::Path;
 /// The key in [`super::Space::Meta`] of the feature level that the data requires. Its value is `[1][level]`.
 pub const REQUIRED_LEVEL_KEY: &[u8] = &[MetaKind::FeatureLevel as u8, 0, 0, 0, 0, 0, 0, 0, 0];
 /// The newest format of stores and checkpoints that this release reads.
-pub const FORMAT_MAX: u32 = 11;
+pub const FORMAT_MAX: u32 = 12;
 /// From this format on, other nodes may read the store's shards.
 pub(super) const FORMAT_SHARDS: u32 = 4;
 /// The format of data that every release reads.
