@@ -1,7 +1,7 @@
 // Runs the jobs of one test's database ahead of their time.
 //
-// The server's clock cannot move, so this module keeps one of its own. A job counts as due that much later as this clock
-// was ahead when the job was queued. Otherwise a job that queues itself again would never leave the bound.
+// The server's clock cannot move, so this module keeps one of its own. A date is a time on this clock, and a delay starts
+// at the time that this clock showed when the job was queued.
 
 import type { Outside } from './test-outside.js';
 import { type Endpoint, now, until } from './test-platform.js';
@@ -10,7 +10,10 @@ interface Job {
   id: string;
   kind: 'CALL' | 'SCHEDULE' | 'DELIVERY';
   name: string;
+  detail: string;
+  createdAt: string;
   dueAt: string;
+  hasDate: boolean;
   inFlight: boolean;
   error: string | null;
 }
@@ -21,15 +24,21 @@ interface LogLine {
   requestId: string;
 }
 
-const FIELDS = 'id kind name dueAt inFlight error';
+const FIELDS = 'id kind name detail createdAt dueAt hasDate inFlight error';
 const WAITING = `{ jobs(first: 500) { ${FIELDS} } jobStatus { paused } }`;
 const FAILED = `{ jobs(failed: true, first: 500) { ${FIELDS} } }`;
 const RETRY = 'mutation ($id: ID!) { retryJobs(ids: [$id]) }';
 /** In one call. More are most likely a loop. */
 const EARLY_RUNS_MAX = 1000;
+/** How much two delays may differ that were both computed as the same distance from the clock. */
+const DELAY_TOLERANCE_MS = 1000;
 
 /** Names one row of a job. A retry moves the row. */
 const rowOf = ({ id, dueAt }: Job) => `${id} ${dueAt}`;
+
+const callOf = ({ name, detail }: Job) => `${name} ${detail}`;
+
+const delayMsOf = ({ createdAt, dueAt }: Job) => Date.parse(dueAt) - Date.parse(createdAt);
 
 const isDue = (job: Job) => job.inFlight || Date.parse(job.dueAt) <= now();
 
@@ -58,16 +67,19 @@ export class Jobs {
   async run(within: string | undefined): Promise<void> {
     const spanMs = within === undefined ? 0 : durationMs(within);
     const endAheadMs = this.#aheadMs + spanMs;
+    const lastRuns = new Map<string, Job>();
 
     for (let runs = 0; runs <= EARLY_RUNS_MAX; runs++) {
       const waiting = (await this.settle()).filter(job => job.kind !== 'SCHEDULE');
-      const [next] = waiting.sort((one, other) => this.#due(one) - this.#due(other));
-      if (!next || this.#due(next) > now() + endAheadMs) {
+      const timed = waiting.map(job => ({ job, dueMs: this.#due(job, lastRuns.get(callOf(job))) }));
+      const [next] = timed.sort((one, other) => one.dueMs - other.dueMs);
+      if (!next || next.dueMs > now() + endAheadMs) {
         this.#aheadMs = endAheadMs;
         return;
       }
-      this.#aheadMs = Math.max(this.#aheadMs, this.#due(next) - now());
-      await this.#admin(RETRY, { id: next.id });
+      this.#aheadMs = Math.max(this.#aheadMs, next.dueMs - now());
+      lastRuns.set(callOf(next.job), next.job);
+      await this.#admin(RETRY, { id: next.job.id });
     }
     throw new Error(`More than ${EARLY_RUNS_MAX} jobs are due within ${within}. Does a job queue itself too often?`);
   }
@@ -97,13 +109,16 @@ export class Jobs {
       // The test has paused them, so none will run.
       if (jobStatus.paused !== null) return [];
 
-      for (const job of waiting) this.#due(job);
       return waiting.some(isDue) ? undefined : waiting;
     });
   }
 
-  #due(job: Job): number {
-    const dueMs = this.#dueMs.get(rowOf(job)) ?? Date.parse(job.dueAt) + this.#aheadMs;
+  /** `previous` is the same call, if it has just run early. */
+  #due(job: Job, previous: Job | undefined): number {
+    // An early job sees the real time. If it repeats itself at a date that it computes from that time, the date never advances.
+    const isRepetition = previous !== undefined && delayMsOf(job) <= delayMsOf(previous) + DELAY_TOLERANCE_MS;
+    const aheadMs = job.hasDate && !isRepetition ? 0 : this.#aheadMs;
+    const dueMs = this.#dueMs.get(rowOf(job)) ?? Date.parse(job.dueAt) + aheadMs;
     this.#dueMs.set(rowOf(job), dueMs);
     return dueMs;
   }

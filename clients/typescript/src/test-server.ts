@@ -108,7 +108,7 @@ export class TestServer {
     try {
       const started = await launch(root, [...command, `--capture=${listener.port}`]);
       const server = new TestServer(started, listener, root, beganMs);
-      // A copy does not get the jobs of the seed. Those that are due run now, and no other may run between two tests.
+      // The jobs of the seed that are due run now. Each copy gets the later ones, which must not run here between two tests.
       await awaitDueJobs(server.admin);
       await server.admin('mutation { pauseJobs }');
       return server;

@@ -24,6 +24,7 @@ type Note @collection @access(to: [READ], where: { owner: { id: { eq: "$user.id"
 }
 type Mutation {
   later(run: String!, text: String!, after: String!): Boolean @function(role: "user")
+  keyed(text: String!, after: String!): Boolean @function(role: "user")
   send(text: String!): Boolean @function(role: "user")
 }`;
 const MODULE = `
@@ -36,11 +37,19 @@ export const broken = () => { throw new Error('the fern is dry'); };
 export const tick = (_, tx) => note(tx, 'tick');
 export const paid = async ({ body, headers }, tx) => {
   if (tx.verify(body, headers['x-signature'])) await note(tx, body);
+};
+export const keyed = ({ text, after }, tx) => void tx.later('record', text, { delay: after, key: 'one' });
+export const until = async (date, tx) => { await note(tx, 'first'); tx.later('record', 'second', date); };
+export const repeat = async (text, tx) => {
+  await note(tx, text);
+  tx.later('repeat', text, new Date(Date.now() + 10 * 3_600_000));
 };`;
 const LATER =
   'mutation ($run: String!, $text: String!, $after: String!) { later(run: $run, text: $text, after: $after) }';
 const SEND = 'mutation ($text: String!) { send(text: $text) }';
 const ANN = 'ann@example.com';
+
+const inHours = (hours: number) => new Date(Date.now() + hours * 3_600_000).toISOString();
 
 let projects = 0;
 
@@ -201,6 +210,28 @@ test('jobs run in the order of their times, up to the bound', async () => {
   assert.deepEqual((await texts(app.admin)).slice(5), ['again', 'again', 'P2D']);
 });
 
+test('a job with a date is due at that date, however far earlier jobs have moved the clock', async () => {
+  await using app = await testDatabase(options);
+  const ann = await app.user(ANN);
+  await ann.request(LATER, { run: 'until', text: inHours(23), after: inHours(20) });
+  await app.runJobs({ within: 'P1D' });
+  assert.deepEqual(await texts(app.admin), ['first', 'second']);
+
+  const times = { delay: 'PT2H', date: inHours(25), beyond: inHours(28), passed: inHours(1) };
+  for (const [text, after] of Object.entries(times)) await ann.request(LATER, { run: 'record', text, after });
+  await app.runJobs({ within: 'PT3H' });
+  assert.deepEqual((await texts(app.admin)).slice(2), ['passed', 'date', 'delay']);
+});
+
+test('a job that repeats itself at a date from the clock runs once for each period', async () => {
+  await using app = await testDatabase(options);
+  await (await app.user(ANN)).request(LATER, { run: 'repeat', text: 'again', after: inHours(10) });
+  await app.runJobs({ within: 'P1D' });
+  assert.equal((await texts(app.admin)).length, 2);
+  await app.runJobs({ within: 'P1D' });
+  assert.equal((await texts(app.admin)).length, 4);
+});
+
 test("a job's error is thrown with its stack", async () => {
   await using app = await testDatabase(options);
   await (await app.user(ANN)).request(LATER, { run: 'broken', text: '', after: 'PT1H' });
@@ -255,6 +286,31 @@ test('the jobs of a seed that are due have run, and a failing one stops no test'
     'mutation { a: later(run: "broken", text: "", after: "PT0S") b: later(run: "record", text: "job", after: "PT0S") }';
   await using app = await testDatabase(project({ 'seed.graphql': seed }).options);
   assert.deepEqual(await texts(app.admin), ['job']);
+});
+
+test('each test gets the later jobs of the seed, with their keys and their whole delays', async () => {
+  const date = inHours(2);
+  const seed = `mutation {
+    later(run: "record", text: "date", after: "${date}")
+    keyed(text: "delay", after: "PT1H")
+  }`;
+  const seeded = project({ 'seed.graphql': seed }).options;
+  await using one = await testDatabase(seeded);
+  await one.runJobs({ within: 'P1D' });
+  assert.deepEqual(await texts(one.admin), ['delay', 'date']);
+
+  const startMs = Date.now();
+  await using other = await testDatabase(seeded);
+  const body = JSON.stringify({ query: '{ jobs { name dueAt } }' });
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+  const { data } = await (await other.admin.fetch(`${other.url}/admin/graphql`, init)).json();
+  const [delayed, dated] = data.jobs.filter((job: { name: string }) => job.name === 'record');
+  assert.ok(Date.parse(delayed.dueAt) >= startMs + 3_600_000, delayed.dueAt);
+  assert.equal(dated.dueAt, date);
+
+  await other.admin.request('mutation { keyed(text: "replaced", after: "PT3H") }');
+  await other.runJobs({ within: 'P1D' });
+  assert.deepEqual(await texts(other.admin), ['date', 'replaced']);
 });
 
 test('the folder of a killed server is deleted, and the next database gets another server', async () => {

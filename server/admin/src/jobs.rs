@@ -52,6 +52,8 @@ pub struct Job {
     created_at: String,
     /// When it is tried next, or when it was given up.
     due_at: String,
+    /// Whether `dueAt` is the date that `tx.later` was given, and not the end of a delay.
+    has_date: bool,
     /// Why its last attempt failed.
     error: Option<String>,
     /// Whether it is a request that has been sent, and awaits its response.
@@ -183,6 +185,7 @@ impl From<JobInfo> for Job {
             attempts,
             created_at: time(created_micros),
             due_at: time(due_micros),
+            has_date: info.has_date,
             error,
             in_flight: is_in_flight,
         }

@@ -55,6 +55,8 @@ pub struct JobInfo {
     pub created_micros: i64,
     /// When it is due, or was given up.
     pub due_micros: i64,
+    /// Whether it is due at the date that `tx.later` was given, and not after a delay.
+    pub has_date: bool,
     /// Why its last attempt failed.
     pub error: Option<String>,
 }
@@ -279,6 +281,7 @@ impl JobInfo {
             is_in_flight: false,
             created_micros: place.time_micros,
             due_micros: place.time_micros,
+            has_date: false,
             error: Some(error),
         }
     }
@@ -286,7 +289,7 @@ impl JobInfo {
     pub(super) fn of(place: &Place, job: Job) -> JobInfo {
         let has_attempts_max = job.has_attempts_max();
         let is_in_flight = job.is_in_flight();
-        let Job { work, created_micros, attempts, error, key, .. } = job;
+        let Job { work, created_micros, attempts, error, key, at_micros, .. } = job;
         let (kind, name, detail) = match work {
             Work::Call { run, argument } => (JobKind::Call, run, argument),
             Work::Schedule(Schedule { run, times: Times::Cron { cron, time_zone } }) => {
@@ -313,6 +316,7 @@ impl JobInfo {
             is_in_flight,
             created_micros,
             due_micros: place.time_micros,
+            has_date: at_micros == Some(place.time_micros),
             error,
         }
     }

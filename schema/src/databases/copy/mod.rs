@@ -21,6 +21,7 @@ use crate::auth::Scope;
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
+use crate::database::jobs::transfer::PlannedCalls;
 use crate::database::registry::DatabaseInfo;
 use crate::database::schema_change::full_disk;
 use crate::meta::Marker;
@@ -29,7 +30,7 @@ use job::{Copier, Job, Stage};
 use pace::Pace;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, DiskSpace, Node, ReadSet};
+use vivarium_consensus::{Consistency, DiskSpace, ReadSet};
 use vivarium_storage::runtime::{BoxFuture, buggify_setting, sometimes};
 use vivarium_storage::{DatabaseId, KeyRange, MetaKind, Space};
 
@@ -139,7 +140,7 @@ impl Databases {
     /// # Errors
     /// Node errors.
     pub fn advance_copies(&self) -> BoxFuture<'_, Result<bool, TransactionError>> {
-        Box::pin(advance_all(self.main().node(), Duration::ZERO))
+        Box::pin(advance_all(self.main(), Duration::ZERO))
     }
 }
 
@@ -155,7 +156,7 @@ impl BackgroundTask for Copies {
             // The simulator's databases are so small that few faults would meet a copy otherwise.
             let is_slow = is_pending && buggify_setting("buggify: a copy pauses after each step");
             let (turn, pause) = if is_slow { (Duration::ZERO, RETRY_DELAY) } else { (TURN, Duration::ZERO) };
-            if advance_all(main.node(), turn).await? {
+            if advance_all(main, turn).await? {
                 return Ok(Next::After(pause));
             }
             let mut holds = ReadSet::default();
@@ -166,12 +167,13 @@ impl BackgroundTask for Copies {
 }
 
 /// Gives each copy a turn, also after one has failed.
-async fn advance_all(node: &Node, turn: Duration) -> Result<bool, TransactionError> {
+async fn advance_all(main: &Database, turn: Duration) -> Result<bool, TransactionError> {
+    let node = main.node();
     let holds = Vec::from_iter(node.store()?.snapshot().history_holds());
     let mut outcome = Ok(false);
     for hold in holds {
         let Some(mut copier) = Copier::load(node, hold.database).await? else { continue };
-        let advanced = match copier.advance(&mut Pace::new(node, turn)).await {
+        let advanced = match copier.advance(main, &mut Pace::new(node, turn)).await {
             Ok(()) => Ok(()),
             Err(error) => copier.recover(error).await,
         };
@@ -181,7 +183,11 @@ async fn advance_all(node: &Node, turn: Duration) -> Result<bool, TransactionErr
 }
 
 impl Copier<'_> {
-    fn advance<'f>(&'f mut self, pace: &'f mut Pace<'_>) -> BoxFuture<'f, Result<(), TransactionError>> {
+    fn advance<'f>(
+        &'f mut self,
+        main: &'f Database,
+        pace: &'f mut Pace<'_>,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             if self.job.step > 0 {
                 sometimes("a copy resumes");
@@ -193,12 +199,31 @@ impl Copier<'_> {
                     Stage::Pairs { next } => self.copy_pairs(next, pace).await?,
                     Stage::Moment => self.fix_moment(pace).await?,
                     Stage::Records(position) => self.copy_records(position, pace).await?,
-                    Stage::Finish => return self.finish().await,
+                    Stage::Finish => {
+                        if main.serves_tests() && !self.job.is_schema_only {
+                            self.copy_planned_calls().await?;
+                        }
+                        return self.finish().await;
+                    }
                 }
                 if pace.is_over() {
                     return Ok(());
                 }
             }
         })
+    }
+
+    /// A test's database continues where the seed has ended. Any other copy must not repeat the work of its source.
+    async fn copy_planned_calls(&self) -> Result<(), TransactionError> {
+        let start_micros = i64::try_from(self.job.version.0).unwrap_or(i64::MAX);
+        let mut calls = PlannedCalls::new(self.job.source, self.id, start_micros);
+        while !calls.has_ended() {
+            let mut transaction = self.begin().await?;
+            calls.copy_next(&mut transaction).await?;
+            if !transaction.is_read_only() {
+                job::submit(transaction).await?;
+            }
+        }
+        Ok(())
     }
 }
