@@ -3,6 +3,7 @@
 use crate::resources::listed_bytes;
 use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
+use std::ops::Range;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -39,6 +40,8 @@ const ARENA_PURGE_MIN_SIZE: c_int = 44;
 const ARENA_MAX_OBJECT_SIZE: c_int = 45;
 /// The size of the pages for the smallest objects.
 const SMALL_PAGE_KIB: c_long = 64;
+/// From `MI_HINT_BASE` to beyond `MI_HINT_MAX` of mimalloc's `os.c`.
+const HINTED_ADDRESSES: Range<u64> = (2 << 40)..(31 << 40);
 
 #[expect(unsafe_code, reason = "the crate has no constants for these options")]
 // SAFETY: the signatures are those of `mimalloc.h`. The options may change at any time, and unknown ones are ignored.
@@ -65,15 +68,29 @@ extern "C" fn map_only_what_is_used() {
 
     mi_option_set(ARENA_EAGER_COMMIT, 0);
     mi_option_set(PAGE_COMMIT_ON_DEMAND, 1);
-    if reuses_addresses() {
+    if occupy_hinted_addresses() {
         mi_option_set(ARENA_MAX_OBJECT_SIZE, SMALL_PAGE_KIB);
     }
 }
 
-/// Whether mimalloc was compiled as `.cargo/config.toml` says, which `cargo install --git` does not read. Otherwise it
-/// loses 32 KiB for each page that it maps outside an arena.
-fn reuses_addresses() -> bool {
-    option_env!("MIMALLOC_DEFINES").is_some_and(|defines| defines.contains("MI_NO_ALIGNED_HINT"))
+/// mimalloc asks for each page outside its arenas at a new address, and never frees its table of 32 KiB for that address.
+/// If those addresses are taken, the system chooses others, which it reuses. Returns whether they are now taken. The mapping
+/// is not writable, so it counts against no limit on memory except `ulimit -v`.
+#[expect(unsafe_code, reason = "mimalloc has only a build option for this, which `cargo install --git` cannot set")]
+fn occupy_hinted_addresses() -> bool {
+    let (Ok(start), Ok(end)) = (usize::try_from(HINTED_ADDRESSES.start), usize::try_from(HINTED_ADDRESSES.end)) else {
+        return false;
+    };
+    let wanted = std::ptr::without_provenance_mut(start);
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+
+    // SAFETY: without `MAP_FIXED`, the call replaces no mapping.
+    let mapped = unsafe { libc::mmap(wanted, end - start, libc::PROT_NONE, flags, -1, 0) };
+    if mapped != wanted && mapped != libc::MAP_FAILED {
+        // SAFETY: nothing refers to this new mapping.
+        unsafe { libc::munmap(mapped, end - start) };
+    }
+    mapped == wanted
 }
 
 fn tight_data_limit() -> Option<u64> {

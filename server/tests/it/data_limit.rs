@@ -29,6 +29,8 @@ fn the_server_maps_no_more_than_it_uses() {
     let address = |text| u64::from_str_radix(text, 16).unwrap();
     let largest = writable.map(|(start, end)| address(end) - address(start)).max().unwrap();
     assert!(largest < MAPPING_BYTES_MAX, "{maps}");
+    let has_hinted_addresses = maps.lines().any(|line| line.starts_with("20000000000-1f0000000000 ---p"));
+    assert!(has_hinted_addresses || !cfg!(target_arch = "x86_64"), "{maps}");
     assert!(server.stop().0.success());
 }
 
