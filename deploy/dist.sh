@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # `make dist`: builds the profile dist with counters, runs a load on it, and builds it again for the code that was hot.
 # The arguments select among the stages `instrument`, `train`, `optimise` and `static`.
+# Without rustup's component llvm-tools, it builds once, without a profile.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source .ci/packages.sh
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 work=$target/pgo
-# It must read the format of the compiler's own LLVM.
-llvm=$(rustc -vV | sed -nE 's/^LLVM version: ([0-9]+).*/\1/p')
-profdata=${LLVM_PROFDATA:-llvm-profdata-$llvm}
+# No other version reads the profiles of the compiler's own LLVM, and distributions lag behind it.
+profdata=$(dirname "$(rustc --print target-libdir)")/bin/llvm-profdata
 
 # Only our crates get the flag, so that both builds share the dependencies. Cargo does not see it change.
 build() { # build FLAG
@@ -31,6 +31,7 @@ train() {
 }
 
 optimise() {
+    [ -f "$work/merged" ] || { echo "$work/merged is missing: run the stages instrument and train first" >&2 && exit 1; }
     build "-Cprofile-use=$work/merged"
 }
 
@@ -40,10 +41,19 @@ static() {
         deploy/npm/link-static.sh "$target/dist/vivarium-static" --profile dist
 }
 
-need "$profdata" "llvm-$llvm"
-need python3 python3
-need wrk wrk
-need "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/pgbench" postgresql-15
+if has "$profdata"; then
+    need python3 python3
+    need wrk wrk
+    need "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/pgbench" postgresql-15
+else
+    echo "warning: llvm-profdata is missing, so the server is built without a profile, and is slower." \
+        "To build with one, run: rustup component add llvm-tools" >&2
+    instrument() { :; }
+    train() { :; }
+    optimise() { rm -f "$target/dist/vivarium-static" && cargo build --locked --profile dist; }
+    static() { deploy/npm/link-static.sh "$target/dist/vivarium-static" --profile dist; }
+fi
+
 mkdir -p "$work"
 [ $# -gt 0 ] || set -- instrument train optimise static
 for stage; do

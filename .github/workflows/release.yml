@@ -46,6 +46,9 @@ jobs:
         with:
           node-version: 26
           package-manager-cache: false
+      # Without it, the server would be built without a profile.
+      - if: matrix.target == 'packages'
+        run: rustup component add llvm-tools
       - run: SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) make ${{ matrix.target }}
       - name: The package installs, and its binary runs
         run: dpkg --install target/packages/*.deb && test "$(vivarium --version)" = "vivarium ${GITHUB_REF_NAME#v}"
