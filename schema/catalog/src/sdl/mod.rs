@@ -7,6 +7,7 @@
 mod abstract_type;
 mod access;
 mod account;
+mod alias;
 pub(crate) mod annotation;
 mod bucket;
 mod build;
@@ -182,6 +183,7 @@ fn compile_parsed(
     let mut report = Report::new(&sources);
     extension::merge(&mut parsed);
     condition::inline(&mut parsed, &mut report);
+    alias::drop_applied_renames(&mut parsed, previous);
     let file_names = file::declare(&mut parsed);
     let document = document::sort(&parsed, &mut report);
     let shapes = shape::resolve(&document, file_names, &mut report);

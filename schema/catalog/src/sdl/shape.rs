@@ -376,7 +376,7 @@ fn unknown_type<'b>(
     report.add(type_name.location(), "unknown-type", message);
 }
 
-/// Checks that the source of each `@rename(from:)` is no longer declared.
+/// Checks that the source of each `@rename(from:)` is no longer declared, except as a computed field.
 fn check_renames(document: &Document<'_>, report: &mut Report<'_>) {
     let types: Vec<&str> = document
         .objects
@@ -404,7 +404,8 @@ fn check_renames(document: &Document<'_>, report: &mut Report<'_>) {
     let mut taken_types = Vec::new();
     for object in &document.objects {
         check(&object.uses, &types, &mut taken_types);
-        let names: Vec<&str> = object.fields.iter().map(|field| field.definition.name.as_str()).collect();
+        let plain = object.fields.iter().filter(|field| field.uses.one("computed").is_none());
+        let names: Vec<&str> = plain.map(|field| field.definition.name.as_str()).collect();
         let mut taken = Vec::new();
         for field in &object.fields {
             check(&field.uses, &names, &mut taken);

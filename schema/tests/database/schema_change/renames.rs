@@ -90,3 +90,57 @@ fn a_directive_that_would_leave_its_source_behind_is_refused() {
         Some("rename")
     );
 }
+
+async fn plan(host: &Host, sdl: &str) -> Vec<String> {
+    let changes = host.main.diff_schema(sdl, None).await.unwrap();
+    changes.iter().map(|change| format!("{:?} {change}", change.safety)).collect()
+}
+
+#[test]
+fn a_renamed_field_stays_readable_under_its_old_name() {
+    run(async {
+        let host = Host::open(&format!("{USER} type Item @collection {{ id: ID! length: Int! author: User }}")).await;
+        mutate(&host.main, r#"createItem(data: { length: 30, author: { create: { name: "ann" } } })"#).await;
+        let next = format!(
+            r#"{USER} type Item @collection {{
+              id: ID! duration: Int! @rename(from: "length") length: Int! @computed(expr: "duration")
+              owner: User @rename(from: "author") author: User @computed(expr: "owner")
+            }}"#
+        );
+
+        let changes = host.main.diff_schema(&next, None).await.unwrap();
+        assert!(changes.iter().all(|change| !change.may_lose_data), "{changes:#?}");
+        let renamed = "Breaking Item.duration: Renames length to duration. Its values stay; operations that write it \
+                       have to change.";
+        assert_eq!(plan(&host, &next).await[0], renamed);
+        let accept = vec!["Item.duration".to_owned(), "Item.owner".to_owned()];
+        host.main.apply_schema(&next, ApplyOptions { accept, ..ApplyOptions::default() }).await.unwrap();
+        mutate(&host.main, "createItem(data: { duration: 45 })").await;
+
+        let again = format!("{next} # again");
+        assert_eq!(plan(&host, &again).await, ["Safe schema: The text changes, its meaning does not."]);
+        host.main.apply_schema(&again, ApplyOptions::default()).await.unwrap();
+        let query = "{ items(where: { length: { eq: 30 } }) { nodes { duration length author { name } } } }";
+        let item = json!({ "duration": 30, "length": 30, "author": { "name": "ann" } });
+        assert_eq!(ask(&host.main, query).await["data"]["items"]["nodes"], json!([item]));
+        assert_eq!(host.main.verify().await.unwrap().problems, [""; 0]);
+    });
+}
+
+#[test]
+fn a_plan_keeps_the_search_of_a_converted_field_and_names_an_impossible_conversion() {
+    run(async {
+        let item =
+            |fields| format!("type Guest {{ name: String @search }} type Item @collection {{ id: ID! {fields} }}");
+        let host = Host::open(&item("guest: Guest note: String")).await;
+        mutate(&host.main, r#"createItem(data: { guest: { name: "ann" }, note: "late" })"#).await;
+
+        let listed = plan(&host, &item(r#"guests: [Guest!] @rename(from: "guest") note: String"#)).await;
+        let breaking = Vec::from_iter(listed.iter().filter(|line| line.starts_with("Breaking")));
+        assert!(breaking.len() == 1 && breaking[0].starts_with("Breaking Item.guests:"), "{listed:#?}");
+
+        let impossible = plan(&host, &item("guest: Guest note: [Guest!]")).await;
+        let expected = "No conversion exists for the values of the only record; the change fails.";
+        assert!(impossible[0].contains(expected), "{impossible:#?}");
+    });
+}

@@ -5,7 +5,7 @@
 
 use super::rounding::{Retyping, Rounding, any_at, is_rounded, paths};
 use super::{Change, Safety};
-use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, Schedule};
+use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, Scalar, Schedule};
 use crate::database::Size;
 use crate::database::schema_change::backfill::deadline;
 use crate::database::state::size;
@@ -239,6 +239,13 @@ impl DataCounter<'_> {
             },
             Effect::ConvertsValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, whole: true, .. } => "No record has a value yet.".to_owned(),
+                value_count if !has_conversion((previous, self.next), id, field) => {
+                    let outcome = match self.lost {
+                        Some(_) => self.unconvertible(Owner::Collection(id), field),
+                        None => "the change fails. Fill a new field with a migration instead".to_owned(),
+                    };
+                    format!("No conversion exists for the values of {value_count}; {outcome}.")
+                }
                 value_count => {
                     format!(
                         "Converts the values of {value_count}; {}.",
@@ -471,6 +478,18 @@ impl std::fmt::Display for ValueCount {
             (false, _) => write!(out, "{with} of the first {of} records"),
         }
     }
+}
+
+/// Whether any value of a field can fit its next type. An embedded value converts only from and to another object.
+fn has_conversion((previous, next): (&Catalog, &Catalog), id: CollectionId, from: FieldId) -> bool {
+    let is_target = |field: &&Field| next.converted_from(Owner::Collection(id), field.id) == Some(from);
+    let new = next.collection(id).and_then(|collection| collection.fields.iter().find(is_target));
+    let Some((old, new)) = field_of(previous, id, from).zip(new) else { return true };
+
+    let is_embedded = |field: &Field| matches!(field.kind, FieldKind::Embedded(_));
+    let is_object =
+        |field: &Field| is_embedded(field) || matches!(field.kind, FieldKind::Scalar(Scalar::Json | Scalar::GeoPoint));
+    !(is_embedded(old) || is_embedded(new)) || is_object(old) && is_object(new)
 }
 
 /// Whether the field to which `from` is converted can hold null, at least in an element or a member.

@@ -76,7 +76,7 @@ impl Differ<'_> {
                 self.revealed_members(&coordinate, old, field);
                 self.defaults(&coordinate, old, field);
                 self.behaviour(&coordinate, old, field);
-            } else if let Some(old) = before.fields.iter().find(|old| old.name == field.name) {
+            } else if let Some(old) = namesake().filter(|old| !self.is_renamed(before, old, after)) {
                 let target = |field: &Field| field.relation().map(|(target, _)| target);
                 match before.records {
                     Some(owner) if target(field).is_some() && target(field) == target(old) => {
@@ -193,6 +193,19 @@ impl Differ<'_> {
         }
     }
 
+    /// Whether a field of another name keeps the data of `old`.
+    fn is_renamed(&self, before: Owner<'_>, old: &Field, after: Owner<'_>) -> bool {
+        let sources = after.fields.iter().filter(|field| field.name != old.name);
+        let mut sources = sources.filter_map(|it| self.predecessor(before, it).or_else(|| self.converted(before, it)));
+        sources.any(|source| source.id == old.id)
+    }
+
+    /// Whether the type of `coordinate` has a computed field of this name.
+    fn has_alias(&self, coordinate: &str, name: &str) -> bool {
+        let collection = coordinate.split('.').next().and_then(|owner| self.next.collection_named(owner));
+        collection.and_then(|it| it.any_field_named(name)).is_some_and(|field| field.computed.is_some())
+    }
+
     /// Whether `@convert` makes a reference of the values of `old`, or values of its reference.
     fn is_key_converted(&self, before: Owner<'_>, old: &Field) -> bool {
         let mut conversions = self.next.conversions.iter().filter_map(catalog::Conversion::of_keys);
@@ -224,8 +237,9 @@ impl Differ<'_> {
     /// A field that keeps its values.
     fn field(&mut self, coordinate: &str, old: &Field, field: &Field) {
         if old.name != field.name {
+            let verb = if self.has_alias(coordinate, &old.name) { "write" } else { "name" };
             let text = format!(
-                "Renames {} to {}. Its values stay; operations that name it have to change.",
+                "Renames {} to {}. Its values stay; operations that {verb} it have to change.",
                 old.name, field.name
             );
             self.add(coordinate, Safety::Breaking, text);

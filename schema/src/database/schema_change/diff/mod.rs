@@ -22,11 +22,11 @@ pub(super) use logic::{broken_module, stranded_jobs};
 
 use super::{Change, Safety};
 use crate::api;
-use crate::catalog::{Catalog, Check, Collection, Embedded, EnumType, Field, Index, SharedField};
+use crate::catalog::{self, Catalog, Check, Collection, Embedded, EnumType, Field, Index, SharedField};
 pub(super) use effect::Difference;
 use effect::Effect;
 use fields::reads;
-use vivarium_storage::CollectionId;
+use vivarium_storage::{CollectionId, FieldId};
 
 /// All differences: removed types first, then the others by ID. Empty if the SDL is unchanged.
 pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
@@ -328,9 +328,15 @@ impl Differ<'_> {
         let same = |one: &Index, other: &Index| one.name == other.name && one.unique == other.unique && !one.relation;
         // Another `per` replaces the index of a field's words, whatever its name.
         let searched = |index: &Index| index.elements.last().filter(|it| it.kind.is_words()).map(|it| it.path.clone());
+        let next = self.next;
+        // The path that a searched field had before its conversion.
+        let source = |mut path: Vec<FieldId>| {
+            path[0] = next.converted_from(catalog::Owner::Collection(collection.id), path[0]).unwrap_or(path[0]);
+            path
+        };
         let stays = |old: &Index| {
             let replaces = |index: &Index| match searched(old) {
-                Some(field) => searched(index).is_some_and(|new| new == field || same(index, old)),
+                Some(field) => searched(index).is_some_and(|new| source(new) == field || same(index, old)),
                 None => same(index, old),
             };
             collection.indexes.iter().any(|index| index.id == old.id || replaces(index))
