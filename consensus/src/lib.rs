@@ -69,7 +69,7 @@ pub use shard_rpc::ShardReport;
 pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{
     ClusterSnapshot, CommitOptions, Consistency, Lineage, LockMark, RangeCursor, ReadLimit, RetryTicket, Savepoint,
-    Subtransaction, TombstoneId, Transaction, tombstone_marker, tombstones,
+    Subtransaction, TombstoneId, Transaction, UNMARKED_ROWS_MAX, tombstone_marker, tombstones,
 };
 #[cfg(not(madsim))]
 pub use transport::crypto_provider;

@@ -10,6 +10,7 @@ use super::write_log::{Geometry, WriteLog};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use vivarium_storage::engine::KeyPrefix;
 use vivarium_storage::{Key, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
@@ -39,6 +40,8 @@ pub(crate) struct ConflictWindow {
     evicted: EvictedWrites,
     writes: WriteLog,
     commits: VecDeque<Commit>,
+    /// The retirements after the floor, oldest first.
+    retired: VecDeque<(Version, KeyPrefix)>,
     bytes: usize,
     bytes_max: usize,
 }
@@ -89,6 +92,7 @@ impl ConflictWindow {
             evicted: EvictedWrites::default(),
             writes,
             commits: VecDeque::new(),
+            retired: VecDeque::new(),
             bytes: 0,
             bytes_max: CONFLICT_WINDOW_BYTES_MAX,
         }
@@ -99,6 +103,11 @@ impl ConflictWindow {
     pub fn find_conflict(&self, snapshot: Version, read_set: &ReadSet) -> Option<Conflict> {
         if snapshot < self.floor {
             return Some(Conflict { version: self.floor, contended: None });
+        }
+        if let Some(conflict) =
+            self.find_retirement(snapshot, |prefix| read_set.has_read(prefix.space, &prefix.range()))
+        {
+            return Some(conflict);
         }
         if snapshot < self.evicted_through
             && let Some(version) =
@@ -113,6 +122,20 @@ impl ConflictWindow {
         })
     }
 
+    /// Finds a retirement after `snapshot` of a prefix with one of these keys. Such a key may be missing from the read
+    /// set because its row is locked, but a retirement waits for no lock.
+    pub fn find_retired_write(&self, snapshot: Version, written: &[(Space, Key)]) -> Option<Conflict> {
+        self.find_retirement(snapshot, |prefix| {
+            written.iter().any(|(space, key)| KeyPrefix::of(*space, key) == Some(prefix))
+        })
+    }
+
+    fn find_retirement(&self, snapshot: Version, is_used: impl Fn(KeyPrefix) -> bool) -> Option<Conflict> {
+        let mut later = self.retired.iter().rev().take_while(|(version, _)| *version > snapshot);
+        let (version, _) = later.find(|(_, prefix)| is_used(*prefix))?;
+        Some(Conflict { version: *version, contended: None })
+    }
+
     /// Records a commit. Versions must ascend.
     pub fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
         let newest = self.commits.back().map_or(self.evicted_through, |commit| commit.version);
@@ -121,6 +144,9 @@ impl ConflictWindow {
         self.commits.push_back(Commit { version, first_write: self.writes.end(), bytes });
         self.bytes += bytes;
         for (space, key) in keys {
+            if space == Space::Meta {
+                self.retired.extend(KeyPrefix::retired_by(&key).map(|prefix| (version, prefix)));
+            }
             self.writes.push(version, space, key);
         }
         self.evict(Version(version.0.saturating_sub(WINDOW_MICROS)));
@@ -162,6 +188,7 @@ impl ConflictWindow {
             self.evicted_through = oldest.version;
             self.bytes -= oldest.bytes;
         }
+        while self.retired.pop_front_if(|(version, _)| *version <= self.floor).is_some() {}
         let kept = self.commits.front().map_or(self.writes.end(), |oldest| oldest.first_write);
         self.writes.before(kept).for_each(|(version, space, key)| self.evicted.add(version, space, key));
         self.writes.truncate_before(kept);

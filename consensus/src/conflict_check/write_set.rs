@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, btree_map};
 use std::iter::Peekable;
 use std::ops::Bound;
-use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::engine::{Bytes, KeyPrefix, Scan};
 use vivarium_storage::{Cell, Key, KeyRange, Space, Version};
 
 /// The version of a cell that is written but not yet committed.
@@ -17,6 +17,8 @@ pub(crate) const UNCOMMITTED: Version = Version::UNCOMMITTED;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteSet {
     spaces: [BTreeMap<Key, Option<Vec<u8>>>; SPACES],
+    /// The prefix of each retirement among the writes.
+    retired: Vec<KeyPrefix>,
     bytes: usize,
     changes: u64,
 }
@@ -29,6 +31,9 @@ impl WriteSet {
         self.changes += 1;
         self.bytes += key.len() + size(&value);
         let key_bytes = key.len();
+        if space == Space::Meta {
+            self.retired.extend(KeyPrefix::retired_by(&key));
+        }
         let earlier = self.spaces[space_index(space)].insert(key, value);
         if let Some(earlier) = &earlier {
             self.bytes -= key_bytes + size(earlier);
@@ -48,6 +53,8 @@ impl WriteSet {
                 if let Some(written) = self.spaces[space_index(space)].remove(&key) {
                     self.bytes -= key_bytes + size(&written);
                 }
+                // Writes are undone in reverse order.
+                self.retired.pop_if(|last| space == Space::Meta && KeyPrefix::retired_by(&key) == Some(*last));
             }
         }
     }
@@ -74,12 +81,23 @@ impl WriteSet {
 
     /// True when a space has no write.
     pub fn is_untouched(&self, space: Space) -> bool {
-        self.spaces[space_index(space)].is_empty()
+        self.spaces[space_index(space)].is_empty() && self.retired.iter().all(|prefix| prefix.space != space)
+    }
+
+    /// The prefixes that it retires.
+    pub fn retired(&self) -> &[KeyPrefix] {
+        &self.retired
+    }
+
+    /// Whether it retires the prefix of a key.
+    pub fn is_retired(&self, space: Space, key: &[u8]) -> bool {
+        self.retired.iter().any(|prefix| prefix.space == space && key.starts_with(&prefix.bytes))
     }
 
     /// The buffered write of a key; `Some(None)` for a deletion.
     pub fn get(&self, space: Space, key: &[u8]) -> Option<Option<&[u8]>> {
-        self.spaces[space_index(space)].get(key).map(Option::as_deref)
+        let written = self.spaces[space_index(space)].get(key).map(Option::as_deref);
+        written.or_else(|| self.is_retired(space, key).then_some(None))
     }
 
     /// All writes, by space and key.
@@ -105,8 +123,15 @@ impl WriteSet {
         keys
     }
 
-    /// Raises the limit of `scan` so that the store yields enough rows even if every buffered write hides one.
+    /// Raises the limit of `scan` so that the store yields enough rows even if every buffered write hides one. A
+    /// scan of a retired prefix needs no stored row.
     pub fn widened(&self, space: Space, scan: &Scan) -> Scan {
+        let KeyRange { start, .. } = &scan.range;
+        if self.is_retired(space, start) {
+            debug_assert!(scan.range.is_empty() || scan.range.is_within_prefix(8), "a scan stays in one prefix");
+            return Scan { range: KeyRange { start: start.clone(), end: start.clone() }, ..scan.clone() };
+        }
+
         let hidden = self.within(space, &scan.range).count();
         Scan { limit: scan.limit.saturating_add(hidden), ..scan.clone() }
     }

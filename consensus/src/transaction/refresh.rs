@@ -29,6 +29,10 @@ impl Transaction {
             }
             assert!(self.recording && self.earlier.is_none(), "it has recorded its reads, and runs no statement");
             assert!(newer.version >= self.version, "a node's snapshots ascend");
+            // A row that it has locked need not be in the read set, and a retirement waits for no lock.
+            if self.has_written_retired(newer) {
+                return Err(Error::Conflict);
+            }
             let mut read_set = self.read_set.clone();
             read_set.absorb(further);
             read_set.forget(&[(Space::Meta, catalog_key(database))]);
@@ -138,5 +142,6 @@ impl Transaction {
     /// Whether it has deleted a key in a range.
     pub fn has_deleted(&self, space: Space, range: &KeyRange) -> bool {
         self.writes.within(space, range).any(|(_, value)| value.is_none())
+            || self.writes.is_retired(space, &range.start)
     }
 }

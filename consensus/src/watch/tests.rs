@@ -124,6 +124,18 @@ fn a_backlog_that_overflows_fires_all_watches() {
 }
 
 #[test]
+fn a_retirement_fires_the_watches_of_its_rows() {
+    let table = table();
+    let watch = table.clone().watch(reading([5]), Version(0));
+    let prefix = vivarium_storage::engine::KeyPrefix::of(Space::Index, &numbered(5)).unwrap();
+    commit(&table, vec![WrittenKey { space: Space::Meta, ..write(1, prefix.retirement_key(7)) }]);
+
+    assert!(has_fired(&watch));
+    assert!(has_fired(&table.clone().watch(reading([5]), Version(0))));
+    assert!(!has_fired(&table.watch(reading([5]), Version(1))));
+}
+
+#[test]
 fn an_update_fires_only_the_watches_of_its_fields() {
     let table = table();
     let database = DatabaseId(1);

@@ -21,6 +21,7 @@ mod scan;
 mod schema;
 mod search;
 mod sequence;
+mod truncate;
 mod unaffected;
 mod write;
 

@@ -10,6 +10,7 @@ use crate::search::code::Probe;
 use crate::search::vector::Target;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use vivarium_storage::engine::KeyPrefix;
 use vivarium_storage::meter;
 use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Space, Version, key};
@@ -122,6 +123,9 @@ impl<'a> View<'a> {
         extent: Extent,
     ) -> Option<(Arc<Generation>, Vec<DocumentId>)> {
         if self.upgrades.is_some() || self.includes_erased() || self.collection(collection).sealed.is_some() {
+            return None;
+        }
+        if self.transaction.has_retired(KeyPrefix::documents(self.database, collection)) {
             return None;
         }
         let field = self.vectors?.field(collection, path);

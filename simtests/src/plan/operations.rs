@@ -470,7 +470,7 @@ fn draw_search(draft: &mut Draft) {
 }
 
 fn draw_upgrades(draft: &mut Draft) {
-    let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
+    let level = *draft.rng.pick(&[1, 2, 3, 4, vivarium_consensus::FeatureLevel::FLOOR.0]);
     draft.add(0, Operation::OlderRelease { level });
     let mut upgraded_ms = 0;
     for node in 1..=draft.machines {
@@ -508,9 +508,11 @@ mod tests {
     }
 
     #[test]
-    fn the_floor_is_the_level_of_this_release() {
-        // A higher level needs an operation that uses it, and older releases that run the floor.
-        assert_eq!(vivarium_consensus::FeatureLevel::FLOOR, vivarium_consensus::FeatureLevel::CURRENT);
+    fn some_older_releases_run_the_floor() {
+        // Their clusters serve requests, which must not write the markers of a higher level.
+        let previous = Operation::OlderRelease { level: vivarium_consensus::FeatureLevel::FLOOR.0 };
+        let has_previous = |plan: &Plan| plan.operations.iter().any(|scheduled| scheduled.operation == previous);
+        assert!(plans(Profile::Upgrades).iter().any(has_previous));
     }
 
     #[test]

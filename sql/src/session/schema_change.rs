@@ -20,8 +20,9 @@ use vivarium_sql_engine::{Error, Result, Scan, SqlState};
 
 /// The most rows of a table that a statement validates, rewrites or indexes in a transaction: about a second of work.
 const ROWS_MAX: usize = 100_000;
-/// The same for a statement that is a transaction of its own. It loses nothing online, where it yields to other clients.
-const ROWS_ALONE_MAX: usize = 10_000;
+/// The same for a statement that is a transaction of its own. It loses nothing online, where it yields to other clients
+/// and adds a constant default without reading a row.
+const ROWS_ALONE_MAX: usize = vivarium_consensus::UNMARKED_ROWS_MAX;
 
 /// The DDL of a transaction.
 #[derive(Clone)]

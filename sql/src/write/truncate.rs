@@ -1,4 +1,4 @@
-//! `TRUNCATE`: a `DELETE` of all rows of each table, referencing tables first.
+//! `TRUNCATE`: one marker for each large table, or else a `DELETE` of all rows of each table, referencing tables first.
 
 use super::Memory;
 use super::target::Target;
@@ -32,6 +32,23 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
     if statement.identity == Some(TruncateIdentityOption::Restart) {
         tables.iter().try_for_each(|table| source.restart_sequences(table))?;
     }
+
+    let collections = Vec::from_iter(tables.iter().map(|table| table.collection));
+    if let Some(table) = tables.first().filter(|_| tables.iter().all(|table| table.links.is_none()))
+        && (Target { source, table }).write(async |transaction| transaction.truncate(&collections).await)?
+    {
+        return Ok(());
+    }
+    delete_rows(source, tables).map_err(|error| match error.code {
+        SqlState::PROGRAM_LIMIT_EXCEEDED => error.with_hint(
+            "Delete the rows in several transactions. TRUNCATE deletes each row where there are access rules, triggers, \
+             files, links or @history, and after DDL in the same transaction.",
+        ),
+        _ => error,
+    })
+}
+
+fn delete_rows<'s>(source: &'s TableSource, mut tables: Vec<&'s Table>) -> Result<()> {
     let mut detaches = false;
     while !tables.is_empty() {
         let refers = |table: &Table, to: &Table| keys(table, to).any(|key| !detaches || !is_nullable(table, key));

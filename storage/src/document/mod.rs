@@ -106,6 +106,33 @@ impl<'a> Document<'a> {
         }
         bytes
     }
+    /// Whether stored bytes are a sealed document.
+    pub(crate) fn is_sealed(bytes: &[u8]) -> bool {
+        Sealed::document(bytes).is_some()
+    }
+    /// Its bytes with those fields of `added` that it lacks. `None` if it lacks none, or has no room for them.
+    pub(crate) fn with_missing(&self, added: Document<'_>) -> Option<Vec<u8>> {
+        let own = self.table();
+        let mut missing = added.table().encoded_fields().filter(|(id, _)| own.encoded(*id).0.is_empty()).peekable();
+        missing.peek()?;
+        let mut fields = Vec::from_iter(own.encoded_fields().chain(missing));
+        fields.sort_by_key(|(id, _)| *id);
+
+        let mut out = Vec::with_capacity(self.bytes.len() + added.bytes.len());
+        out.extend_from_slice(&self.bytes[..HEADER_BYTES]);
+        out[2..4].copy_from_slice(&u16::try_from(fields.len()).ok()?.to_le_bytes());
+        let mut end = 0;
+        for (id, value) in &fields {
+            end += value.0.len();
+            out.extend_from_slice(&id.0.to_le_bytes());
+            out.extend_from_slice(&end.to_le_bytes()[..3]);
+        }
+        fields.iter().for_each(|(_, value)| out.extend_from_slice(value.0));
+
+        let checksum = crc32c::crc32c(&out);
+        out.extend_from_slice(&checksum.to_le_bytes());
+        (out.len() <= DOCUMENT_BYTES_MAX).then_some(out)
+    }
     /// The catalog version that it was written under.
     #[inline]
     pub fn schema(&self) -> u32 {

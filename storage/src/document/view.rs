@@ -45,6 +45,10 @@ impl<'a> FieldTable<'a> {
         (0..self.rows.len()).map(move |position| (self.id(position), self.value(position)))
     }
 
+    pub(super) fn encoded_fields(self) -> impl Iterator<Item = (FieldId, EncodedValue<'a>)> + use<'a> {
+        (0..self.rows.len()).map(move |position| (self.id(position), EncodedValue(self.bytes(position))))
+    }
+
     /// Ids ascend, so a field's row number is at most its id minus the first id: exactly that if no earlier field is
     /// absent, and slightly less if few are.
     #[inline]

@@ -33,6 +33,14 @@ impl Cell {
         let version = row.first_chunk::<VERSION>().ok_or_else(|| corrupt("cell", "shorter than its version"))?;
         Ok(Cell { version: Version(u64::from_be_bytes(*version)), value: row.skip(VERSION) })
     }
+    /// The version and the value of a table row.
+    pub(super) fn split(row: &[u8]) -> Option<(Version, &[u8])> {
+        row.split_first_chunk().map(|(version, value)| (Version(u64::from_be_bytes(*version)), value))
+    }
+    /// Its table row.
+    pub(super) fn encode(&self) -> Bytes {
+        Bytes::concat(&self.version.0.to_be_bytes(), &self.value)
+    }
     /// The value alone of [`Cell::decode`].
     pub(super) fn value_of(row: &[u8]) -> Result<&[u8]> {
         row.get(VERSION..).ok_or_else(|| corrupt("cell", "shorter than its version"))

@@ -3,17 +3,20 @@
 //! A change row is a history row of the unused index 0 that starts and ends at its commit. No read of an index sees
 //! it, and it is dropped, retained and exported like all history.
 
-use super::Space;
 use super::cell::{Cell, history_end};
 use super::snapshot::Snapshot;
+use super::{Scan, Space};
 use crate::runtime::{mutant, sometimes};
 use crate::{CollectionId, DatabaseId, DocumentId, Error, Result, Version, key};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// `[database u32][0 u32][collection u32]`
 type RowKey = [u8; 12];
 /// `[kind u8][id 16 bytes]`
 const CHANGE_BYTES: usize = 17;
+/// The most deletions that a retirement is reported as. A commit of the default size cannot delete more.
+const RETIRED_CHANGES_MAX: usize = 250_000;
 
 /// What a commit did to a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +61,8 @@ impl Snapshot {
     /// `limit` changes.
     ///
     /// # Errors
-    /// [`Error::HistoryGone`] if a commit after `after` may lack its change rows; [`Error::Corrupt`].
+    /// [`Error::HistoryGone`] if a commit after `after` may lack its change rows, or has retired too many records to
+    /// list; [`Error::Corrupt`].
     pub fn changes(
         &self,
         (database, collection): (DatabaseId, CollectionId),
@@ -71,16 +75,30 @@ impl Snapshot {
             sometimes("the changes after a token are no longer kept");
             return Err(Error::HistoryGone { version: after, watermark: oldest });
         }
-        let key = row_key(&key::documents(database, collection).start);
-        let (mut page, mut count) = (ChangePage { commits: Vec::new(), through: through.min(self.version()) }, 0);
-        for row in self.ended_between(Space::Index, &key, after, through) {
+
+        let documents = key::documents(database, collection);
+        let rows = self.ended_between(Space::Index, &row_key(&documents.start), after, through);
+        let mut commits = rows.map(|row| decode_change_row(&Cell::decode(&row?.1)?)).peekable();
+        let retirements = self.markers.retirements(Space::Document, &documents.start).iter().copied();
+        let mut retirements = retirements.filter(|version| after < *version && *version <= through).peekable();
+
+        let mut page = ChangePage { commits: Vec::new(), through: through.min(self.version()) };
+        let mut count = 0;
+        while commits.peek().is_some() || retirements.peek().is_some() {
             if let Some(last) = page.commits.last().filter(|_| count >= limit) {
                 page.through = last.version;
                 break;
             }
-            let commit = decode_change_row(&Cell::decode(&row?.1)?)?;
+
+            let next_retirement = retirements.peek().copied().unwrap_or(Version(u64::MAX));
+            let written = commits.next_if(|commit| !commit.as_ref().is_ok_and(|it| it.version > next_retirement));
+            let mut commit =
+                written.transpose()?.unwrap_or(CommitChanges { version: next_retirement, changes: Vec::new() });
+            if retirements.next_if_eq(&commit.version).is_some() {
+                self.add_retired(&mut commit, database, collection)?;
+            }
             count += commit.changes.len();
-            page.commits.push(commit);
+            page.commits.extend(Some(commit).filter(|commit| !commit.changes.is_empty()));
         }
         Ok(page)
     }
@@ -98,20 +116,50 @@ impl Snapshot {
         let commit = |version, kind| CommitChanges { version, changes: vec![Change { id, kind }] };
         // The start version of the last cell seen. It was an update if the preceding cell ends at that version.
         let mut start = self.get(Space::Document, key, through)?.map(|cell| cell.version);
-        for row in self.ended_between(Space::Document, key, oldest, through).rev().take(limit) {
+        let retired = self.retired_cell(Space::Document, key)?.filter(|(_, end)| oldest < *end && *end <= through);
+        let ended = self.ended_between(Space::Document, key, oldest, through).rev().map(|row| -> Result<_> {
             let (row_key, row) = row?;
             let end = history_end(&row_key).ok_or_else(|| Error::corrupt("history row", "its key is too short"))?;
+            Ok((Cell::decode(&row)?.version, end))
+        });
+        for cell in retired.map(Ok).into_iter().chain(ended).take(limit) {
+            let (written, end) = cell?;
             if start == Some(end) {
                 found.push(commit(end, ChangeKind::Updated));
             } else {
                 found.extend(start.map(|start| commit(start, ChangeKind::Created)));
                 found.push(commit(end, ChangeKind::Deleted));
             }
-            start = Some(Cell::decode(&row)?.version);
+            start = Some(written);
         }
         found.extend(start.filter(|start| *start > oldest).map(|start| commit(start, ChangeKind::Created)));
         found.truncate(limit);
         Ok(found)
+    }
+
+    /// Adds the deletions that a commit has made by retiring a collection.
+    fn add_retired(&self, commit: &mut CommitChanges, database: DatabaseId, collection: CollectionId) -> Result<()> {
+        let before = Version(commit.version.0 - 1);
+        let gone = Error::HistoryGone { version: before, watermark: commit.version };
+        // The rows of an erased record are gone, so its deletion would be missing.
+        if self.erasures.has_erased_after(database, commit.version) {
+            return Err(gone);
+        }
+
+        let scan = Scan { range: key::documents(database, collection), reverse: false, limit: RETIRED_CHANGES_MAX + 1 };
+        let mut kinds = BTreeMap::new();
+        for row in self.scan(Space::Document, &scan, before)? {
+            kinds.insert(key::document_id(&row?.0)?, ChangeKind::Deleted);
+        }
+        if kinds.len() > RETIRED_CHANGES_MAX {
+            return Err(gone);
+        }
+
+        for change in &commit.changes {
+            kinds.entry(change.id).and_modify(|kind| *kind = ChangeKind::Updated).or_insert(change.kind);
+        }
+        commit.changes = kinds.into_iter().map(|(id, kind)| Change { id, kind }).collect();
+        Ok(())
     }
 }
 

@@ -217,7 +217,7 @@ impl Export {
         body.extend_from_slice(value);
         self.count += 1;
     }
-    /// Expired and erased history is omitted whether or not it was compacted, so the stream depends only on the log.
+    /// Expired and erased history, retired rows included, is omitted whether or not it was compacted, so the stream depends only on the log.
     fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
         let keeps = |space, key: &[u8]| self.filter.as_ref().is_none_or(|keep| keep(space, key));
         let is_always_kept = || MetaKind::of(key).is_some_and(|kind| kind.guards().backup == InBackup::Always);
@@ -227,7 +227,10 @@ impl Export {
                 key == KEY_CHANGE_COVERAGE && value == self.snapshot.header.change_coverage()
             }
             Some(Space::Meta) if key == REQUIRED_LEVEL_KEY || is_always_kept() => true,
-            Some(space) => keeps(space, key),
+            Some(space) => {
+                let Snapshot { markers, erasures, .. } = &*self.snapshot;
+                keeps(space, key) && !markers.hides(erasures, space, key, value, self.watermark)
+            }
             None if self.snapshot.erasures.covers(table, key, value) => false,
             None if table == Table::Past => {
                 let (space, key, end) = split_past_key(key)?;

@@ -15,7 +15,14 @@ type Prefix = [u8; 8];
 
 /// The change in each collection's count between opening the store and one snapshot.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CountDeltas(SharedMap<Prefix, i64>);
+pub(super) struct CountDeltas(SharedMap<Prefix, Delta>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Delta {
+    change: i64,
+    /// The change counts from a retirement, and so from zero.
+    is_from_zero: bool,
+}
 
 /// Document counts at the time of opening, where known.
 #[derive(Debug, Default)]
@@ -30,11 +37,16 @@ impl CountDeltas {
             return;
         }
         let change = if is_there { 1 } else { -1 };
-        self.0.update(*prefix, |delta| *delta += change);
+        self.0.update(*prefix, |delta| delta.change += change);
     }
 
-    fn of(&self, prefix: &Prefix) -> i64 {
-        self.0.get(prefix).copied().unwrap_or(0)
+    /// Accounts for the retirement of a collection.
+    pub fn retire(&mut self, prefix: Prefix) {
+        self.0.update(prefix, |delta| *delta = Delta { change: 0, is_from_zero: true });
+    }
+
+    fn of(&self, prefix: &Prefix) -> Delta {
+        self.0.get(prefix).copied().unwrap_or_default()
     }
 }
 
@@ -45,16 +57,18 @@ impl Snapshot {
             return None;
         }
         let prefix = prefix(database, collection);
-        let base_counts =
-            self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&prefix).copied()?;
-        u64::try_from(base_counts + self.count_deltas.of(&prefix)).ok()
+        let delta = self.count_deltas.of(&prefix);
+        let base = || self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&prefix).copied();
+        u64::try_from(if delta.is_from_zero { 0 } else { base()? } + delta.change).ok()
     }
 
     /// Records the result of a full count at this snapshot.
     pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         let prefix = prefix(database, collection);
-        let Some(count) = i64::try_from(count).ok().filter(|_| self.holdings.is_complete()) else { return };
-        let base_counts = count - self.count_deltas.of(&prefix);
+        let delta = self.count_deltas.of(&prefix);
+        let is_needed = self.holdings.is_complete() && !delta.is_from_zero;
+        let Some(count) = i64::try_from(count).ok().filter(|_| is_needed) else { return };
+        let base_counts = count - delta.change;
         self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).insert(prefix, base_counts);
     }
 }

@@ -52,6 +52,7 @@ impl<'a> HistoryRows<'a> {
             false => (end > self.at).then_some(row),
         };
         let cell = row.map(|row| Cell::decode(&row)).transpose()?.filter(|cell| cell.version <= self.at);
+        let cell = cell.map(|cell| self.snapshot.markers.fill(self.space, &key, cell)).transpose()?;
         self.run.has_visible |= cell.is_some();
         Ok((self.run.key.clone(), cell))
     }

@@ -4,7 +4,7 @@
 use super::cell::{Cell, history_range, split_history_key};
 use super::changes::{Change, ChangeKind, ChangePage, CommitChanges};
 use super::snapshot::Snapshot;
-use super::{EntryEnd, Scan, Space};
+use super::{EntryEnd, Space};
 use crate::runtime::buggify;
 use crate::{DocumentId, Key, KeyRange, Result, Version, key};
 
@@ -46,13 +46,16 @@ impl Snapshot {
         let rows_max = if buggify("buggify: a replica answers with a few rows") { 1 } else { ROWS_MAX };
         let is_wanted = |version: &Version| after < *version && *version <= through;
         let (mut walked, mut writes) = (range.clone(), Vec::new());
-        let scan = Scan { range: range.clone(), reverse: false, limit: rows_max + 1 };
-        for (nth, row) in self.scan(Space::Index, &scan, self.version())?.enumerate() {
+        let newest = (!range.is_empty()).then(|| self.newest_rows(Space::Index, range, false, after));
+        for (nth, row) in newest.into_iter().flatten().take(rows_max + 1).enumerate() {
             let (key, cell) = row?;
             if nth == rows_max {
                 walked.end = Key::from(&*key);
-            } else if is_wanted(&cell.version) {
-                writes.push((cell.version, Key::from(&*key), EntryEnd::Target.id(&key, &cell.value)));
+                break;
+            }
+            let end = self.markers.end_of(Space::Index, &key, cell.version);
+            for version in end.into_iter().chain([cell.version]).filter(is_wanted) {
+                writes.push((version, Key::from(&*key), EntryEnd::Target.id(&key, &cell.value)));
             }
         }
         let mut previous = Vec::new();

@@ -4,7 +4,7 @@ use super::Space;
 use super::fjall::{Bytes, RowVisitor, Rows, Table};
 use super::gaps::Bounds;
 use super::snapshot::Snapshot;
-use crate::{Key, KeyRange, Result, key};
+use crate::{Key, KeyRange, Result, Version, key};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -20,6 +20,8 @@ pub(super) struct LiveRows<'a> {
     snapshot: &'a Snapshot,
     space: Space,
     reverse: bool,
+    /// The version whose retirements it obeys; `None` if the range has no marker.
+    marked_at: Option<Version>,
     /// The rows up to the next gap.
     rows: Rows,
     /// The range from that gap on.
@@ -66,16 +68,23 @@ impl<'a> LiveRows<'a> {
             snapshot,
             space,
             reverse,
+            marked_at: snapshot.markers.may_cover(space, bounds).then(|| snapshot.version()),
             rows: engine.tables.range(&snapshot.view, table, start, end),
             rest: rest.map(owned),
             sampling: is_sampled.then(|| Box::new(sampling())),
         }
     }
 
+    /// Also returns the rows that were retired after `at`.
+    pub fn reading_at(mut self, at: Version) -> LiveRows<'a> {
+        self.marked_at = self.marked_at.map(|_| at);
+        self
+    }
+
     /// Lends the rows to a visitor in ascending order, until it breaks. That is cheaper than iterating.
     pub fn visit(snapshot: &Snapshot, space: Space, bounds: Bounds<'_>, visit: &mut RowVisitor<'_>) -> Result<()> {
         let rows = LiveRows::new(snapshot, space, bounds, false);
-        if rows.sampling.is_some() {
+        if rows.sampling.is_some() || rows.marked_at.is_some() {
             for row in rows {
                 let (key, value) = row?;
                 if visit(&key, &value).is_break() {
@@ -91,11 +100,8 @@ impl<'a> LiveRows<'a> {
         }
         Ok(())
     }
-}
 
-impl Iterator for LiveRows<'_> {
-    type Item = Result<(Bytes, Bytes)>;
-    fn next(&mut self) -> Option<Self::Item> {
+    fn next_stored(&mut self) -> Option<Result<(Bytes, Bytes)>> {
         loop {
             let row = if self.reverse { self.rows.next_back() } else { self.rows.next() };
             if let Some(sampling) = &mut self.sampling {
@@ -105,7 +111,24 @@ impl Iterator for LiveRows<'_> {
                 return row;
             }
             let rest = self.rest.take()?;
+            let marked_at = self.marked_at;
             *self = LiveRows::new(self.snapshot, self.space, (&rest.start, &rest.end), self.reverse);
+            self.marked_at = marked_at;
+        }
+    }
+}
+
+impl Iterator for LiveRows<'_> {
+    type Item = Result<(Bytes, Bytes)>;
+    fn next(&mut self) -> Option<Self::Item> {
+        let Some(at) = self.marked_at else { return self.next_stored() };
+        let Snapshot { markers, erasures, .. } = self.snapshot;
+        loop {
+            match self.next_stored()? {
+                Ok((key, row)) if markers.hides(erasures, self.space, &key, &row, at) => {}
+                Ok((key, row)) => return Some(markers.fill_row(self.space, &key, row).map(|row| (key, row))),
+                Err(error) => return Some(Err(error)),
+            }
         }
     }
 }

@@ -27,6 +27,7 @@ mod lost;
 mod new_records;
 mod newest_writes;
 mod pending;
+mod prefix_markers;
 mod ranges;
 mod retention;
 mod shards;
@@ -60,6 +61,7 @@ pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;
 pub use pending::Update;
+pub use prefix_markers::{KeyPrefix, added_defaults_key};
 pub use retention::{HistoryHold, RETENTION_PREFIX, Retention};
 pub use shards::{
     ChunkOutcome, ChunkRequest, ExportCursor, ExportPage, GatheringExport, Holdings, PinnedShards, ScanPage, Shard,

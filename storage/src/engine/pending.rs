@@ -9,6 +9,7 @@ use super::fjall::{BATCH_KEYS_MIN, Batch, Table};
 use super::header::{FORMAT_SHARDS, REQUIRED_LEVEL_KEY, format_for};
 use super::new_records::NewRecords;
 use super::newest_writes::{NewestWrites, WrittenCells};
+use super::prefix_markers::{KeyPrefix, PrefixMarkers};
 use super::retention::Retained;
 use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
@@ -42,6 +43,7 @@ pub(super) struct PendingWrites<'a> {
     pub catalogs: CatalogVersions,
     pub retained: Arc<Retained>,
     pub erasures: Erasures,
+    pub markers: PrefixMarkers,
     pub format: u32,
     pub replaced_pairs: Vec<ReplacedPair>,
     /// In the order of the writes.
@@ -59,6 +61,7 @@ impl<'a> PendingWrites<'a> {
             catalogs: before.catalogs.clone(),
             retained: before.retained.clone(),
             erasures: before.erasures.clone(),
+            markers: before.markers.clone(),
             format: before.header.format,
             replaced_pairs: Vec::new(),
             updates: Vec::new(),
@@ -105,13 +108,13 @@ impl<'a> PendingWrites<'a> {
         let applied = piece.iter().filter(|mutation| before.holdings.applies(mutation.space, &mutation.key));
         if piece.len() < BATCH_KEYS_MIN {
             for mutation in applied {
-                let is_read = needs_old_cell(mutation, created);
+                let is_read = self.needs_old_cell(mutation, created);
                 let stored = || if is_read { before.newest_for_apply(mutation.space, &mutation.key) } else { Ok(None) };
                 self.add_write(mutation, stored, version, created)?;
             }
             return Ok(());
         }
-        let applied = Vec::from_iter(applied.map(|mutation| (mutation, needs_old_cell(mutation, created))));
+        let applied = Vec::from_iter(applied.map(|mutation| (mutation, self.needs_old_cell(mutation, created))));
         let keys = Vec::from_iter(applied.iter().filter(|(_, is_read)| *is_read).map(|(mutation, _)| &*mutation.key));
         let mut cells = before.newest_batch_for_apply(piece[0].space, &keys)?.into_iter();
         for (mutation, is_read) in applied {
@@ -133,16 +136,25 @@ impl<'a> PendingWrites<'a> {
         let (space, key) = (mutation.space, &*mutation.key);
         assert!(space != Space::Meta || key >= META_INTERNAL_END, "keys of meta that begin with 0 are the store's own");
         let slot = self.newest.slot(space, key);
-        let old = match slot {
+        let replaced = match slot {
             Some(written) => written.clone(),
             None => stored()?,
         };
+        let replaced = replaced.map(|cell| self.markers.fill(space, key, cell)).transpose()?;
+        let retired_at = replaced.as_ref().and_then(|cell| self.markers.end_of(space, key, cell.version));
+        let old = replaced.as_ref().filter(|_| retired_at.is_none());
         debug_assert!(
-            slot.is_some() || !created.has_entry(mutation) || self.before.newest_for_apply(space, key)?.is_none(),
+            slot.is_some()
+                || !created.has_entry(mutation)
+                || !self.markers.retirements(space, key).is_empty()
+                || self.before.newest_for_apply(space, key)?.is_none(),
             "a new record has no entries yet"
         );
         created.record(self.before, mutation, old.is_some());
-        if space == Space::Index && old.as_ref().map(|cell| &*cell.value) == mutation.value.as_deref() {
+        if retired_at.is_some() && mutation.value.is_none() {
+            return Ok(());
+        }
+        if space == Space::Index && old.map(|cell| &*cell.value) == mutation.value.as_deref() {
             return Ok(());
         }
         let new = mutation.value.as_deref().map(|value| Cell::for_write(version, value));
@@ -151,8 +163,8 @@ impl<'a> PendingWrites<'a> {
             Space::Document if key::is_chunk(key) => {}
             Space::Document => {
                 self.count_deltas.record(key, old.is_some(), new.is_some());
-                self.change_rows.record(key, old.as_ref(), new.as_ref());
-                if let (Some(old), Some(new), Ok(key)) = (&old, &mutation.value, key.try_into())
+                self.change_rows.record(key, old, new.as_ref());
+                if let (Some(old), Some(new), Ok(key)) = (old, &mutation.value, key.try_into())
                     && self.before.holdings.holds(space, &mutation.key)
                 {
                     self.updates.push(Update { version, key, fields: FieldMask::between(&old.value, new) });
@@ -162,27 +174,31 @@ impl<'a> PendingWrites<'a> {
             Space::Meta => match catalog_database(key) {
                 Some(database) => self.catalogs.set(database, version),
                 None => {
-                    self.retained.update(key, old.as_ref(), new.as_ref())?;
+                    self.retained.update(key, old, new.as_ref())?;
+                    self.markers.update(key, old, new.as_ref())?;
+                    if let Some(KeyPrefix { space: Space::Document, bytes }) = KeyPrefix::retired_by(key) {
+                        self.count_deltas.retire(bytes);
+                    }
                     new.iter().try_for_each(|cell| self.erasures.add(key, cell))?;
                 }
             },
             Space::KeyValue if self.format >= FORMAT_SHARDS => {
                 // A copy, since the old cell may pin a whole block of a table.
-                let cell = old.as_ref().map(|old| Cell::for_write(old.version, &old.value));
+                let cell = old.map(|old| Cell::for_write(old.version, &old.value));
                 self.replaced_pairs.push(ReplacedPair { end: version, key: key.into(), cell });
             }
             Space::Index | Space::KeyValue => {}
         }
-        if let Some(old) = &old {
+        if let Some(old) = &replaced {
             self.batch.supersede(space.newest(), key.len() + old.value.len());
         }
         if old.is_some() || new.is_some() {
             *slot = Some(new);
         }
-        if let Some(old) = old.filter(|old| space.history().is_some() && old.version != version) {
+        if let Some(old) = replaced.filter(|old| space.history().is_some() && old.version != version) {
             assert!(old.version < version, "commit {version} is older than {} that it overwrites", old.version);
             // A copy, since the old cell may pin a whole block of a table.
-            self.put_history(space, key, &Cell::for_write(old.version, &old.value), version);
+            self.put_history(space, key, &Cell::for_write(old.version, &old.value), retired_at.unwrap_or(version));
         }
         Ok(())
     }
@@ -202,14 +218,15 @@ impl<'a> PendingWrites<'a> {
             tables.put_prefixed(&mut self.batch, Table::Past, &past_key(space, &row_key), &cell.value);
         }
     }
-}
 
-/// False if a write has no cell before it, or nothing depends on that: the source of an imported row and an
-/// idempotency record have no history.
-fn needs_old_cell(mutation: &Mutation, created: &NewRecords) -> bool {
-    let is_of = |kind: MetaKind| mutation.key.first() == Some(&(kind as u8));
-    match mutation.space {
-        Space::Meta => mutation.value.is_none() || !(is_of(MetaKind::ImportSource) || is_of(MetaKind::Outcome)),
-        _ => !created.has_entry(mutation),
+    /// False if a write has no cell before it, or nothing depends on that: the source of an imported row and an
+    /// idempotency record have no history. A new record may meet its own retired entries.
+    fn needs_old_cell(&self, mutation: &Mutation, created: &NewRecords) -> bool {
+        let is_of = |kind: MetaKind| mutation.key.first() == Some(&(kind as u8));
+        let last_retirement = || self.markers.retirements(mutation.space, &mutation.key).last().copied();
+        match mutation.space {
+            Space::Meta => mutation.value.is_none() || !(is_of(MetaKind::ImportSource) || is_of(MetaKind::Outcome)),
+            _ => !created.has_entry(mutation) || last_retirement() > Some(self.before.watermark()),
+        }
     }
 }

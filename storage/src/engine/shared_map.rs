@@ -28,6 +28,10 @@ impl<K: Copy + Ord, V: Clone + Default> SharedMap<K, V> {
         Some(&leaf[position(leaf, key).ok()?].1)
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = &(K, V)> {
+        self.0.iter().flat_map(|leaf| leaf.iter())
+    }
+
     /// Changes the value of a key, which begins as the default.
     pub fn update(&mut self, key: K, change: impl FnOnce(&mut V)) {
         let number = self.leaf_of(&key);

@@ -11,6 +11,7 @@ use super::gaps::Gaps;
 use super::header::Header;
 use super::live_rows::{LiveRows, ScanSamples};
 use super::new_records::TombstonesSeen;
+use super::prefix_markers::PrefixMarkers;
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
@@ -41,13 +42,14 @@ pub struct Snapshot {
     pub(super) header: Header,
     pub(super) retained: Arc<Retained>,
     pub(super) erasures: Erasures,
+    pub(super) markers: PrefixMarkers,
     pub(super) catalogs: CatalogVersions,
     pub(super) count_deltas: CountDeltas,
     pub(super) holdings: Arc<Holdings>,
     pub(super) gaps: Gaps,
 }
 
-crate::thread_safe!(Snapshot: engine, view, header, retained, erasures, catalogs, count_deltas, holdings, gaps);
+crate::thread_safe!(Snapshot: engine, view, header, retained, erasures, markers, catalogs, count_deltas, holdings, gaps);
 
 impl Snapshot {
     /// The newest commit that it sees.
@@ -135,7 +137,7 @@ impl Snapshot {
         if range.is_empty() || scan.limit == 0 {
             return Ok(Box::new(std::iter::empty()));
         }
-        let newest = self.newest_rows(space, &range, scan.reverse);
+        let newest = self.newest_rows(space, &range, scan.reverse, at);
         match space.history().filter(|_| at < self.version()) {
             None if space == Space::Meta && !self.erasures.is_empty() => {
                 let redact = move |(key, cell): (Bytes, Cell)| (key.clone(), self.erasures.redact(&key, cell));
@@ -197,6 +199,7 @@ impl Snapshot {
             header: self.header,
             retained: self.retained.clone(),
             erasures: self.erasures.clone(),
+            markers: self.markers.clone(),
             catalogs: self.catalogs.clone(),
             count_deltas: self.count_deltas.clone(),
             holdings: self.holdings.clone(),
@@ -257,6 +260,13 @@ impl Snapshot {
         if let (Some(cell), Space::Document) = (&newest, space) {
             Document::check_stored(&cell.value)?;
         }
+        newest = newest.map(|cell| self.markers.fill(space, key, cell)).transpose()?;
+        if let Some(cell) = &newest
+            && let Some(end) = self.markers.end_of(space, key, cell.version)
+        {
+            let is_hidden = end <= at || self.erasures.covers_cell(space, key, cell.version, &cell.value);
+            return if cell.version <= at { Ok(newest.filter(|_| !is_hidden)) } else { self.earlier(space, key, at) };
+        }
         if self.holdings.holds(space, key) {
             newest = newest.map(|cell| self.cache_cell(space, key, cell, self.version()));
         }
@@ -266,6 +276,16 @@ impl Snapshot {
             (Some(cell), _) if space == Space::Meta => Ok(Some(self.erasures.redact(key, cell))),
             (newest, _) => Ok(newest),
         }
+    }
+    /// The versions that wrote and that retired the newest cell of `key`, unless it is erased.
+    pub(super) fn retired_cell(&self, space: Space, key: &[u8]) -> Result<Option<(Version, Version)>> {
+        if self.markers.retirements(space, key).is_empty() {
+            return Ok(None);
+        }
+
+        let cell = self.newest(space.newest(), key)?;
+        let cell = cell.filter(|cell| !self.erasures.covers_cell(space, key, cell.version, &cell.value));
+        Ok(cell.and_then(|cell| Some((cell.version, self.markers.end_of(space, key, cell.version)?))))
     }
     fn newest(&self, table: Table, key: &[u8]) -> Result<Option<Cell>> {
         self.engine.tables.get(&self.view, table, key)?.map(|row| Cell::decode(&row)).transpose()
@@ -293,10 +313,11 @@ impl Snapshot {
         if space == Space::Document {
             Document::check_stored(&cell.value)?;
         }
-        Ok((cell.version <= at).then_some(cell))
+        (cell.version <= at).then(|| self.markers.fill(space, key, cell)).transpose()
     }
-    fn newest_rows(&self, space: Space, range: &KeyRange, reverse: bool) -> NewestRows<'_> {
-        NewestRows { rows: LiveRows::new(self, space, (&range.start, &range.end), reverse) }
+    /// The newest cells of a range, without those that were retired up to `at`.
+    pub(super) fn newest_rows(&self, space: Space, range: &KeyRange, reverse: bool, at: Version) -> NewestRows<'_> {
+        NewestRows { rows: LiveRows::new(self, space, (&range.start, &range.end), reverse).reading_at(at) }
     }
 }
 
@@ -314,7 +335,7 @@ impl Iterator for DirectedIter {
 }
 
 /// The newest cells of a range.
-struct NewestRows<'a> {
+pub(super) struct NewestRows<'a> {
     rows: LiveRows<'a>,
 }
 

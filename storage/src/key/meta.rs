@@ -198,6 +198,10 @@ kinds! {
     Keyring = 0x1d, Database(BeforeData), Exempt, Exempt, Unaffected, WithOwner, Same;
     /// The marker of an erased record, which hides its old versions for as long as they exist.
     Erasure = 0x1b, Database(AfterData), Exempt, Exempt, Unaffected, WithOwner, Same;
+    /// The defaults that the older documents of a collection get as they are read.
+    AddedDefaults = 0x25, Database(AfterData), Exempt, Exempt, Unaffected, WithOwner, Same;
+    /// The marker that has deleted all older rows of a collection or an index, which may still be on disk.
+    Retirement = 0x24, Database(Never), Exempt, Exempt, Unaffected, WithOwner, Same;
     /// The entry in the registry, from which an interrupted purge resumes.
     Registry = 0x0d, Database(AtTheEnd), Exempt, Exempt, Unaffected, WithOwner, Same;
     /// The number of erasures.
@@ -219,9 +223,9 @@ mod tests {
             bytes(MetaOwner::Database(Purge::BeforeData)),
             [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, 0x0b, 0x0c, 0x11, 0x12, 0x18, 0x19, 0x1e, 0x1d]
         );
-        assert_eq!(bytes(MetaOwner::Database(Purge::AfterData)), [0x1b]);
+        assert_eq!(bytes(MetaOwner::Database(Purge::AfterData)), [0x1b, 0x25]);
         assert_eq!(bytes(MetaOwner::Database(Purge::AtTheEnd)), [0x0d]);
-        assert_eq!(bytes(MetaOwner::Database(Purge::Never)), [0x1a]);
+        assert_eq!(bytes(MetaOwner::Database(Purge::Never)), [0x24, 0x1a]);
     }
 
     #[test]

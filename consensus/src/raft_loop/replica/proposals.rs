@@ -235,7 +235,10 @@ impl Replica {
             return Err(CommitRejection::Failed(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
         };
         let forgets = buggify("buggify: the conflict window forgets");
-        let conflict = match leader_state.window().find_conflict(snapshot, read_set) {
+        let window = leader_state.window();
+        let found = window.find_conflict(snapshot, read_set).or_else(|| window.find_retired_write(snapshot, written));
+        drop(window);
+        let conflict = match found {
             None if forgets => Conflict { version: snapshot, contended: None },
             None => return Ok(()),
             Some(_) if mutant("conflict-check-skipped") => return Ok(()),

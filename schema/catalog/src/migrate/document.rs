@@ -165,6 +165,17 @@ impl<'a> DocumentMigrator<'a> {
         self.resealed(collection, cell, replaced).map_err(named)
     }
 
+    /// The value that [`DocumentMigrator::document`] gives a required field of every record that lacks it. `None` if
+    /// that depends on the record or on the time, or is more than one value.
+    pub fn constant_default(&self, field: &Field) -> Option<Value> {
+        let Some(Default::Value(input)) = &field.default else { return None };
+        let is_constant = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))
+            && !field.updated_at
+            && field.computed.is_none()
+            && spelling::of_default(field).is_none();
+        self.input(field, input).filter(|value| is_constant && !value.is_null())
+    }
+
     /// Migrates an old version of a document, which no schema change has validated: values that do not fit become null.
     pub(super) fn old_document(&self, collection: &Collection, cell: &Cell) -> Result<Option<Vec<u8>>, String> {
         self.default_bytes.store(0, Relaxed);

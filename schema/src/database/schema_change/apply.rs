@@ -13,13 +13,13 @@ use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::stage::{self, Stage};
 use super::transition;
 use super::validate::{self, Validator};
-use super::{Applied, ApplyOptions, Change, Error, access, diff, gate, sealing, unfinished_deletes};
+use super::{Applied, ApplyOptions, Change, Error, access, added_defaults, diff, gate, sealing, unfinished_deletes};
 use crate::migrate::Migration;
 use crate::plan::Limits;
 use crate::sdl::Exemption;
-use crate::{Catalog, commit, sdl};
+use crate::{Catalog, commit, feature_level, sdl};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, DiskSpace, Node, Transaction};
+use vivarium_consensus::{Consistency, DiskSpace, FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::cipher::Generation;
 use vivarium_storage::runtime::{self, BoxFuture};
@@ -227,7 +227,11 @@ async fn try_apply(
     if has_backfill {
         sealing::check_readable(&transaction, database, &stage.target)?;
     }
-    let build = Build { held_writes, ..build_of(previous, stage, options) };
+    let mut build = Build { held_writes, ..build_of(previous, stage, options) };
+    let markable = added_defaults::markable(&transaction, database, &build).await?;
+    if !markable.is_empty() && feature_level::try_require(node, &mut transaction, FeatureLevel::RELEASE_0_6).await? {
+        build.marked = markable;
+    }
     let changes = try_on_records(place, &build, &differences, options).await?.unwrap_or(changes);
     if options.dry_run {
         return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
@@ -320,6 +324,7 @@ fn build_of(previous: Catalog, Stage { target, later }: Stage<'_>, options: &App
     Build {
         actor: options.actor.clone(),
         to_migrate: transition::tightened(&previous, &target),
+        marked: Vec::new(),
         target,
         previous,
         restores: false,
@@ -341,7 +346,7 @@ async fn try_on_records(
 ) -> Result<Option<Vec<Change>>, Error> {
     let migration = Migration { previous: &build.previous, target: &build.target, lossy: options.force };
     let validator = Validator { node, database, report, migration };
-    let lost = validator.collections(&build.to_migrate).await.map_err(refused)?;
+    let lost = validator.collections(&build.to_rewrite()).await.map_err(refused)?;
     let mut changes = None;
     if options.force {
         changes = Some(diff::describe(node, database, &build.previous, &build.target, differences, Some(&lost)).await?);

@@ -10,17 +10,17 @@ use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Migrated, Record, RecordMigrator, too_large};
 use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
-use crate::commit;
 use crate::commit::OpenTransaction;
 use crate::database::background::{SHORTEN_RECORD, crashed_at};
 use crate::database::state::size;
+use crate::{commit, feature_level};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, RangeCursor, Transaction};
+use vivarium_consensus::{Consistency, Error, FeatureLevel, Node, RangeCursor, Transaction};
 use vivarium_storage::crashes::Work;
-use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::engine::{Bytes, KeyPrefix, Scan};
 use vivarium_storage::meter::Exceeded;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key, meter};
@@ -284,6 +284,11 @@ impl<'a> Backfill<'a> {
             if let Task::Link(..) | Task::Clear(_) = task {
                 transaction.leave_sealed();
             }
+            if let Task::Clear(space) = task
+                && self.retire(&mut transaction, space, range).await?
+            {
+                return Ok(Batch { transaction, rows: 0, changed: 0, next: None });
+            }
             let (mut rows, mut changed, mut bytes) = (0, 0, 0);
             let mut cursor = RangeCursor::new(task.space(), range.clone()).recording_rows().with_bytes_max(BATCH_BYTES);
             loop {
@@ -307,6 +312,22 @@ impl<'a> Backfill<'a> {
                 tokio::task::yield_now().await;
             }
         })
+    }
+
+    /// Deletes all rows of a dropped collection or index with one marker, if they are many and that is possible.
+    async fn retire(&self, transaction: &mut Transaction, space: Space, range: &KeyRange) -> Result<bool, Error> {
+        // The chunks of files have several prefixes.
+        let is_first_batch =
+            |prefix: &KeyPrefix| *range.start == prefix.bytes && range.is_within_prefix(prefix.bytes.len());
+        let Some(prefix) = KeyPrefix::of(space, &range.start).filter(is_first_batch) else { return Ok(false) };
+
+        let retires = transaction.may_retire(prefix)
+            && transaction.is_worth_marking(prefix).await?
+            && feature_level::try_require(self.node, transaction, FeatureLevel::RELEASE_0_6).await?;
+        if retires {
+            transaction.retire(prefix);
+        }
+        Ok(retires)
     }
 
     /// Processes the first rows, or all.

@@ -50,6 +50,9 @@ pub(super) struct Build {
     /// Collections whose documents must be validated and migrated.
     #[serde(rename = "conform")]
     pub(super) to_migrate: Vec<CollectionId>,
+    /// Those of them that only get constant defaults, by a marker and without a backfill.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) marked: Vec<CollectionId>,
     /// This backfill is part of a rollback: it rebuilds the indexes that writes did not maintain during a legacy
     /// change.
     #[serde(default)]
@@ -81,6 +84,7 @@ impl Build {
         Build {
             actor: actor.to_owned(),
             to_migrate: transition::tightened(&previous, &target),
+            marked: Vec::new(),
             target,
             previous,
             restores: false,
@@ -91,6 +95,11 @@ impl Build {
             is_continuation: false,
             held_writes: None,
         }
+    }
+
+    /// The collections whose documents must be read and rewritten.
+    pub(super) fn to_rewrite(&self) -> Vec<CollectionId> {
+        self.to_migrate.iter().copied().filter(|id| !self.marked.contains(id)).collect()
     }
 
     /// The migration that this backfill performs.

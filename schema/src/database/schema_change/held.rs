@@ -17,8 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Error as NodeError, FeatureLevel, RangeCursor, ReadSet, Transaction};
+use vivarium_storage::engine::KeyPrefix;
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, Key, KeyRange, MetaKind, Space, Version, key};
 
 /// The rows that the last commit reads again. A migration tool reads its own table, which has a row for each migration.
 const ROWS_READ_MAX: usize = 50_000;
@@ -89,6 +90,9 @@ impl HeldWrites {
                 held.collections.insert(collection);
                 held.writes.push((space, key, value));
             }
+        }
+        if held.writes.iter().any(|(space, key, _)| *space == Space::Meta && KeyPrefix::retired_by(key).is_some()) {
+            held.writes.push((Space::Meta, FeatureLevel::required_key(), Some(FeatureLevel::RELEASE_0_6.encode())));
         }
         if held.edited.catalog.logic.triggers.iter().any(|trigger| held.collections.contains(&trigger.collection)) {
             return Err(SchemaRefusal::TooLarge("The transaction writes to a table that has a trigger.".to_owned()));
@@ -267,6 +271,10 @@ fn owner(
     let own = key.strip_prefix(&database.0.to_be_bytes()).and_then(number);
     let collection = match (space, own, meta::split(MetaKind::Sequence, key)) {
         (Space::Meta, ..) if *key == FeatureLevel::required_key() => return Ok(None),
+        (Space::Meta, ..) if let Some(prefix) = KeyPrefix::retired_by(key) => {
+            let first = [&prefix.bytes[..], &DocumentId::MIN.0].concat().into();
+            return owner((database, change), owners, prefix.space, &first);
+        }
         (Space::Meta, _, Some((_, rest))) => {
             let collection = CollectionId(number(rest).unwrap_or_default());
             if rest.len() > SEQUENCE_BYTES && change.migrated.name(collection).is_some() {

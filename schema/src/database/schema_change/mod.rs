@@ -33,6 +33,7 @@
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod access;
+mod added_defaults;
 mod apply;
 mod backfill;
 mod buffered;

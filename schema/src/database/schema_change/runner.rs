@@ -8,7 +8,7 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::held::HeldCommit;
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
-use super::{Error, stage, transition, validate};
+use super::{Error, added_defaults, stage, transition, validate};
 use crate::catalog::{Catalog, Collection, Conversion};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -173,9 +173,10 @@ async fn run_backfill(
         validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await?;
     }
     let now_micros = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
+    let to_rewrite = build.to_rewrite();
     let mut numbers = 0..;
     for (collection, number) in build.target.collections.iter().zip(&mut numbers) {
-        let conforms = build.to_migrate.contains(&collection.id);
+        let conforms = to_rewrite.contains(&collection.id);
         if !conforms && collection.indexes.iter().all(|index| index.ready) {
             continue;
         }
@@ -237,6 +238,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
         target: catalog.clone(),
         previous: served.clone(),
         to_migrate,
+        marked: Vec::new(),
         restores: true,
         dual_writes: true,
         lossy: false,
@@ -313,6 +315,7 @@ async fn write_switch(
             Ok(()) => {}
         }
         access::activate((node, database), transaction, (&build.previous, &switch.catalog), &build.actor)?;
+        added_defaults::put_markers(transaction, database, &build);
     }
     catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
     let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };

@@ -119,6 +119,8 @@ pub(super) fn copied_prefixes(kind: MetaKind) -> &'static [&'static [u8]] {
         Catalog | CatalogHistory | SchemaHistory | Retention | Keyring | Audit | Erasure | ErasureCount | Registry => {
             &[]
         }
+        // The copy has the records as they are read.
+        Retirement | AddedDefaults => &[],
         // The work of the source.
         PendingChange | ResumePoint | ImportSource | UnfinishedImport | AdvisoryLock | Job => &[],
         // The cluster's.

@@ -63,6 +63,8 @@ fn description(kind: MetaKind) -> Option<&'static str> {
         Sequence | Credential | Expiry | Catalog | Keyring | Registry => None,
         // Part of the queue, of the history, or of another kind.
         Job | Retention | Erasure | ErasureCount | SchemaHistory | ResumePoint | UnfinishedImport => None,
+        // Part of the records.
+        Retirement | AddedDefaults => None,
         // The sessions that held them have ended.
         AdvisoryLock => None,
         // The cluster's.

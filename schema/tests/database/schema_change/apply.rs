@@ -537,7 +537,9 @@ fn a_killed_change_continues_at_its_resume_point() {
 #[test]
 fn cleanup_does_not_rescan_deleted_rows() {
     run(async {
-        let indexed = changed("  age: Int\n", "  age: Int @index\n");
+        // With retained history, the entries are deleted in batches and not by a marker.
+        let plain = changed("type Person @collection", "type Person @collection @history(retain: \"P1D\")");
+        let indexed = plain.replace("  age: Int\n", "  age: Int @index\n");
         let fixture = many_people(&indexed, 3_000).await;
         let entries = key::index(DATABASE, fixture.collection("Person").indexes[0].id);
         let all = fixture.rows(Space::Index, KeyRange::prefix(&entries)).await;
@@ -546,7 +548,7 @@ fn cleanup_does_not_rescan_deleted_rows() {
         for steps in 1.. {
             let report = ProgressReport::default();
             let mut count = 0;
-            interrupted(apply(&fixture.node, DATABASE, &report, BEFORE, ApplyOptions::default()), || {
+            interrupted(apply(&fixture.node, DATABASE, &report, &plain, ApplyOptions::default()), || {
                 count += 1;
                 count >= steps
             })

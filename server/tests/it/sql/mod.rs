@@ -41,6 +41,7 @@ mod undrop;
 pub mod values;
 mod vector_indexes;
 mod vectors;
+mod whole_tables;
 mod write_statements;
 mod writes;
 

@@ -59,6 +59,9 @@ impl CellCache {
     pub(super) fn replace(&self, key: &[u8], version: Version, cell: Option<Cell>) {
         self.cells.replace(key, version, cell);
     }
+    pub(super) fn clear(&self, version: Version) {
+        self.cells.clear(version);
+    }
     pub fn bytes(&self) -> usize {
         self.cells.bytes()
     }

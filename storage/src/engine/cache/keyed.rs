@@ -133,6 +133,14 @@ impl<V: Clone> KeyedCache<V> {
             _ => drop(shard.entries.remove(key)),
         }
     }
+    /// Evicts all entries before the commit `version` is published.
+    pub fn clear(&self, version: Version) {
+        for shard in &self.shards {
+            let mut shard = shard.lock().expect("nothing panics while it holds a cache lock");
+            shard.entries.clear();
+            shard.written.fill(version);
+        }
+    }
     pub fn bytes(&self) -> usize {
         let shards = self.shards.iter().map(|shard| shard.lock().expect("nothing panics while it holds a cache lock"));
         shards.map(|shard| shard.entries.weight() as usize).sum()

@@ -15,8 +15,9 @@ pub use read_ahead::ReadAhead;
 pub use scans::CachedScans;
 pub use segments::{ColumnFileUsage, SegmentCache, SegmentLookup};
 
-use super::{Cell, Space, StoreOptions};
+use super::{Cell, KeyPrefix, Space, StoreOptions};
 use crate::Version;
+use crate::runtime::mutant;
 use cells::CellCache;
 use scans::ScanCache;
 use std::path::Path;
@@ -80,6 +81,7 @@ impl Caches {
                     entries.push(key);
                 }
                 Space::Meta => {
+                    KeyPrefix::marked_by(key).into_iter().for_each(|prefix| self.marked(prefix, version));
                     self.segments.metadata_written(key, version);
                     self.postings.metadata_written(key, version);
                 }
@@ -88,5 +90,22 @@ impl Caches {
         }
         self.postings.written(&entries, version);
         self.segments.written(&documents, version);
+    }
+
+    /// Takes a prefix whose older rows a marker has changed. That is rare, so the caches by key start again.
+    fn marked(&self, prefix: KeyPrefix, version: Version) {
+        // A planted bug: the rows under a marker stay cached.
+        if mutant("marked-rows-stay-cached") {
+            return;
+        }
+
+        if prefix.space == Space::Document {
+            self.documents.clear(version);
+            self.segments.forget(prefix.bytes, version);
+        } else {
+            self.unique_entries.clear(version);
+            self.scans.clear(version);
+            self.postings.forget(prefix.database(), version);
+        }
     }
 }

@@ -94,6 +94,10 @@ impl ScanCache {
         self.0.bytes()
     }
 
+    pub fn clear(&self, version: Version) {
+        self.0.clear(version);
+    }
+
     /// Evicts the results that may contain `key`, unless the `previous` key of the same batch has done so.
     pub fn evict(&self, key: &[u8], previous: Option<&[u8]>, version: Version) {
         let index = key.get(..INDEX_BYTES).filter(|_| !mutant("index-page-stays-cached"));

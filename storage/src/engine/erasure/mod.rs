@@ -111,7 +111,8 @@ impl Erasures {
     pub fn load(tables: &Tables, view: &View) -> Result<Erasures> {
         let mut erasures = Erasures::default();
         let unloaded = tables.get(view, Table::Meta, KEY_UNLOADED)?;
-        erasures.markers_mut().unloaded_through = unloaded.and_then(|row| Some(split_row(&row)?.0)).unwrap_or_default();
+        erasures.markers_mut().unloaded_through =
+            unloaded.and_then(|row| Some(Cell::split(&row)?.0)).unwrap_or_default();
         for row in tables.range(view, Table::Meta, &[ERASURE_COUNT_PREFIX], &[ERASURE_PREFIX + 1]) {
             let (key, row) = row?;
             erasures.add(&key, &Cell::decode(&row)?)?;
@@ -179,7 +180,7 @@ impl Erasures {
 
     /// Whether a row is an earlier document, chunk, index entry or link of a record that was erased after it was written.
     pub fn covers(&self, table: Table, row_key: &[u8], row: &[u8]) -> bool {
-        let Some((written, value)) = split_row(row).filter(|(written, _)| *written < self.through) else {
+        let Some((written, value)) = Cell::split(row).filter(|(written, _)| *written < self.through) else {
             return false;
         };
         let split = match Space::of_history(table) {
@@ -187,24 +188,42 @@ impl Erasures {
             None if table == Table::Past => split_past_key(row_key),
             None => return false,
         };
-        let Ok((space, key, _)) = split else { return false };
+        split.is_ok_and(|(space, key, _)| self.covers_cell(space, &key, written, value))
+    }
+
+    /// As [`Erasures::covers`], for an ended cell of `key`.
+    pub fn covers_cell(&self, space: Space, key: &[u8], written: Version, value: &[u8]) -> bool {
+        if written >= self.through {
+            return false;
+        }
+
         let markers = self.markers();
         let is_erased = |record: Option<ErasedRecord>| record.and_then(|it| self.of(&markers, it)) > Some(written);
         if space == Space::Document {
-            let is_missed = mutant("replaced-file-outlives-erasure") && crate::key::is_chunk(&key);
-            return !is_missed && is_erased(ErasedRecord::of_document(&key));
+            let is_missed = mutant("replaced-file-outlives-erasure") && crate::key::is_chunk(key);
+            return !is_missed && is_erased(ErasedRecord::of_document(key));
         }
         let Some(index @ &[a, b, c, d, ..]) = key.first_chunk::<8>() else { return false };
         let database = DatabaseId(u32::from_be_bytes([a, b, c, d]));
         let value = if mutant("erasure-misses-unique-entry") { &[] } else { value };
-        markers.owners.get(index).into_iter().flatten().any(|&(end, collection)| {
-            is_erased(end.id(&key, value).map(|id| ErasedRecord { database, collection, id }))
-        })
+        markers
+            .owners
+            .get(index)
+            .into_iter()
+            .flatten()
+            .any(|&(end, collection)| is_erased(end.id(key, value).map(|id| ErasedRecord { database, collection, id })))
+    }
+
+    /// Whether a record of a database may have been erased after a version.
+    pub fn has_erased_after(&self, database: DatabaseId, version: Version) -> bool {
+        let markers = self.markers();
+        let mut later = markers.commits.range((database, version)..=(database, Version(u64::MAX)));
+        markers.unloaded_through >= version || later.next().is_some()
     }
 
     /// The part of a row of any table that stays: all but an answer that quotes an erased record.
     pub fn redact_row<'r>(&self, table: Table, key: &[u8], row: &'r [u8]) -> &'r [u8] {
-        match split_row(row).filter(|(written, value)| table == Table::Meta && self.is_quoted(key, *written, value)) {
+        match Cell::split(row).filter(|(written, value)| table == Table::Meta && self.is_quoted(key, *written, value)) {
             Some(_) => &row[..size_of::<Version>() + OUTCOME_HEADER_BYTES],
             None => row,
         }
@@ -266,8 +285,4 @@ fn is_kept(erasures: Option<&Erasures>, table: Table, row: &Result<(Bytes, Bytes
         sometimes("a read of the past skips an erased row");
     }
     !is_erased
-}
-
-fn split_row(row: &[u8]) -> Option<(Version, &[u8])> {
-    row.split_first_chunk().map(|(version, value)| (Version(u64::from_be_bytes(*version)), value))
 }

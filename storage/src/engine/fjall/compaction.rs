@@ -187,7 +187,7 @@ impl Tables {
         for row in self.all(view, table) {
             let (key, value) = row?;
             self.check_open()?;
-            if !droppable.allows(table, &key) {
+            if !droppable.allows(table, &key) && !droppable.is_retired(table, &key, &value) {
                 bytes += (key.len() + value.len()) as u64 + ROW_BYTES;
             }
             if bytes > bytes_max {

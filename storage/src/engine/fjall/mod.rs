@@ -19,6 +19,7 @@ pub(super) use walk::RowVisitor;
 
 use super::corruption::CorruptionFlag;
 use super::erasure::Erasures;
+use super::prefix_markers::PrefixMarkers;
 use super::retention::Retained;
 use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
@@ -359,11 +360,17 @@ impl Tables {
     }
     /// Allows history below `watermark` to be dropped, unless it is `retained`, and the rows of released `erasures`. The
     /// caller has made all three durable.
-    pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>, erasures: &Erasures) {
+    pub fn allow_dropping(
+        &self,
+        watermark: Version,
+        retained: Arc<Retained>,
+        erasures: &Erasures,
+        markers: PrefixMarkers,
+    ) {
         let mut droppable = self.droppable.lock().unwrap_or_else(PoisonError::into_inner);
         // The applier's sync may end after a later one of the compactor.
         let erasures = std::cmp::max_by_key(droppable.erasures.clone(), erasures.released(), |each| each.through);
-        *droppable = Droppable { watermark, retained, erasures };
+        *droppable = Droppable { watermark, retained, erasures, markers };
     }
     /// Runs due flushes and compactions on the caller's thread. Only for tables without workers.
     pub fn maintain(&self) -> Result<()> {

@@ -98,6 +98,8 @@ impl Snapshot {
                 && (mutant("shard-copy-omits-history")
                     || !self.needs_history(table, &key, self.watermark())?
                     || self.erasures.covers(table, &key, &value));
+            let is_gone = |space| self.markers.hides(&self.erasures, space, &key, &value, self.watermark());
+            let is_skipped = is_skipped || Space::of_newest(table).is_some_and(is_gone);
             if !is_skipped && !matches!(RowOwner::of(table, &key)?, RowOwner::Everyone) {
                 rows.extend(restrict_row(table, &key, value, shards)?.map(|value| (key.to_vec(), value.to_vec())));
             }
@@ -198,7 +200,9 @@ impl ShardChunk {
             let key = &*mutation.key;
             // As in every apply, an index entry keeps its version if its value is unchanged: link tombstones compare
             // that version.
-            let is_unchanged = |value: &[u8]| cells.get(key).is_some_and(|cell| *cell.value == *value);
+            let is_live =
+                |cell: &&Cell| snapshot.markers.end_of(space, key, cell.version).is_none_or(|end| end > *version);
+            let is_unchanged = |value: &[u8]| cells.get(key).filter(is_live).is_some_and(|cell| *cell.value == *value);
             match mutation.value.as_deref() {
                 Some(value) if space == Space::Index && is_unchanged(value) => {}
                 Some(value) => drop(cells.insert(key, Cell::for_write(*version, value))),
@@ -207,7 +211,8 @@ impl ShardChunk {
         }
         for (key, cell) in cells {
             snapshot.engine.tables.put_prefixed(&mut rewrite.batch, space.newest(), key, &cell.value);
-            if space == Space::Document && !crate::key::is_chunk(key) {
+            let is_retired = snapshot.markers.end_of(space, key, cell.version).is_some();
+            if space == Space::Document && !crate::key::is_chunk(key) && !is_retired {
                 rewrite.count_deltas.record(key, false, true);
             }
         }

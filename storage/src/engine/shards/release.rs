@@ -26,6 +26,9 @@ impl Store {
                     break;
                 }
                 let value_bytes = value.len();
+                let is_counted = Space::of_newest(table) == Some(Space::Document)
+                    && !crate::key::is_chunk(&key)
+                    && !snapshot.markers.hides(&snapshot.erasures, Space::Document, &key, &value, snapshot.version());
                 bytes += key.len() + value_bytes;
                 match restrict_row(table, &key, value, ShardSet::ALL - released)? {
                     Some(kept) if kept.len() == value_bytes => {}
@@ -33,7 +36,7 @@ impl Store {
                     None => {
                         rewrite.batch.supersede(table, key.len() + value_bytes);
                         tables.remove(&mut rewrite.batch, table, &key);
-                        if Space::of_newest(table) == Some(Space::Document) && !crate::key::is_chunk(&key) {
+                        if is_counted {
                             rewrite.count_deltas.record(&key, true, false);
                         }
                     }

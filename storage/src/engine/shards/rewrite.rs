@@ -45,8 +45,9 @@ impl Rewrite {
         let (view, holdings) = (engine.tables.view(), Arc::new(holdings));
         let (catalogs, retained, erasures) =
             (before.catalogs.clone(), before.retained.clone(), before.erasures.clone());
+        let markers = before.markers.clone();
         // Copied rows may lie in any gap.
         let gaps = Gaps::default();
-        Ok(Snapshot { engine, view, header, catalogs, retained, erasures, count_deltas, holdings, gaps })
+        Ok(Snapshot { engine, view, header, catalogs, retained, erasures, markers, count_deltas, holdings, gaps })
     }
 }

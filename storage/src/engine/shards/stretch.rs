@@ -70,7 +70,7 @@ impl Stretch {
             return Ok(Box::new(std::iter::empty()));
         }
         let Some(history) = self.history.take() else { return snapshot.scan(space, &self.scan, at) };
-        let newest = snapshot.scan(space, &Scan { limit: usize::MAX, ..self.scan.clone() }, snapshot.version())?;
+        let newest = snapshot.newest_rows(space, &self.scan.range, self.scan.reverse, at);
         let newest = newest.map(move |row| row.map(|(key, cell)| (key, (cell.version <= at).then_some(cell))));
         Ok(Box::new(Merged::new(newest, history.into_iter(), self.scan.reverse).take(self.scan.limit)))
     }

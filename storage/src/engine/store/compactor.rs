@@ -51,6 +51,8 @@ const MARKS_MAX: usize = 128;
 const SWEEP_MEMTABLES_MAX: u64 = 8;
 /// How far the watermark may move before a history table is merged, whatever was written to it: one day.
 const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
+/// A retired prefix that begins with this many live rows has been merged before the store was opened.
+const RETIRED_PROBE_ROWS: usize = 4_096;
 /// What a flush writes beyond its rows: an index, a filter and a list of files.
 const FLUSH_BYTES: u64 = 8 << 10;
 /// The free space that a merge leaves: three quarters of it, or this much if that is less.
@@ -64,6 +66,8 @@ pub(super) struct Compactor {
     /// The sequence number of the views at the last tick.
     recent_view: u64,
     unload_paused_until: u64,
+    /// The retirements up to this version count towards `retired_bytes`.
+    measured_through: Version,
     tables: [TableState; Table::ALL.len()],
 }
 
@@ -75,6 +79,8 @@ struct TableState {
     /// The dead rows that scans have passed in the memtable since the last flush, and anywhere since the last merge.
     wasted_in_memtable: u64,
     wasted: u64,
+    /// The bytes of retired rows that a merge would drop.
+    retired_bytes: u64,
     /// The sequence number after the last merge. Its input stays on disk while there are older views.
     merged_view: u64,
     /// The last merge had to keep versions for an old view.
@@ -249,12 +255,14 @@ impl Compactor {
         let size = || Table::ALL.into_iter().map(|table| tables.extent(table).bytes).sum::<u64>();
         let bytes_before = size();
         let mut is_smaller = self.sweep_history(store)?;
+        self.measure_retired(store)?;
         for table in Table::ALL.into_iter().filter(|table| !table.holds_history()) {
             let (traffic, extent) = (tables.traffic(table), tables.extent(table));
             // The sizes of rows that died before the store was opened are unknown.
             let by_rows = extent.bytes / extent.rows.max(1) * traffic.dead_rows.min(extent.rows);
-            let is_due = self.is_worth_merging(tables, traffic.dead_bytes.max(by_rows), extent.bytes)
-                || tables.has_oversized_blocks(table);
+            let garbage_bytes = traffic.dead_bytes.max(by_rows) + self.tables[table as usize].retired_bytes;
+            let is_due =
+                self.is_worth_merging(tables, garbage_bytes, extent.bytes) || tables.has_oversized_blocks(table);
             if is_due && self.keeps_up(tables, table) {
                 is_smaller |= self.merge_if_possible(store, table)?;
             }
@@ -270,6 +278,29 @@ impl Compactor {
             free_memtables(store)?;
         }
         Ok(is_smaller)
+    }
+
+    /// Counts the rows of the retirements that the watermark has passed since the last call, or since opening.
+    fn measure_retired(&mut self, store: &Store) -> Result<()> {
+        let watermark = tables(store).durable_watermark();
+        let snapshot = store.snapshot();
+        for prefix in snapshot.markers.retired_between(self.measured_through, watermark) {
+            let table = prefix.space.newest();
+            let range = prefix.range();
+            let mut bytes = 0;
+            for (nth, row) in tables(store).range(&snapshot.view, table, &range.start, &range.end).enumerate() {
+                let (key, row) = row?;
+                tables(store).check_open()?;
+                if snapshot.markers.hides(&snapshot.erasures, prefix.space, &key, &row, watermark) {
+                    bytes += (key.len() + row.len()) as u64;
+                } else if bytes == 0 && nth >= RETIRED_PROBE_ROWS {
+                    break;
+                }
+            }
+            self.tables[table as usize].retired_bytes += bytes;
+        }
+        self.measured_through = watermark;
+        Ok(())
     }
 
     /// A busy table may be half garbage, and a quiet one a quarter.
@@ -334,6 +365,7 @@ impl Compactor {
             tables.forget_dead_rows(table, traffic);
         }
         (state.wasted, state.wasted_in_memtable) = (0, 0);
+        state.retired_bytes = 0;
         state.history.kept_bytes = Some(tables.extent(table).bytes);
         (state.history.dropped_bytes, state.history.swept) = (state.history.ended_bytes, Some(watermark));
         Ok(true)

@@ -20,6 +20,7 @@ use super::header::{Header, put_position, write_format};
 use super::live_rows::ScanSamples;
 use super::new_records::TombstonesSeen;
 use super::pending::{PendingWrites, Update};
+use super::prefix_markers::PrefixMarkers;
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
@@ -89,12 +90,13 @@ impl Store {
         let view = tables.view();
         let retained = Retained::load(&tables, &view)?;
         let erasures = Erasures::load(&tables, &view)?;
+        let markers = PrefixMarkers::load(&tables, &view)?;
         let catalogs = CatalogVersions::load(&tables, &view)?;
         let holdings = Arc::new(Holdings::load(&tables, &view).map_err(|error| error.within(dir))?);
         let skipped = SkippedWrites::new(header.position.index);
         // The journal of a killed process may have been read from the page cache, and not be durable yet.
         tables.persist()?;
-        tables.allow_dropping(header.watermark, retained.clone(), &erasures);
+        tables.allow_dropping(header.watermark, retained.clone(), &erasures, markers.clone());
         let size = Size::of(&tables, skipped.bytes());
         let engine = Arc::new(Engine {
             tombstones_seen: TombstonesSeen::load(&tables, &view),
@@ -112,6 +114,7 @@ impl Store {
             catalogs,
             retained,
             erasures,
+            markers,
             count_deltas: CountDeltas::default(),
             holdings,
             gaps: Gaps::default(),
@@ -200,8 +203,17 @@ impl Store {
         }
         let newest = pending.finish(position.version);
         let updates = std::mem::take(&mut pending.updates);
-        let PendingWrites { mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, .. } =
-            pending;
+        let PendingWrites {
+            mut batch,
+            count_deltas,
+            catalogs,
+            retained,
+            erasures,
+            markers,
+            format,
+            replaced_pairs,
+            ..
+        } = pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
         if mutant("full-disk-applies-half-a-batch") {
             put_position(&engine.tables, position, before.watermark())?;
@@ -236,6 +248,7 @@ impl Store {
             catalogs,
             retained,
             erasures,
+            markers,
             count_deltas,
             holdings,
             gaps,
@@ -283,13 +296,13 @@ impl Store {
         Ok(position)
     }
     fn sync(&self) -> Result<Position> {
-        let (header, retained, erasures) = {
+        let (header, retained, erasures, markers) = {
             let applier = self.applier();
             if let Some(reason) = &applier.stopped {
                 return Err(Error::Stopped(reason.clone()));
             }
             let snapshot = self.snapshot();
-            (snapshot.header, snapshot.retained.clone(), snapshot.erasures.clone())
+            (snapshot.header, snapshot.retained.clone(), snapshot.erasures.clone(), snapshot.markers.clone())
         };
         let engine = &self.inner.engine;
         engine.tables.persist().inspect_err(|error| self.applier().stopped = Some(error.to_string()))?;
@@ -297,7 +310,7 @@ impl Store {
             erasures.release();
         }
         // Only after the sync: a crash must not restore a watermark that allows reads of dropped history.
-        engine.tables.allow_dropping(header.watermark, retained, &erasures);
+        engine.tables.allow_dropping(header.watermark, retained, &erasures, markers);
         Ok(header.position)
     }
     /// With 0 workers: runs due flushes and compactions, deterministically.

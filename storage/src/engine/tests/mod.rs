@@ -6,6 +6,7 @@ mod column_files;
 mod compatibility;
 mod history;
 mod postings;
+mod prefix_markers;
 mod upkeep;
 
 use super::*;

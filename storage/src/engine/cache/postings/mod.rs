@@ -9,7 +9,7 @@ pub use list::{PostingList, PostingListBuilder};
 
 use crate::engine::{ErasedRecord, Snapshot, catalog_database};
 use crate::runtime::{mutant, sometimes};
-use crate::{Key, KeyRange, Version};
+use crate::{DatabaseId, Key, KeyRange, Version};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -160,7 +160,13 @@ impl PostingCache {
     /// which may have its words. So does a change of the catalog, which may drop an index.
     pub(super) fn metadata_written(&self, key: &[u8], version: Version) {
         let erased = ErasedRecord::of_marker(key).filter(|_| !mutant("posting-list-outlives-erasure"));
-        let Some(database) = erased.map(|record| record.database).or_else(|| catalog_database(key)) else { return };
+        if let Some(database) = erased.map(|record| record.database).or_else(|| catalog_database(key)) {
+            self.forget(database, version);
+        }
+    }
+
+    /// Ends the lists of a database before the commit `version` is published.
+    pub(super) fn forget(&self, database: DatabaseId, version: Version) {
         let (mut state, database) = (self.state(), database.0.to_be_bytes());
         state.version = version;
         let from = state.slots.range::<[u8], _>((Bound::Included(&database[..]), Bound::Unbounded));

@@ -171,6 +171,11 @@ impl SegmentCache {
         }
     }
 
+    /// Ends the segments of a collection before the commit `version` is published.
+    pub(super) fn forget(&self, prefix: state::Prefix, version: Version) {
+        self.state().forget(prefix, version);
+    }
+
     fn read(&self, of: Collection, file: &ColumnFile, wanted: Projection<'_>, stale: Vec<DocumentId>) -> SegmentLookup {
         match self.folder.read(file, wanted) {
             Ok(segment) => SegmentLookup::Cached(Arc::new(segment), stale),

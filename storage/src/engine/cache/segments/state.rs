@@ -210,6 +210,16 @@ impl State {
         }
     }
 
+    /// Gives up all segments of a collection. Later ones show no state before `version`.
+    pub fn forget(&mut self, prefix: Prefix, version: Version) {
+        self.version = self.version.max(version);
+        let Some(mut tracked) = self.collections.remove(&prefix) else { return };
+        self.writes -= tracked.written.len();
+        for tier in [Tier::Memory, Tier::Disk] {
+            while tracked.pop_last(tier, &mut self.usage).is_some() {}
+        }
+    }
+
     /// Takes the keys of the documents that the commits up to `version` wrote.
     pub fn written(&mut self, keys: &[&[u8]], version: Version) {
         self.version = version;
