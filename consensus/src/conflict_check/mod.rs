@@ -40,5 +40,5 @@ pub use lock_table::{LOCKED_ROWS_MAX, LockMode, RowLockCounts};
 pub use read_set::ReadSet;
 pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
 pub use window::CONFLICT_WINDOW_BYTES_MAX;
-pub(crate) use window::{Conflict, ConflictWindow, SharedWindow, WindowLimit};
+pub(crate) use window::{Conflict, ConflictWindow, FieldUpdate, SharedWindow, WindowLimit};
 pub(crate) use write_set::{UNCOMMITTED, WriteSet, deletion_mark, uncommitted_cell};

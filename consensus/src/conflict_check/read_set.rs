@@ -2,7 +2,8 @@
 //!
 //! Invariant: it covers every read. Beyond its size bounds it over-approximates, which can only cause false conflicts.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use vivarium_storage::key::{DOCUMENT_KEY_BYTES, document_owner, successor};
 use vivarium_storage::{CollectionId, DatabaseId, FieldMask, Key, KeyRange, Space};
@@ -11,6 +12,8 @@ use vivarium_storage::{CollectionId, DatabaseId, FieldMask, Key, KeyRange, Space
 const KEYS_MAX: usize = 1 << 16;
 /// Disjoint ranges tracked per space.
 const RANGES_MAX: usize = 1 << 12;
+/// Reads of some fields of a document. Further ones count as reads of the whole document.
+const FIELD_READS_MAX: usize = 256;
 /// Adjacent keys that are merged into one range when there are too many.
 const KEYS_WIDENED: usize = 32;
 /// What a key or a range takes in a transaction, with an ordinary length.
@@ -35,9 +38,12 @@ pub(crate) fn space_index(space: Space) -> usize {
 }
 
 /// The reads of a transaction in all spaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct ReadSet {
     spaces: [SpaceReads; SPACES],
+    /// The documents of which only some fields were read. Another node gets them as reads of whole documents.
+    #[serde(skip)]
+    field_reads: Vec<(Key, FieldMask)>,
     /// The collections of whose records a watch needs only some fields. Conflicts do not depend on it.
     #[serde(skip)]
     watched_fields: Vec<(DatabaseId, CollectionId, FieldMask)>,
@@ -50,6 +56,12 @@ pub(crate) struct SpaceReads {
     keys: Vec<Key>,
     /// Sorted and disjoint once [`ReadSet::normalize`] has run.
     ranges: Vec<KeyRange>,
+}
+
+impl Serialize for ReadSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.with_whole_documents().spaces.serialize(serializer)
+    }
 }
 
 impl ReadSet {
@@ -66,6 +78,39 @@ impl ReadSet {
         }
     }
 
+    /// Records a read of the existence and some fields of a document.
+    pub(crate) fn fields(&mut self, key: &Key, fields: FieldMask) {
+        if self.field_reads.len() < FIELD_READS_MAX {
+            self.field_reads.push((key.clone(), fields));
+        } else {
+            self.key(Space::Document, key);
+        }
+    }
+
+    /// The documents of which only some fields were read.
+    pub(crate) fn field_reads(&self) -> &[(Key, FieldMask)] {
+        &self.field_reads
+    }
+
+    /// Turns the reads of some fields into reads of the whole document, for the keys that `is_widened` accepts.
+    pub(crate) fn widen_fields(&mut self, is_widened: impl Fn(&Key) -> bool) {
+        for (key, _) in Vec::from_iter(self.field_reads.extract_if(.., |(key, _)| is_widened(key))) {
+            self.key(Space::Document, &key);
+        }
+    }
+
+    /// The same reads without any of single fields. It is normalized if this is.
+    pub(crate) fn with_whole_documents(&self) -> Cow<'_, ReadSet> {
+        if self.field_reads.is_empty() {
+            return Cow::Borrowed(self);
+        }
+
+        let mut whole = self.clone();
+        whole.widen_fields(|_| true);
+        whole.normalize();
+        Cow::Owned(whole)
+    }
+
     /// Records a range read.
     pub fn range(&mut self, space: Space, range: KeyRange) {
         if range.is_empty() {
@@ -79,15 +124,17 @@ impl ReadSet {
         }
     }
 
-    /// The keys that were looked up in a space, and the ranges that were scanned. Both may repeat.
+    /// The keys that were looked up in a space, and the ranges that were scanned. Both may repeat. Call
+    /// [`ReadSet::depend_on_whole_documents`] first.
     pub fn in_space(&self, space: Space) -> (&[Key], &[KeyRange]) {
+        assert!(self.field_reads.is_empty(), "the keys cover every read");
         let reads = &self.spaces[space_index(space)];
         (&reads.keys, &reads.ranges)
     }
 
     /// Moves the reads of documents and index entries into a new set.
     pub(crate) fn take_records(&mut self) -> ReadSet {
-        let mut taken = ReadSet::default();
+        let mut taken = ReadSet { field_reads: std::mem::take(&mut self.field_reads), ..ReadSet::default() };
         for at in [Space::Document, Space::Index].map(space_index) {
             taken.spaces[at] = std::mem::take(&mut self.spaces[at]);
         }
@@ -97,6 +144,7 @@ impl ReadSet {
     /// Adds the reads of another set, at the cost of the smaller one.
     pub fn absorb(&mut self, other: ReadSet) {
         self.watched_fields.clear();
+        other.field_reads.iter().for_each(|(key, fields)| self.fields(key, *fields));
         for (space, mut added) in SPACES_IN_ORDER.into_iter().zip(other.spaces) {
             let reads = &mut self.spaces[space_index(space)];
             if added.keys.len() + added.ranges.len() > reads.keys.len() + reads.ranges.len() {
@@ -110,6 +158,7 @@ impl ReadSet {
     /// Lets a watch ignore the updates of a record that change none of the `fields` of its collection. It holds for all
     /// reads of the set, so it comes after the last of them. [`ReadSet::absorb`] undoes it.
     pub(crate) fn watch_only(&mut self, database: DatabaseId, fields: impl Fn(CollectionId) -> FieldMask) {
+        self.widen_fields(|_| true);
         let (keys, ranges) = self.in_space(Space::Document);
         let owners = keys.iter().chain(ranges.iter().map(|range| &range.start)).filter_map(|key| document_owner(key));
         let collections = BTreeSet::from_iter(owners.filter(|it| it.database == database).map(|it| it.collection));
@@ -127,12 +176,14 @@ impl ReadSet {
 
     /// Removes the point reads of the documents in a range, and returns their keys.
     pub fn take_documents(&mut self, range: &KeyRange) -> Vec<Key> {
+        self.widen_fields(|key| range.covers(key));
         let keys = &mut self.spaces[space_index(Space::Document)].keys;
         keys.extract_if(.., |key| key.len() == DOCUMENT_KEY_BYTES && range.covers(key)).collect()
     }
 
-    /// Depends on whole documents in place of their deletion marks, for a check that does not know those.
-    pub fn replace_deletion_marks(&mut self) {
+    /// Depends on whole documents in place of their deletion marks and fields, for a check that does not know those.
+    pub fn depend_on_whole_documents(&mut self) {
+        self.widen_fields(|_| true);
         let reads = &mut self.spaces[space_index(Space::Document)];
         for key in reads.keys.iter_mut().chain(reads.ranges.iter_mut().map(|range| &mut range.start)) {
             if key.len() > DOCUMENT_KEY_BYTES {
@@ -145,7 +196,13 @@ impl ReadSet {
     pub fn has_read(&self, space: Space, range: &KeyRange) -> bool {
         let reads = &self.spaces[space_index(space)];
         reads.keys.iter().any(|key| range.covers(key))
+            || space == Space::Document && self.field_reads.iter().any(|(key, _)| range.covers(key))
             || reads.ranges.iter().any(|read| read.start < range.end && range.start < read.end)
+    }
+
+    /// Whether a key was looked up, and read whole.
+    pub(crate) fn has_looked_up(&self, space: Space, key: &Key) -> bool {
+        self.spaces[space_index(space)].keys.contains(key)
     }
 
     /// Drops point reads.
@@ -162,6 +219,7 @@ impl ReadSet {
 
     /// Normalizes, and widens the reads to the bounds of a watch.
     pub(crate) fn coarsen(&mut self) {
+        self.widen_fields(|_| true);
         for reads in &mut self.spaces {
             reads.normalize();
             reads.widen_keys(WATCHED_KEYS_MAX);
@@ -173,7 +231,7 @@ impl ReadSet {
 
     /// The number of its keys and ranges.
     pub fn count(&self) -> usize {
-        self.spaces.iter().map(|reads| reads.keys.len() + reads.ranges.len()).sum()
+        self.spaces.iter().map(|reads| reads.keys.len() + reads.ranges.len()).sum::<usize>() + self.field_reads.len()
     }
 
     /// Its estimated memory usage in a transaction.

@@ -11,7 +11,8 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_storage::engine::KeyPrefix;
-use vivarium_storage::{Key, Space, Version};
+use vivarium_storage::key::DOCUMENT_KEY_BYTES;
+use vivarium_storage::{FieldMask, Key, KeyRange, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
 const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
@@ -22,6 +23,9 @@ pub const CONFLICT_WINDOW_BYTES_MAX: usize = 32 << 20;
 const KEY_OVERHEAD_BYTES: usize = 96;
 /// Memory per commit, likewise.
 const COMMIT_BYTES: usize = 2 * size_of::<Commit>();
+
+/// The update of a document, with the fields that it changes.
+pub(crate) type FieldUpdate = ([u8; DOCUMENT_KEY_BYTES], FieldMask);
 
 /// Why a transaction cannot commit.
 #[derive(Clone, Debug)]
@@ -57,6 +61,8 @@ struct Commit {
     version: Version,
     /// [`WriteLog::end`] before this commit.
     first_write: u64,
+    /// Its other writes of documents count as changes of all fields.
+    updates: Box<[FieldUpdate]>,
     bytes: usize,
 }
 
@@ -110,16 +116,33 @@ impl ConflictWindow {
             return Some(conflict);
         }
         if snapshot < self.evicted_through
-            && let Some(version) =
-                read_set.by_space().find_map(|(space, reads)| self.evicted.find(space, reads, snapshot))
+            && let Some(version) = read_set
+                .with_whole_documents()
+                .by_space()
+                .find_map(|(space, reads)| self.evicted.find(space, reads, snapshot))
         {
             return Some(Conflict { version, contended: None });
         }
         let since = self.commits.get(self.commits.partition_point(|commit| commit.version <= snapshot))?.first_write;
-        read_set.by_space().find_map(|(space, reads)| {
+        let of_whole_reads = read_set.by_space().find_map(|(space, reads)| {
             let (version, range) = self.writes.find(space, reads, since)?;
             Some(Conflict { version, contended: Some(ContendedRange { space, range }) })
+        });
+
+        of_whole_reads.or_else(|| {
+            read_set.field_reads().iter().find_map(|(key, read)| {
+                let mut versions = self.writes.versions_of(Space::Document, key, since);
+                let version = versions.find(|version| self.changed_fields(*version, key).meets(*read))?;
+                let contended = ContendedRange { space: Space::Document, range: KeyRange::only(key) };
+                Some(Conflict { version, contended: Some(contended) })
+            })
         })
+    }
+
+    /// The fields that a commit of the window may have changed in a document that it has written.
+    fn changed_fields(&self, version: Version, key: &[u8]) -> FieldMask {
+        let commit = &self.commits[self.commits.partition_point(|commit| commit.version < version)];
+        commit.updates.iter().find(|(updated, _)| updated == key).map_or(FieldMask::ALL, |(_, fields)| *fields)
     }
 
     /// Finds a retirement after `snapshot` of a prefix with one of these keys. Such a key may be missing from the read
@@ -137,11 +160,13 @@ impl ConflictWindow {
     }
 
     /// Records a commit. Versions must ascend.
-    pub fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
+    pub fn add_with_fields(&mut self, version: Version, keys: Vec<(Space, Key)>, updates: Box<[FieldUpdate]>) {
         let newest = self.commits.back().map_or(self.evicted_through, |commit| commit.version);
         assert!(version > newest, "commit {version} follows {newest}");
-        let bytes = COMMIT_BYTES + keys.iter().map(|(_, key)| key.len() + KEY_OVERHEAD_BYTES).sum::<usize>();
-        self.commits.push_back(Commit { version, first_write: self.writes.end(), bytes });
+        let bytes = COMMIT_BYTES
+            + size_of_val(&*updates)
+            + keys.iter().map(|(_, key)| key.len() + KEY_OVERHEAD_BYTES).sum::<usize>();
+        self.commits.push_back(Commit { version, first_write: self.writes.end(), updates, bytes });
         self.bytes += bytes;
         for (space, key) in keys {
             if space == Space::Meta {
@@ -200,10 +225,14 @@ impl ConflictWindow {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use vivarium_storage::KeyRange;
+    use vivarium_storage::FieldId;
     use vivarium_storage::runtime::Runtime;
 
     impl ConflictWindow {
+        fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
+            self.add_with_fields(version, keys, Box::default());
+        }
+
         fn admits(&self, snapshot: Version, read_set: &ReadSet) -> bool {
             self.find_conflict(snapshot, read_set).is_none()
         }
@@ -283,6 +312,38 @@ mod tests {
             prop_assert!(!(admits && conflicts(&case)));
             // Each of these short keys is a prefix of its own, so the summary is exact.
             prop_assert_eq!(admits, !conflicts(&case));
+        }
+    }
+
+    proptest! {
+        /// Each commit writes one of two documents: one of its three fields, or all for field 0.
+        #[test]
+        fn a_read_of_a_field_conflicts_only_with_a_write_that_may_change_it(
+            commits in prop::collection::vec((0u8..2, 0u16..4), 0..8),
+            (snapshot, read, field) in (0usize..8, 0u8..2, 1u16..4),
+            is_summarized in any::<bool>(),
+        ) {
+            let document = |number: u8| [number; DOCUMENT_KEY_BYTES];
+            let mut window = ConflictWindow::new(Version(0));
+            for (version, (number, changed)) in (1..).zip(&commits) {
+                let update = (*changed > 0).then(|| (document(*number), FieldMask::NONE.with(FieldId(*changed))));
+                let keys = vec![(Space::Document, document(*number).into())];
+                window.add_with_fields(Version(version), keys, update.into_iter().collect());
+            }
+            let mut read_set = ReadSet::default();
+            read_set.fields(&document(read).into(), FieldMask::EXISTENCE.with(FieldId(field)));
+            let forwarded: ReadSet = postcard::from_bytes(&postcard::to_vec(&read_set).unwrap()).unwrap();
+
+            let later = || commits.iter().skip(snapshot).filter(|(number, _)| *number == read);
+            let is_unchanged = later().all(|(_, changed)| ![0, field].contains(changed));
+            let snapshot = Version(snapshot as u64);
+            prop_assert_eq!(window.admits(snapshot, &forwarded), later().next().is_none());
+            if is_summarized {
+                window.summarize_all();
+                prop_assert!(is_unchanged || !window.admits(snapshot, &read_set));
+            } else {
+                prop_assert_eq!(window.admits(snapshot, &read_set), is_unchanged);
+            }
         }
     }
 

@@ -115,7 +115,7 @@ impl WriteLog {
     /// Finds a write at or after `since` that overlaps `reads`, which must be normalized. Returns its version, and the
     /// key or range that was read.
     pub fn find(&self, space: Space, reads: &SpaceReads, since: Sequence) -> Option<(Version, KeyRange)> {
-        let written = reads.keys().iter().find_map(|key| self.newest_write(space, key, since));
+        let written = reads.keys().iter().find_map(|key| self.writes_of(space, key, since).next());
         if let Some(Write { key, version, .. }) = written {
             return Some((*version, KeyRange { start: key.clone(), end: successor(key) }));
         }
@@ -139,16 +139,15 @@ impl WriteLog {
         Some((write.version, range.clone()))
     }
 
-    fn newest_write(&self, space: Space, key: &Key, since: Sequence) -> Option<&Write> {
-        let mut head = self.heads[self.bucket(space, key)];
-        while head > since {
-            let write = self.get(head - 1);
-            if write.key == *key && write.prefix == Prefix::of(space, key) {
-                return Some(write);
-            }
-            head = write.previous;
-        }
-        None
+    /// The commits that have written a key at or after `since`, newest first.
+    pub fn versions_of(&self, space: Space, key: &Key, since: Sequence) -> impl Iterator<Item = Version> {
+        self.writes_of(space, key, since).map(|write| write.version)
+    }
+
+    fn writes_of(&self, space: Space, key: &Key, since: Sequence) -> impl Iterator<Item = &Write> {
+        let at = move |head: Sequence| (head > since).then(|| self.get(head - 1));
+        let chain = std::iter::successors(at(self.heads[self.bucket(space, key)]), move |write| at(write.previous));
+        chain.filter(move |write| write.key == *key && write.prefix == Prefix::of(space, key))
     }
 
     /// Looks each write up in the ranges.

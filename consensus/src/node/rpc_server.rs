@@ -110,6 +110,7 @@ impl InboundHandler for RpcServer {
                         claim,
                         lock_timeout: None,
                         reads_existence: false,
+                        updates: Box::default(),
                     };
                     leader.commit_forwarded(commit, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }

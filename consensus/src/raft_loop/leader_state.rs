@@ -1,12 +1,12 @@
 //! The volatile state of a leader for one term: the newest version, the conflict window and the watermark schedule.
 
 use super::clock_steps::ClockSteps;
-use crate::conflict_check::{ConflictWindow, SharedWindow};
+use crate::conflict_check::{ConflictWindow, FieldUpdate, SharedWindow};
 use std::collections::VecDeque;
 use std::sync::MutexGuard;
 use std::time::Duration;
-use vivarium_storage::Version;
 use vivarium_storage::runtime::{CLOCK_TOLERANCE_MICROS, Instant, Runtime, mutant, sometimes};
+use vivarium_storage::{Key, Space, Version};
 
 /// How long history stays readable, so that cursors and running queries keep their snapshot.
 pub const HISTORY: Duration = Duration::from_secs(15 * 60);
@@ -82,8 +82,8 @@ impl LeaderState {
     }
 
     /// Records a commit that was appended to the log.
-    pub fn record_commit(&mut self, version: Version, keys: Vec<(vivarium_storage::Space, vivarium_storage::Key)>) {
-        self.window().add(version, keys);
+    pub fn record_commit(&mut self, version: Version, keys: Vec<(Space, Key)>, updates: Box<[FieldUpdate]>) {
+        self.window().add_with_fields(version, keys, updates);
         self.last = version;
     }
 
@@ -180,7 +180,7 @@ mod tests {
         let watermark = |minute: u64| {
             let micros = clock + minute * MINUTE + ahead(minute);
             let version = leader_state.last().0.max(micros - 1) + 1;
-            leader_state.record_commit(Version(version), Vec::new());
+            leader_state.record_commit(Version(version), Vec::new(), Box::default());
             versions.push(version);
             let next = leader_state.next_watermark(began + WATERMARK_EVERY * minute as u32, micros, Version(version));
             // The minutes of history that are still readable.
@@ -209,11 +209,11 @@ mod tests {
     #[test]
     fn a_commit_moves_the_newest_version_and_fills_the_window() {
         let mut leader_state = LeaderState::new(1, Version(5), now());
-        leader_state.record_commit(Version(9), vec![(vivarium_storage::Space::Index, Box::new([1]))]);
+        leader_state.record_commit(Version(9), vec![(Space::Index, Box::new([1]))], Box::default());
         assert_eq!(leader_state.last(), Version(9));
         let mut read_set = crate::conflict_check::ReadSet::default();
         let key: vivarium_storage::Key = Box::new([1]);
-        read_set.key(vivarium_storage::Space::Index, &key);
+        read_set.key(Space::Index, &key);
         read_set.normalize();
         assert!(leader_state.window().find_conflict(Version(8), &read_set).is_some());
         assert!(leader_state.window().find_conflict(Version(9), &read_set).is_none());
@@ -223,7 +223,7 @@ mod tests {
     fn the_window_of_an_idle_leader_empties_and_still_refuses_older_snapshots() {
         let began = now();
         let mut leader_state = LeaderState::new(1, Version(5), began);
-        leader_state.record_commit(Version(9), vec![(vivarium_storage::Space::Index, Box::new([1]))]);
+        leader_state.record_commit(Version(9), vec![(Space::Index, Box::new([1]))], Box::default());
         let has_writes = [1, 15, 16].map(|minutes| {
             leader_state.next_watermark(began + Duration::from_secs(60 * minutes), 9, Version(9));
             leader_state.window().bytes() > 0

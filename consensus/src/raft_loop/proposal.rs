@@ -1,6 +1,6 @@
 //! A commit proposal, and the handshake that decides whether the driver took it or its caller abandoned it.
 
-use crate::conflict_check::{AccessMode, Conflict, Contender, LockClaim, ReadSet};
+use crate::conflict_check::{AccessMode, Conflict, Contender, FieldUpdate, LockClaim, ReadSet};
 use crate::state_machine::{CommitOutcome, EncodedCommit};
 use crate::{Error, Result};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub(crate) struct CommitRequest {
     pub read_set: ReadSet,
     /// The keys that it writes, each once.
     pub written: Vec<(Space, Key)>,
+    /// The fields that its updates change, where they are known. They are not forwarded.
+    pub updates: Box<[FieldUpdate]>,
     pub encoded: EncodedCommit,
     /// It carries an idempotency key, so that it may be sent twice.
     pub keyed: bool,

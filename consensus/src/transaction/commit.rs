@@ -104,6 +104,7 @@ impl Transaction {
         if !self.relinked.is_empty() {
             Box::pin(self.revive_links()).await?;
         }
+        let updates = self.field_updates();
         let remembered = idempotency.as_ref().map(|key| (key, &answer[..]));
         let encoded = self.encode(remembered)?;
         let two_phase = self.split(remembered)?;
@@ -135,6 +136,7 @@ impl Transaction {
             snapshot,
             read_set,
             written,
+            updates,
             encoded,
             keyed,
             contender,

@@ -7,6 +7,7 @@ mod cluster_snapshot;
 mod commit;
 mod disk_space;
 mod erasure;
+mod fields;
 mod history;
 mod locks;
 mod memo;

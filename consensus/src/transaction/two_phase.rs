@@ -94,7 +94,13 @@ impl TwoPhaseCommit {
         Box::pin(async move {
             if self.prepare(node, deadline.min(now() + VOTE_TIME_MAX)).await {
                 let (read_set, written) = (whole.read_set.clone(), whole.written.clone());
-                let decision = CommitRequest { read_set, written, encoded: self.decision, ..whole };
+                let decision = CommitRequest {
+                    read_set,
+                    written,
+                    updates: whole.updates.clone(),
+                    encoded: self.decision,
+                    ..whole
+                };
                 match node.leader.commit(decision, holder, deadline).await {
                     Err(Error::VersionGone { .. }) => sometimes("a prepared transaction has expired"),
                     outcome => return outcome.inspect(|_| sometimes("a transaction is committed in two phases")),

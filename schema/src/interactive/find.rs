@@ -2,15 +2,15 @@
 //!
 //! Invariant: it finds the records that a scan for the same values finds.
 
-use super::Interactive;
+use super::{Interactive, Mode};
 use crate::catalog::{Collection, FieldKind, Index, IndexElement};
 use crate::filter::{Criterion, Filter};
 use crate::query::Reader;
 use crate::query::read::pieces::Pieces;
 use crate::view::{IndexRef, Record};
 use crate::{ApiError, Code, TransactionError};
-use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{CollectionId, FieldId, IndexId, KeyRange, Value, key};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{CollectionId, FieldId, FieldMask, IndexId, KeyRange, Value, key};
 
 /// The records of one batch. Few, because a caller may stop after some for each key.
 const BATCH_RECORDS: usize = 256;
@@ -23,7 +23,8 @@ pub struct KeyScan {
 
 impl Interactive {
     /// The visible records that have one of some keys, in the order of their ids. `values` has those of each key in
-    /// turn, and no null. The records hold hidden fields too, as those of [`Interactive::next`] do.
+    /// turn, and no null. The records hold hidden fields too, as those of [`Interactive::next`] do. The caller may use
+    /// only their ids and the fields `used`, so that an update of another field is no conflict.
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller may list the collection and filter by each field of the index; transaction errors.
@@ -32,6 +33,7 @@ impl Interactive {
         collection: CollectionId,
         index: IndexId,
         values: &'f [Value],
+        used: FieldMask,
     ) -> BoxFuture<'f, Result<Vec<Record>, TransactionError>> {
         Box::pin(async move {
             let unique = self.offered_index(collection, index, |index| index.unique.then_some(index.elements.len()))?;
@@ -41,12 +43,20 @@ impl Interactive {
                 keys.extend(key::finish(self.encode(unique, values)?).ok());
             }
             self.database.note_use(&[index]);
+            // A planted bug: the fields that a rule reads are left out.
+            let is_plain = self.scans_plainly(collection) || mutant("field-read-omits-rules");
+            let reads_fields =
+                used != FieldMask::ALL && self.mode == Mode::ReadWrite && self.change.is_none() && is_plain;
+
             // Between two calls all constraints hold, so even with own writes no two records share a key.
             let mut view = self.view();
             let found = view.unique(IndexRef::new(index, collection), &keys).await?;
             let mut ids: Vec<_> = found.into_iter().flatten().collect();
             ids.sort_unstable();
             ids.dedup();
+            if reads_fields && ids.len() == 1 {
+                return view.record_with_fields(collection, ids[0], used).await;
+            }
             view.visible(collection, &ids).await
         })
     }

@@ -84,7 +84,7 @@ impl Interactive {
             let aside = self.aside.get_or_insert_default();
             aside.own.absorb(self.transaction.take_reads());
             // The online change reads them again, and a mark is not stored.
-            aside.own.replace_deletion_marks();
+            aside.own.depend_on_whole_documents();
             change.sequences.store_uncommitted(&mut self.transaction).await;
             HeldWrites::of(&self.database, &self.transaction, change, &aside.own).await.map(Some)
         })

@@ -1,13 +1,15 @@
-//! Reads of the records that references lead to, for a transaction that needs only their keys.
+//! Reads of the records that references lead to, and of other records of which a transaction needs only some fields.
 //!
-//! Invariant: its commit conflicts with the deletion of such a record and with a change of its key, but with no other
-//! update of it.
+//! Invariant: its commit conflicts with the deletion of such a record and with a change of the key or the fields that it
+//! has used.
 
-use super::View;
+use super::{Record, View};
 use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement, Scalar};
 use crate::{TransactionError, compute};
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, ValueRef, key};
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, FieldMask, Key, Space, ValueRef, key,
+};
 
 /// The documents that are read between two looks at their memory.
 const DOCUMENTS_AT_ONCE: usize = 256;
@@ -60,6 +62,19 @@ impl View<'_> {
             }
             Ok(found)
         })
+    }
+
+    /// The record with an id, if it exists, for a caller without rules who uses only these stored fields of it.
+    pub(crate) async fn record_with_fields(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+        fields: FieldMask,
+    ) -> Result<Vec<Record>, TransactionError> {
+        let key = key::document(self.database, collection, id);
+        let cell = self.transaction.peek_documents(std::slice::from_ref(&key)).await?.pop().flatten();
+        self.transaction.depend_on_fields(&key, fields);
+        self.admit(self.collection(collection), Vec::from_iter(cell.map(|cell| (id, cell)))).await
     }
 }
 

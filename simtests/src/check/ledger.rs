@@ -5,7 +5,7 @@
 use super::Violation;
 use crate::history::{Call, End, History};
 use crate::workload::Action;
-use crate::workload::ledger::{ERA_NUMBERS, Extra, Task};
+use crate::workload::ledger::{COUNTERS, ERA_NUMBERS, Extra, Task};
 use crate::workload::notes;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,21 +123,27 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
     check_turns(nodes("turns")?)
 }
 
-/// In the order of their commits, the visits explain each other and the slots.
+/// In the order of their commits, the visits explain each other and the slots. Each field of a slot is an object of its
+/// own, since a visit may commit after an update of a field that it has not read.
 fn check_visits(visits: &[Value], slots: &[Value]) -> Result<(), Finding> {
     let mut visits: Vec<&Value> = visits.iter().collect();
     visits.sort_by_key(|visit| integer(&visit["_meta"]["version"]));
-    let mut counts: BTreeMap<Option<i64>, i64> = BTreeMap::new();
+    let mut counts: BTreeMap<(Option<i64>, &str), i64> = BTreeMap::new();
     for visit in visits {
-        let count = |name: &str| counts.get(&integer(&visit[name])).copied().unwrap_or(0);
-        let (own, other) = (count("slot") + 1, count("other"));
+        let counter = |slot: &str, field: &str| (integer(&visit[slot]), visit[field].as_str().unwrap_or_default());
+        let own = counts.get(&counter("slot", "countedField")).unwrap_or(&0) + 1;
+        let other = *counts.get(&counter("other", "seenField")).unwrap_or(&0);
         if visit["count"] != own || visit["seen"] != other {
             return Err(("stale-visit", format!("{visit} should have counted {own} and seen {other}")));
         }
-        counts.insert(integer(&visit["slot"]), own);
+        counts.insert(counter("slot", "countedField"), own);
     }
-    let stored = slots.iter().map(|slot| (integer(&slot["number"]), integer(&slot["count"]).unwrap_or(0)));
-    if BTreeMap::from_iter(stored) != counts || slots.len() != counts.len() {
+
+    let counters =
+        |slot: &Value| COUNTERS.map(|field| ((integer(&slot["number"]), field), integer(&slot[field]).unwrap_or(0)));
+    let stored = BTreeMap::from_iter(slots.iter().flat_map(counters).filter(|(_, count)| *count != 0));
+    let visited = BTreeSet::from_iter(counts.keys().map(|(slot, _)| slot));
+    if stored != counts || slots.len() != visited.len() {
         return Err(("wrong-slots", format!("the visits have counted {counts:?}, but the slots are {slots:?}")));
     }
     Ok(())
@@ -186,15 +192,19 @@ mod tests {
 
     #[test]
     fn a_visit_must_have_seen_the_visits_before_it() {
-        let class = |seen: u64, count: u64| {
+        let class = |field: &str, seen: u64, count: u64| {
             let visits = [
-                json!({ "slot": 0, "count": 1, "other": 1, "seen": 0, "_meta": { "version": 1 } }),
-                json!({ "slot": 1, "count": 1, "other": 0, "seen": seen, "_meta": { "version": 2 } }),
+                json!({ "slot": 0, "count": 1, "other": 1, "seen": 0, "countedField": "count", "seenField": field, "_meta": { "version": 1 } }),
+                json!({ "slot": 1, "count": 1, "other": 0, "seen": seen, "countedField": "count", "seenField": field, "_meta": { "version": 2 } }),
             ];
             let slots = [json!({ "number": 0, "count": 1 }), json!({ "number": 1, "count": count })];
             check_visits(&visits, &slots).err().map(|(class, _)| class)
         };
-        assert_eq!([class(1, 1), class(0, 1), class(1, 2)], [None, Some("stale-visit"), Some("wrong-slots")]);
+        assert_eq!(
+            [class("count", 1, 1), class("count", 0, 1), class("count", 1, 2)],
+            [None, Some("stale-visit"), Some("wrong-slots")]
+        );
+        assert_eq!([class("likes", 0, 1), class("likes", 1, 1)], [None, Some("stale-visit")]);
     }
 
     #[test]

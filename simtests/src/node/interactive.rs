@@ -200,13 +200,14 @@ impl Block<'_> {
         Ok(json!({ "nodes": Vec::from_iter(entries.iter().map(node)), "pageInfo": { "hasNextPage": false } }))
     }
 
-    pub(super) async fn create<const N: usize>(
+    pub(super) async fn create(
         &mut self,
         collection: &str,
-        fields: [(&str, Input); N],
+        fields: impl IntoIterator<Item = (&'static str, Input)>,
     ) -> Result<DocumentId, TransactionError> {
-        let collection = self.field(collection, fields[0].0).0;
-        let data = Input::Object(fields.map(|(name, value)| (name.to_owned(), value)).into());
+        let fields = Vec::from_iter(fields.into_iter().map(|(name, value)| (name.to_owned(), value)));
+        let collection = self.field(collection, &fields[0].0).0;
+        let data = Input::Object(fields);
         Ok(self.open.create(collection, &[data]).await?[0])
     }
 

@@ -20,8 +20,8 @@ const OPENING_VISITS: u64 = 4;
 /// A page holds all that a run creates.
 const READ: &str = "query { \
     invoices(first: 1000) { totalCount nodes { stamp amount total dueTotal number era payerName payer { name } } } \
-    slots { totalCount nodes { number count } } \
-    slotVisits(first: 1000) { totalCount nodes { stamp slot count other seen _meta { version } } } \
+    slots { totalCount nodes { number count likes } } \
+    slotVisits(first: 1000) { totalCount nodes { stamp slot count other seen countedField seenField _meta { version } } } \
     turns(first: 1000) { totalCount nodes { lock holder isShared _meta { version } } } }";
 
 /// One step.
@@ -53,7 +53,7 @@ pub enum Task {
     Read,
 }
 
-/// A block that reads the count of one slot, adds one to that of another, and records both. `data` has `visited`.
+/// A block that reads a counter of one slot, adds one to a counter of another, and records both. `data` has `visited`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Visit {
     /// Identifies the step.
@@ -66,6 +66,21 @@ pub struct Visit {
     pub approach: Approach,
     /// How long it has its own slot.
     pub pause_ms: u64,
+}
+
+/// The fields of a slot that visits count up.
+pub const COUNTERS: [&str; 2] = ["count", "likes"];
+
+impl Visit {
+    /// The field of its own slot that it counts up. Most visits meet at the first.
+    pub fn counted_field(self) -> &'static str {
+        COUNTERS[usize::from(self.pause_ms.is_multiple_of(3))]
+    }
+
+    /// The field of the other slot that it reads.
+    pub fn seen_field(self) -> &'static str {
+        COUNTERS[usize::from(self.stamp.is_multiple_of(3))]
+    }
 }
 
 /// How a visit locks its slots.

@@ -14,7 +14,7 @@ use vivarium_schema::catalog::{Expression, Field, FieldKind, Function};
 use vivarium_schema::interactive::{self, Query};
 use vivarium_schema::view::Record;
 use vivarium_sql_engine::{Explained, Filter, Lookup, Result, Row, Scan, Type, Value};
-use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value as Stored, ValueRef};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, FieldMask, IndexId, Value as Stored, ValueRef};
 
 /// The records that are held in memory at once to tell whether references to them are visible.
 const TARGETS_AT_ONCE: usize = 1_000;
@@ -80,7 +80,8 @@ impl TableScan {
                 Part::Nearest(scan) => scan.next(source)?,
                 Part::Ids(walk) => walk.next(source)?,
                 Part::Keys(index, values) => {
-                    (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
+                    let used = fields_of(table, &self.columns);
+                    (source.wait(async |open| open.find(table.collection, *index, values, used).await)?, true)
                 }
             })
         })?;
@@ -121,7 +122,9 @@ impl TableSource {
             let value = |(at, value): (&usize, &Value)| stored(&self.schema.catalog, &table.columns[*at], value);
             let values: Option<Vec<Stored>> = lookup.key.iter().zip(lookup.values).map(value).collect();
             let Some((index, values)) = index.zip(values) else { return Ok(None) };
-            self.wait(async |open| open.find(table.collection, index.id, &values).await)?
+            self.wait(async |open| {
+                open.find(table.collection, index.id, &values, fields_of(table, lookup.columns)).await
+            })?
         };
         if records.is_empty() {
             self.context.note_gap();
@@ -378,4 +381,14 @@ fn replace_last(rows: &mut [Row], values: Vec<(usize, Value)>) {
 
 pub(super) fn id_of(value: ValueRef<'_>) -> Option<DocumentId> {
     if let ValueRef::Uuid(id) = value { Some(id) } else { None }
+}
+
+/// The fields of a record from which these columns are made.
+fn fields_of(table: &Table, columns: &[usize]) -> FieldMask {
+    columns.iter().map(|at| &table.columns[*at]).fold(FieldMask::EXISTENCE, |used, column| match &column.start {
+        Start::Id => used,
+        // The spelling of a value is in another field.
+        Start::Field(path) if !spelling::is_spelled(column.sql.ty) => used.with(path[0]),
+        Start::Field(_) | Start::Linked => FieldMask::ALL,
+    })
 }

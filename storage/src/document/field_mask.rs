@@ -1,4 +1,4 @@
-//! Sets of fields in one word: those that a write has changed, and those that a watch has read.
+//! Sets of fields in one word: those that a write has changed, and those that a watch or a transaction has read.
 //!
 //! Invariant: a mask may hold too many fields, but never too few.
 
@@ -14,6 +14,8 @@ pub struct FieldMask(u64);
 impl FieldMask {
     /// What a creation or a deletion changes, and a write whose fields are unknown.
     pub const ALL: FieldMask = FieldMask(u64::MAX);
+    /// What an update changes that writes the same values again.
+    pub const NONE: FieldMask = FieldMask(0);
     /// What a reader of no field depends on. Field ids begin at 1.
     pub const EXISTENCE: FieldMask = FieldMask(1);
 
@@ -65,7 +67,7 @@ impl<'a> Fields<'a> {
 fn differing(old: &[u8], new: &[u8]) -> Option<FieldMask> {
     let mut old = Fields::of(old)?;
     let mut new = Fields::of(new)?;
-    let mut mask = FieldMask(0);
+    let mut mask = FieldMask::NONE;
     while let Some(field) = old.next_id().into_iter().chain(new.next_id()).min() {
         if old.take(field)? != new.take(field)? {
             mask = mask.with(field);

@@ -53,7 +53,7 @@ impl Replica {
             }
         }
         let is_small = commit.is_small();
-        let CommitRequest { snapshot, read_set, mut written, encoded, claim, .. } = commit;
+        let CommitRequest { snapshot, read_set, mut written, updates, encoded, claim, .. } = commit;
         if let Err(rejection) = self.validate_commit(snapshot, &read_set, &written) {
             responder.reject(rejection);
             return Ok(());
@@ -73,8 +73,8 @@ impl Replica {
                 }
                 let leader_state = self.leader_state.as_mut().expect("only a leader proposes");
                 leader_state.window().follow(&self.context.window_limit);
-                leader_state.record_commit(version, written);
-                leader_state.idle_at = Some(now() + IDLE_AFTER);
+                leader_state.record_commit(version, written, updates);
+                leader_state.idle_at = self.group.is_alone().then(|| now() + IDLE_AFTER);
                 let pending = PendingCommit { term: entry.term, version, is_small, reply_at, responder };
                 let replaced = self.pending.insert(entry.index, pending);
                 replaced.into_iter().for_each(PendingCommit::fail_overwritten);
@@ -130,7 +130,7 @@ impl Replica {
         if self.propose(command)?.is_some() {
             let leader_state = self.leader_state.as_mut().expect("only a leader proposes");
             leader_state.clock_steps.unrecorded.clear();
-            leader_state.record_commit(version, Vec::new());
+            leader_state.record_commit(version, Vec::new(), Box::default());
         }
         Ok(())
     }
@@ -153,7 +153,11 @@ impl Replica {
                 match self.propose(EncodedCommit::commit(next, &[], None).finish(next))? {
                     None => Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL }),
                     Some(_) => {
-                        self.leader_state.as_mut().expect("only a leader proposes").record_commit(next, Vec::new());
+                        self.leader_state.as_mut().expect("only a leader proposes").record_commit(
+                            next,
+                            Vec::new(),
+                            Box::default(),
+                        );
                         Ok(())
                     }
                 }

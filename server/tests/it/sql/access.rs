@@ -77,6 +77,16 @@ fn groups_by_a_reference_depend_on_the_rule_that_hides_its_target() {
 }
 
 #[test]
+fn a_block_conflicts_with_a_change_of_a_field_that_only_its_rule_has_read() {
+    let (server, admin) = office();
+    let mut clerk = as_role(&server, &admin, "clerk");
+    assert_eq!(clerk.rows("BEGIN; SELECT level FROM people WHERE name = 'ann'"), "1");
+
+    server.sign_in("admin", "main", &admin).unwrap().run("UPDATE people SET active = false WHERE name = 'ann'");
+    clerk.fails("INSERT INTO people (name) VALUES ('dan'); COMMIT", "40001");
+}
+
+#[test]
 fn a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest() {
     let (server, admin) = office();
     let mut clerk = as_role(&server, &admin, "clerk");

@@ -225,3 +225,23 @@ fn the_directive_of_large_cascades_causes_no_conflict_by_itself() {
     assert_eq!(block.query("COMMIT").code(), "40001");
     assert_eq!(other.rows("SELECT count(*) FROM replies"), "0");
 }
+
+#[test]
+fn a_read_by_key_conflicts_only_with_a_change_of_its_columns() {
+    let server = SqlServer::start();
+    let mut other = server.session(BLOG);
+    let mut commit_after = |read: &str, change: &str| {
+        let mut block = server.session(&format!("BEGIN; {read}"));
+        other.run(change);
+        block.query("INSERT INTO jobs VALUES (0); DELETE FROM jobs WHERE id = 0; COMMIT").code()
+    };
+    let read = "SELECT comments FROM posts WHERE id = 2";
+    let view = format!("{VIEW} WHERE id = 2");
+
+    assert_eq!(commit_after(read, &view), "");
+    assert_eq!(commit_after(read, "UPDATE posts SET comments = 1 WHERE id = 2"), "40001");
+    assert_eq!(commit_after("SELECT * FROM posts WHERE id = 2", &view), "40001");
+    assert_eq!(commit_after("SELECT comments FROM posts WHERE id = 2 AND views < 9", &view), "40001");
+    assert_eq!(commit_after(&format!("{read}; SELECT views FROM posts WHERE id = 2"), &view), "40001");
+    assert_eq!(commit_after("SELECT 1 FROM posts WHERE id = 2", "DELETE FROM posts WHERE id = 2"), "40001");
+}

@@ -60,6 +60,10 @@ fn planted_bugs_are_detected() {
             "advisory-lock-is-stolen",
             "sql::advisory_locks::a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken",
         ),
+        (
+            "field-read-omits-rules",
+            "sql::access::a_block_conflicts_with_a_change_of_a_field_that_only_its_rule_has_read",
+        ),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
         (
             "rollback-forgets-deferred-references",

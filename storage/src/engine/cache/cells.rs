@@ -24,6 +24,11 @@ impl Snapshot {
         cell
     }
 
+    /// As [`Snapshot::cached_cell`] for a document, without affecting recency or statistics.
+    pub fn peek_cached_document(&self, key: &[u8], at: Version) -> Option<Cell> {
+        self.engine.caches.documents.peek(key).filter(|cell| cell.version <= at)
+    }
+
     /// Caches a validated document or a unique entry that was read as of `at`, here or by a replica. Returns a copy of
     /// such a cell: a slice would pin its whole block.
     pub fn cache_cell(&self, space: Space, key: &[u8], cell: Cell, at: Version) -> Cell {
