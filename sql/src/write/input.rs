@@ -15,7 +15,11 @@ use vivarium_schema::{GlobalId, Input};
 use vivarium_sql_engine::{self as engine, Comparison, Error, Filter, Result, Row, Scan, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
+/// The keys that an insert remembers for each foreign key, so that its later batches need not look them up again.
+const REMEMBERED_KEYS_MAX: usize = 10_000;
+
 /// For each foreign key of a table, the records that the values of its columns lead to.
+#[derive(Default)]
 pub(super) struct Referenced(Vec<BTreeMap<Row, DocumentId>>);
 
 /// The input for each field that a row sets, by path.
@@ -45,13 +49,26 @@ pub(super) fn key_of(foreign_key: &ForeignKey, cells: &Cells) -> Option<Row> {
 impl Target<'_> {
     /// Looks up what these rows refer to.
     pub fn referenced(&self, rows: &[Cells]) -> Result<Referenced> {
+        let mut referenced = Referenced::default();
+        self.add_referenced(&mut referenced, rows).map(|()| referenced)
+    }
+
+    /// As [`Target::referenced`], for further rows of a statement that changes and deletes nothing.
+    pub fn add_referenced(&self, Referenced(known): &mut Referenced, rows: &[Cells]) -> Result<()> {
         // Refuses a write that would run a trigger or check a key although they are disabled.
         self.is_unchecked()?;
-        let look_up = |foreign_key| {
+
+        known.resize_with(self.table.foreign_keys.len(), BTreeMap::new);
+        for (foreign_key, known) in self.table.foreign_keys.iter().zip(known) {
+            if known.len() > REMEMBERED_KEYS_MAX {
+                known.clear();
+            }
             let keys = rows.iter().filter_map(|cells| key_of(foreign_key, cells));
-            self.look_up(foreign_key, keys.filter(|key| !key.iter().any(Value::is_null)).collect())
-        };
-        self.table.foreign_keys.iter().map(look_up).collect::<Result<_>>().map(Referenced)
+            let unknown = keys.filter(|key| !key.iter().any(Value::is_null) && !known.contains_key(key));
+            let found = self.look_up(foreign_key, unknown.collect())?;
+            known.extend(found);
+        }
+        Ok(())
     }
 
     /// The record that has a row's values in a unique key, if the row gives them all and the key has no `WHERE`.

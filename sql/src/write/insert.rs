@@ -1,7 +1,7 @@
 //! Inserts rows: defaults, references between the rows of one statement, and `ON CONFLICT`.
 
 use super::bind::is_always_generated;
-use super::input::key_of;
+use super::input::{Referenced, key_of};
 use super::own_references::OwnReferences;
 use super::target::Target;
 use super::{Assignments, Cells, Memory};
@@ -341,10 +341,11 @@ impl Target<'_> {
     fn create(&self, mut rows: Vec<Cells>) -> Result<Vec<DocumentId>> {
         let (mut ids, mut later) = (Vec::with_capacity(rows.len()), Vec::new());
         let mut size = BATCH;
+        let mut referenced = Referenced::default();
         while ids.len() < rows.len() {
             let end = rows.len().min(ids.len() + size);
             let batch = &mut rows[ids.len()..end];
-            let referenced = self.referenced(batch)?;
+            self.add_referenced(&mut referenced, batch)?;
             let is_open = |cells: &Cells, (at, key): &(usize, &ForeignKey)| {
                 key.target == self.table.collection
                     && key_of(key, cells).is_some_and(|key| referenced.get(*at, &key).is_none())
