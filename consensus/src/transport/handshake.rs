@@ -351,7 +351,8 @@ mod tests {
 
     #[test]
     fn the_dialer_refuses_an_acceptor_of_an_older_protocol() {
-        let (one, two) = (identity(1, 9), identity(2, 9));
+        let one = identity(1, 9);
+        let two = identity(2, 9);
         let hello = one.hello(2);
         let mut challenge = Challenge { protocol: 2, ..two.challenge(&hello).unwrap() };
         challenge.proof = two.proof(Side::Acceptor, &hello, &challenge);

@@ -5,7 +5,8 @@ use vivarium_storage::Version;
 
 /// The error for a read of `what` at a version that is no longer kept.
 pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> ApiError {
-    let (version, since) = (describe(version), describe(oldest));
+    let version = describe(version);
+    let since = describe(oldest);
     too_old(
         format!("{what} is kept since {since}, and {version} is older. @history(retain:) keeps a collection longer."),
         oldest,

@@ -124,7 +124,8 @@ impl Entries {
 
     /// What turns these entries into `new`.
     pub(crate) fn differences(mut self, mut new: Entries) -> impl Iterator<Item = Difference> {
-        let (mut before, mut after) = (self.next(), new.next());
+        let mut before = self.next();
+        let mut after = new.next();
         std::iter::from_fn(move || {
             loop {
                 let order = match (&before, &after) {
@@ -227,7 +228,8 @@ impl Part {
 
 impl Parts {
     fn of(document: Document<'_>, element: &IndexElement, encoder: &ElementEncoder) -> Parts {
-        let (mut values, mut parts) = (Vec::new(), Parts::default());
+        let mut values = Vec::new();
+        let mut parts = Parts::default();
         collect(document, &element.path, &mut values);
         let texts = values.iter().flat_map(|value| words::texts(*value));
         match element.kind {
@@ -261,7 +263,8 @@ impl Parts {
         let Counts { words, length_class } = analyzer.counts(texts);
         let length_class = ValueRef::Int(length_class.into());
         for (Spelling { folded, written }, count) in words {
-            let (folded, count) = (ValueRef::String(&folded), ValueRef::Int(count.into()));
+            let folded = ValueRef::String(&folded);
+            let count = ValueRef::Int(count.into());
             if analyzer.is_first() {
                 self.add(&[folded, count, length_class], encoder);
             } else {

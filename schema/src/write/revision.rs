@@ -354,7 +354,8 @@ impl<'a> WorkingSet<'a> {
     /// Removes a loaded document, its entries and its files.
     pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), TransactionError> {
         let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
-        let (mut steps, mut key_bytes) = (cell.value.len() + ENTRY_BYTES, 0);
+        let mut steps = cell.value.len() + ENTRY_BYTES;
+        let mut key_bytes = 0;
         for index in &collection.indexes {
             let document = Document::trusted(&cell.value);
             for (key, _) in entries::of_document(self.catalog, self.database, collection, index, id, document)? {

@@ -89,7 +89,8 @@ fn a_write_that_multiplies_values_keys_or_documents_ends_although_its_loop_count
         for multiply in loops {
             let options = TransactOptions::until(deadline());
             let written = server.database.transact(options, |_| {
-                let (value, document) = (value.clone(), document.clone());
+                let value = value.clone();
+                let document = document.clone();
                 Box::pin(async move { Ok(multiply(&value, &document)) })
             });
             let (written, peak) = peak_during(written).await;

@@ -33,7 +33,9 @@ fn index_entries_stop_at_the_size_of_a_commit() {
     run_alone(async {
         let server = Server::open(&schema()).await;
         let numbers = Vec::from_iter((0..130_000).map(|number| number.to_string()));
-        let (long, fitting, words) = ("c".repeat(60_000), "c".repeat(4_000), numbers.join(","));
+        let long = "c".repeat(60_000);
+        let fitting = "c".repeat(4_000);
+        let words = numbers.join(",");
         for (collection, data, code, words) in [
             ("Post", json!({ "category": long, "tags": numbers[..10_000] }), "BAD_USER_INPUT", "at most 4096 bytes"),
             ("Post", json!({ "category": fitting, "tags": numbers }), "QUERY_TOO_COMPLEX", "Index entries count"),
@@ -51,7 +53,8 @@ fn index_entries_stop_at_the_size_of_a_commit() {
 fn a_text_without_a_break_is_analysed_in_portions() {
     run_alone(async {
         let server = Server::open(&schema()).await;
-        let (operation, data) = (create("Page"), json!({ "d": { "body": "a-".repeat(300_000) } }));
+        let operation = create("Page");
+        let data = json!({ "d": { "body": "a-".repeat(300_000) } });
         let (_, peak) = peak_during(server.data(&operation, data)).await;
         assert!(peak < 16 << 20, "{peak} bytes");
     });

@@ -277,7 +277,8 @@ impl Schema {
     /// whole SDL for each statement would be too slow.
     pub(super) fn probe(&self, table: &str, fields: &[String], edit: impl FnOnce(&mut Item)) -> Result<(), String> {
         let original = self.table_definition(table);
-        let (mut outline, mut item) = (Outline::default(), collection(&original.name));
+        let mut outline = Outline::default();
+        let mut item = collection(&original.name);
         for form in ["name", "plural"] {
             item.directives[0].set(form, original.argument("collection", form).cloned());
         }

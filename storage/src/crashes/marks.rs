@@ -37,7 +37,8 @@ impl MarkFile {
     pub fn open(dir: &Path) -> Result<(Arc<MarkFile>, Vec<Vec<u8>>)> {
         let path = dir.join(FILE);
         let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
-        let (mut file, mut bytes) = (opened.map_err(io("open", &path))?, Vec::new());
+        let mut file = opened.map_err(io("open", &path))?;
+        let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).map_err(io("read", &path))?;
 
         let marks = Vec::from_iter(bytes.chunks(SLOT_BYTES).filter_map(intact).map(<[u8]>::to_vec));
@@ -57,7 +58,8 @@ impl MarkFile {
         taken.insert(slot);
         drop(taken);
 
-        let (length, checksum) = (mark.len() as u32, crc32c::crc32c(mark));
+        let length = mark.len() as u32;
+        let checksum = crc32c::crc32c(mark);
         self.write(slot, &[&length.to_le_bytes(), &checksum.to_le_bytes(), mark].concat());
         Mark { file: self.clone(), slot }
     }

@@ -177,7 +177,8 @@ impl Crashes {
 
     /// `None` if the work has failed at the first record.
     fn step(&self, work: &Work, ids: &[DocumentId]) -> Option<Step> {
-        let (known, ids) = (self.known(), &ids[..ids.len().min(STEP_RECORDS_MAX)]);
+        let known = self.known();
+        let ids = &ids[..ids.len().min(STEP_RECORDS_MAX)];
         let crashes = |id: &DocumentId| {
             known.iter().filter(|it| it.suspect.has(work, &id.0)).map(|it| it.suspect.crashes).max().unwrap_or(0)
         };
@@ -307,7 +308,8 @@ mod tests {
 
     #[tokio::test]
     async fn kills_at_other_records_or_after_progress_fail_nothing() {
-        let (ids, mut process) = (ids(), Process::start(&[]));
+        let ids = ids();
+        let mut process = Process::start(&[]);
         for start in [0, 10, 20, 30] {
             process = process.crash_at(&ids[start..start + 10]).await;
         }
@@ -330,7 +332,8 @@ mod tests {
 
     #[tokio::test]
     async fn work_that_waits_and_a_damaged_mark_count_no_crash() {
-        let (ids, process) = (ids(), Process::start(&[]));
+        let ids = ids();
+        let process = Process::start(&[]);
         let step = process.crashes.step(&work(1), &ids).unwrap();
         let (_, waiting) = tokio::join!(step.run(Box::pin(tokio::task::yield_now())), async { process.file() });
         let mut damaged = step.run(pin!(async { process.file() })).await;

@@ -20,7 +20,8 @@ pub fn of_texts<'t>(texts: impl IntoIterator<Item = &'t str>) -> impl Iterator<I
         trigrams.sort_unstable();
         trigrams.dedup();
     };
-    let (mut trigrams, mut reduced_at) = (Vec::new(), REDUCED_AT_MIN);
+    let mut trigrams = Vec::new();
+    let mut reduced_at = REDUCED_AT_MIN;
     for text in texts {
         let mut window = 0_u64;
         for (at, character) in text.chars().map(stored).enumerate() {

@@ -295,7 +295,8 @@ impl Counter {
 
     /// Counts the words before `end`, and their aliases. A word's signs depend on the word after it.
     fn count_portion(&mut self, text: &str, end: usize) {
-        let (mut portion, start) = (std::mem::take(&mut self.portion), usize::from(self.is_continued));
+        let mut portion = std::mem::take(&mut self.portion);
+        let start = usize::from(self.is_continued);
         if !self.analyzer.is_first() {
             portion.add_signs(text, start..end);
         }

@@ -335,7 +335,8 @@ impl<'a> RecordMigrator<'a> {
             Box::pin(self.add_kept_values(transaction, kept, &ids, &mut references)).await?;
         }
         let mut migrated = cells.iter().zip(references);
-        let (mut all, mut built_bytes) = (Vec::with_capacity(records.len()), 0);
+        let mut all = Vec::with_capacity(records.len());
+        let mut built_bytes = 0;
         let checked = collection.checked_references();
         let mut reader = KeyReader { transaction, database: self.database, catalog: target };
         for record in records {

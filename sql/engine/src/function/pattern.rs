@@ -298,7 +298,8 @@ fn all_matches(call: &Call) -> Result<Rows> {
 
 fn replace(call: &Call) -> Result<Value> {
     let (text, (regex, count)) = (call.text(0)?, flagged(call, 3)?);
-    let (mut out, mut end) = (TextBuilder::default(), 0);
+    let mut out = TextBuilder::default();
+    let mut end = 0;
     for found in each_match(&regex, text, call).take(count) {
         let found = found?;
         out.push(&text[end..found.range.start])?;

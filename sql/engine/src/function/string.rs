@@ -108,7 +108,8 @@ fn concatenated(texts: &[&str]) -> Result<Value> {
 }
 
 fn concatenate_bytes(call: &Call) -> Result<Value> {
-    let (left, right) = (call.bytes(0)?, call.bytes(1)?);
+    let left = call.bytes(0)?;
+    let right = call.bytes(1)?;
     check_size(left.len() + right.len()).map(|()| Value::Bytes([left, right].concat().into()))
 }
 
@@ -117,7 +118,8 @@ fn recased(text: &str, recase: fn(&str) -> String) -> Result<Value> {
     const CHUNK_BYTES: usize = 1 << 16;
     if text.len() > VALUE_BYTES_MAX / 3 {
         // Only the length of the chunks is right: a sigma depends on its neighbours.
-        let (mut rest, mut bytes) = (text, 0);
+        let mut rest = text;
+        let mut bytes = 0;
         while !rest.is_empty() {
             let (chunk, after) = rest.split_at(rest.floor_char_boundary(CHUNK_BYTES));
             (rest, bytes) = (after, bytes + recase(chunk).len());
@@ -138,7 +140,8 @@ fn concat(call: &Call) -> Result<Value> {
 }
 
 fn initcap(call: &Call) -> Result<Value> {
-    let (mut text, mut inside) = (TextBuilder::default(), false);
+    let mut text = TextBuilder::default();
+    let mut inside = false;
     for c in call.text(0)?.chars() {
         if inside {
             text.extend(c.to_lowercase())?;
@@ -301,7 +304,8 @@ fn parse_ident(call: &Call) -> Result<Value> {
 
 fn format(call: &Call) -> Result<Value> {
     let Ok(mut rest) = call.text(0) else { return Ok(Value::Null) };
-    let (mut out, mut at) = (TextBuilder::default(), 0);
+    let mut out = TextBuilder::default();
+    let mut at = 0;
     let invalid = || Error::invalid_argument("format() takes %s, %I, %L and %%, and an argument for each");
     while let Some((before, after)) = rest.split_once('%') {
         let (options, after) = after.split_at(after.find(|c| !matches!(c, '0'..='9' | '$' | '-')).ok_or_else(invalid)?);
