@@ -15,7 +15,9 @@ const BCRYPT_COST_MIN: u32 = 4;
 /// About a second, as for the costliest argon2 hash. Each step doubles the time.
 const BCRYPT_COST_MAX: u32 = 14;
 const MALFORMED: &str = "This is neither a bcrypt hash, such as $2b$10$ and 53 characters, nor an argon2 hash in the PHC \
-                         format, such as $argon2id$v=19$m=19456,t=2,p=1$SALT$HASH.";
+                         format, such as $argon2id$v=19$m=19456,t=2,p=1$SALT$HASH, with a salt of 8 to 48 bytes and a \
+                         hash of 10 to 64 bytes. Other hashes, such as Django's pbkdf2_sha256 and bcrypt_sha256, cannot \
+                         be imported: leave them out, and let those users reset their passwords.";
 
 /// Checks that a hash from elsewhere is one that sign-in can compare, at a bounded cost.
 ///

@@ -201,7 +201,9 @@ fn read_password_hash(catalog: &Catalog, given: &Value) -> Result<Option<Secret>
         ));
     }
 
-    let hash = Secret::new(given.as_str().unwrap_or_default().to_owned());
+    // Django writes the name of its hasher before the PHC string.
+    let text = given.as_str().unwrap_or_default();
+    let hash = Secret::new(text.strip_prefix("argon2").unwrap_or(text).to_owned());
     check_password_hash(&hash).map_err(|failure| failure.message)?;
     Ok(Some(hash))
 }

@@ -3,7 +3,7 @@
 //! Invariant: the steps of a batch and its position are one commit, so a follower that crashes applies nothing twice.
 
 use super::change_batch::{Action, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
-use super::{Bulk, read, row, sql_texts};
+use super::{Bulk, read, references, row, sql_texts};
 use crate::catalog::{Collection, Field, FieldKind};
 use crate::commit::TransactOptions;
 use crate::database::request::response;
@@ -42,12 +42,14 @@ impl<'f> Bulk<'f> {
         batch: &ChangeBatch,
     ) -> Result<ChangesWritten, TransactionError> {
         attempt.has_diagnostics = true;
+        let mut deferred = Deferred::default();
+        deferred.outdated_references = Some(BTreeSet::new());
         let writer = Writer {
             view: View::new(self.database.node(), self.database.id(), &attempt.catalog, &mut attempt.transaction),
             runtime: self.database.node().runtime(),
             sequences: self.database.sequences(),
             now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
-            deferred: &mut Deferred::default(),
+            deferred: &mut deferred,
             origin: Origin::Copy,
         };
         Replay { writer, written: ChangesWritten::default() }.batch(batch).await
@@ -85,12 +87,32 @@ impl<'a> Replay<'a> {
         }
         self.writer.check_deferred().await?;
         if let Some(Position { key, next, .. }) = moved {
+            self.check_outdated_references(batch)?;
             let change = kv::Change::Put { value: next.to_string().into_bytes(), ttl: None };
             let write = kv::Write { key: key.clone(), change, condition: kv::Condition::Always };
             kv::write(&mut self.writer.view, POSITIONS, &write, self.writer.now_micros).await?;
         }
         let position = batch.position.as_ref().map(|position| position.next.clone()).unwrap_or_default();
         Ok(ChangesWritten { applied: true, position, ..std::mem::take(&mut self.written) })
+    }
+
+    /// Checks that a step has written or deleted each record that referred to a key before it changed. Otherwise its row
+    /// still has the old value at the source, where another row has taken that key.
+    fn check_outdated_references(&mut self, batch: &ChangeBatch) -> Result<(), ApiError> {
+        let mut outdated = self.writer.deferred.outdated_references.take().unwrap_or_default();
+        if outdated.is_empty() {
+            return Ok(());
+        }
+
+        for step in &batch.steps {
+            if let Action::Put { id, .. } | Action::Update { id, .. } | Action::Delete { id } = &step.action {
+                outdated.remove(&(self.collection(&step.collection)?.id, document(id)?));
+            }
+        }
+        let Some((holder, _)) = outdated.first() else { return Ok(()) };
+        let holder = &self.writer.view.collection(*holder).name;
+        let message = format!("The source has changed a key, but not a {holder} that refers to it.");
+        Err(ApiError::new(Code::ReferenceViolation, message))
     }
 
     /// Reads the fields that a put copies, before any step changes them.
@@ -151,7 +173,8 @@ impl<'a> Replay<'a> {
             }
             Action::Update { id, fields } => {
                 let ids = Vec::from_iter(self.existing(collection, &[document(id)?]).await?);
-                self.writer.update(collection, &ids, &Edit::of(self.input(collection, fields)?)).await
+                let input = self.input(collection, fields).await?;
+                self.writer.update(collection, &ids, &Edit::of(input)).await
             }
             Action::Add { id, fields } => {
                 let id = GlobalId { collection: collection.id, document: document(id)? };
@@ -161,7 +184,9 @@ impl<'a> Replay<'a> {
             Action::Remove { id } => {
                 let id = GlobalId { collection: collection.id, document: document(id)? };
                 let last = self.duplicates(collection, id).await?.checked_sub(1);
-                self.writer.delete(collection, last.map(|last| duplicate(id, last).document).as_slice(), &[]).await
+                let last = last.map(|last| duplicate(id, last).document);
+                self.check_unreferenced(collection, last.as_slice()).await?;
+                self.writer.delete(collection, last.as_slice(), &[]).await
             }
             Action::Clear { field, after, first } => {
                 let field = field.as_deref().map(|name| field_named(collection, name)).transpose()?;
@@ -191,7 +216,7 @@ impl<'a> Replay<'a> {
         let mut there = self.existing(collection, &Vec::from_iter(puts.iter().map(|(id, _)| *id))).await?;
         let mut fresh = Vec::new();
         for (id, fields) in puts {
-            let mut input = self.input(collection, fields)?;
+            let mut input = self.input(collection, fields).await?;
             if there.insert(*id) {
                 if let Input::Object(fields) = &mut input {
                     let id = GlobalId { collection: collection.id, document: *id };
@@ -256,8 +281,13 @@ impl<'a> Replay<'a> {
         Ok(self.writer.view.records(collection.id, ids).await?.into_iter().flatten().map(|record| record.id).collect())
     }
 
-    fn input(&self, collection: &Collection, fields: &Fields) -> Result<Input, ApiError> {
-        row::members(self.writer.view.catalog(), collection, fields, &InputPath::Root(&[]))
+    async fn input(&mut self, collection: &Collection, fields: &Fields) -> Result<Input, TransactionError> {
+        let catalog = self.writer.view.catalog();
+        let mut fields = Cow::Borrowed(fields);
+        if references::has_nested_keys(catalog, collection, &fields) {
+            references::resolve_nested_keys(&mut self.writer.view, collection, fields.to_mut()).await?;
+        }
+        Ok(row::members(catalog, collection, &fields, &InputPath::Root(&[]))?)
     }
 
     fn collection(&self, name: &str) -> Result<&'a Collection, ApiError> {

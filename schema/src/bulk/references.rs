@@ -1,11 +1,17 @@
-//! Tells an id from a key that looks like one, as a slug of 27 letters can.
+//! Prepares the references of imported lines for the writer.
+//!
+//! It tells an id from a key that looks like one, as a slug of 27 letters can. It also resolves nested keys: the writer
+//! takes only an id for a part of a key that is itself a reference, whereas a line may have that record's key there.
 
 use super::batch::BulkBatch;
-use crate::catalog::{Catalog, Collection, FieldKind, Scalar, natural_key};
+use super::row;
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, natural_key};
+use crate::view::View;
 use crate::{GlobalId, TransactionError};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use vivarium_consensus::Transaction;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 
 /// The batch with a key in place of each bare reference that is the id of no record; `None` if there is none.
@@ -48,6 +54,95 @@ pub(super) async fn with_keys(
         }
     }
     Ok(changed)
+}
+
+/// The batch with an id in place of each nested key; `None` if there is none.
+pub(super) async fn with_nested_ids(
+    mut view: View<'_>,
+    collection: &Collection,
+    batch: &BulkBatch,
+) -> Result<Option<BulkBatch>, TransactionError> {
+    let catalog = view.catalog();
+    if !batch.rows.iter().any(|row| row.record.as_object().is_some_and(|it| has_nested_keys(catalog, collection, it))) {
+        return Ok(None);
+    }
+
+    let mut batch = batch.clone();
+    for row in &mut batch.rows {
+        if let Value::Object(record) = &mut row.record {
+            resolve_nested_keys(&mut view, collection, record).await?;
+        }
+    }
+    Ok(Some(batch))
+}
+
+/// Whether a reference of a record has a nested key.
+pub(super) fn has_nested_keys(catalog: &Catalog, collection: &Collection, record: &Map<String, Value>) -> bool {
+    collection.fields.iter().any(|field| {
+        let FieldKind::ToOne { target, .. } = field.kind else { return false };
+        let key = record.get(&field.name).zip(catalog.collection(target));
+        key.is_some_and(|(key, target)| !nested_keys(catalog, target, key).is_empty())
+    })
+}
+
+/// Replaces each nested key in the references of a record with the id of its record.
+pub(super) async fn resolve_nested_keys(
+    view: &mut View<'_>,
+    collection: &Collection,
+    record: &mut Map<String, Value>,
+) -> Result<(), TransactionError> {
+    for field in &collection.fields {
+        if let FieldKind::ToOne { target, .. } = field.kind
+            && let Some(key) = record.get_mut(&field.name)
+        {
+            resolve_parts(view, target, key).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The depth of the line's JSON bounds the recursion.
+fn resolve_parts<'f>(
+    view: &'f mut View<'_>,
+    target: CollectionId,
+    key: &'f mut Value,
+) -> BoxFuture<'f, Result<(), TransactionError>> {
+    Box::pin(async move {
+        for (pointer, inner) in nested_keys(view.catalog(), view.collection(target), key) {
+            let Some(part) = key.pointer_mut(&pointer) else { continue };
+            resolve_parts(view, inner, part).await?;
+
+            // No record has this id, so the writer reports that the target is missing, and the line waits for it.
+            let absent = DocumentId([0; 16]);
+            let document = match view.find(view.collection(inner), &row::plain(part), &[]).await {
+                Ok(found) => found.unwrap_or(absent),
+                // The writer rejects the line.
+                Err(TransactionError::Failed(_)) => continue,
+                Err(abort) => return Err(abort),
+            };
+            *part = GlobalId { collection: inner, document }.to_string().into();
+        }
+        Ok(())
+    })
+}
+
+/// The parts of a key of `target` that are keys themselves, each as a JSON pointer and the collection that it refers to.
+fn nested_keys(catalog: &Catalog, target: &Collection, key: &Value) -> Vec<(String, CollectionId)> {
+    let member = key.as_object().and_then(|members| members.iter().next());
+    let Some((name, _)) = member.filter(|(_, value)| value.is_object() && !row::names_none(value)) else {
+        return Vec::new();
+    };
+    let Some(index) = target.key_named(catalog, name) else { return Vec::new() };
+
+    let mut nested = Vec::new();
+    for (element, part) in index.elements.iter().zip(target.key_parts(catalog, index)) {
+        let pointer = if index.elements.len() == 1 { format!("/{name}") } else { format!("/{name}/{part}") };
+        let relation = target.field_at(catalog, &element.path).and_then(Field::relation);
+        if let Some((inner, _)) = relation.filter(|_| key.pointer(&pointer).is_some_and(Value::is_object)) {
+            nested.push((pointer, inner));
+        }
+    }
+    nested
 }
 
 /// The document of an id that does not name this collection: it is from another server, or no id at all.

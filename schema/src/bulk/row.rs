@@ -1,6 +1,7 @@
 //! Converts an imported line, a JSON object, to an input of the collection's Create type.
 //!
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
+//! Nested keys are resolved before, by [`references`](super::references).
 //! Null under a dotted name, such as `home.city`, clears that member of a stored embedded value, and has no other effect.
 
 use super::sql_texts;
@@ -222,9 +223,9 @@ fn within(
 }
 
 /// Whether a reference is empty: null, or an all-null key, as in tabular sources.
-fn names_none(value: &Value) -> bool {
+pub(super) fn names_none(value: &Value) -> bool {
     match value {
-        Value::Object(members) => !members.is_empty() && members.values().all(Value::is_null),
+        Value::Object(members) => !members.is_empty() && members.values().all(names_none),
         value => value.is_null(),
     }
 }
@@ -278,7 +279,7 @@ fn unknown(owner: &str, fields: &[Field], name: &str, path: &InputPath<'_>) -> A
 }
 
 /// JSON as an input. Numbers keep their digits.
-fn plain(value: &Value) -> Input {
+pub(super) fn plain(value: &Value) -> Input {
     match value {
         Value::Null => Input::Null,
         Value::Bool(value) => Input::Bool(*value),

@@ -99,6 +99,9 @@ impl<'f> Bulk<'f> {
         let target = (self.database.id(), &*attempt.catalog, collection);
         let places = Places::of(&mut attempt.transaction, target, batch).await?;
         let with_keys = references::with_keys(&mut attempt.transaction, target, batch).await?;
+        let batch = with_keys.as_ref().unwrap_or(batch);
+        let view = View::new(self.database.node(), self.database.id(), &attempt.catalog, &mut attempt.transaction);
+        let with_ids = references::with_nested_ids(view, collection, batch).await?;
         let mut load = BatchImport {
             catalog: &attempt.catalog,
             collection,
@@ -108,7 +111,7 @@ impl<'f> Bulk<'f> {
             node: self.database.node(),
             sequences: self.database.sequences(),
             now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
-            batch: with_keys.as_ref().unwrap_or(batch),
+            batch: with_ids.as_ref().unwrap_or(batch),
             places,
             written: BulkWritten::default(),
             resumed: BTreeSet::new(),

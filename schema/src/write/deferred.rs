@@ -36,6 +36,9 @@ pub struct Deferred {
     pub(crate) drawn_ahead: BTreeMap<(CollectionId, FieldId), VecDeque<i64>>,
     /// Whether it is an import that must not take a link from another record.
     pub(crate) keeps_links: bool,
+    /// Set while another database's changes are replayed, in an order of their own. A foreign key then does not restrict
+    /// the change of a key, and the records that refer to that key are collected here.
+    pub(crate) outdated_references: Option<BTreeSet<(CollectionId, DocumentId)>>,
     /// The first keys of new records that another transaction may be inserting too.
     pub(crate) new_keys: Vec<(Space, Key)>,
     /// How many of those the caller wants.

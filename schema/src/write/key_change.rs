@@ -184,14 +184,21 @@ pub(super) fn plan<'f>(
                 }
                 let restricts = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
                 // The second may be needed to get past the record itself.
-                let (index, rows) = (IndexRef::new(key.index.id, holder), if restricts { 2 } else { CASCADE_MAX + 1 });
+                let rows =
+                    if restricts && working_set.deferred.outdated_references.is_none() { 2 } else { CASCADE_MAX + 1 };
+                let index = IndexRef::new(key.index.id, holder);
                 let found = working_set.view.without_rules().relatives(index, &ids, rows).await?;
                 for (id, mut holders) in ids.iter().zip(found) {
                     let stays =
                         matches!(Document::trusted(&written.value).field(field.id), ValueRef::Uuid(to) if to == *id);
                     holders.retain(|each| stays || (holder, *each) != (revision.collection.id, revision.id));
                     count += holders.len();
-                    if cannot_follow && !holders.is_empty() {
+                    if restricts
+                        && count <= CASCADE_MAX
+                        && let Some(outdated) = &mut working_set.deferred.outdated_references
+                    {
+                        outdated.extend(holders.iter().map(|each| (holder, *each)));
+                    } else if cannot_follow && !holders.is_empty() {
                         return Err(path.blame(violation::key_looked_up(revision.collection)).into());
                     } else if restricts && !holders.is_empty() {
                         return Err(path.blame(refusal(working_set, (target, *id), key.collection, field)).into());

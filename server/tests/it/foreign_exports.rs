@@ -60,6 +60,90 @@ fn item(model: &str, texts: &[(&str, &str)], state: &str) -> Value {
 }
 
 #[test]
+fn amplify_keeps_one_to_one_shared_and_composite_relations() {
+    let moved = Move::converting(
+        r#"type Desk @model { id: ID! lamp: Lamp @hasOne plan: Plan @hasOne(fields: ["id"]) }
+           type Lamp @model { id: ID! desk: Desk @belongsTo }
+           type Plan @model { id: ID! size: Int }
+           type Room @model { floor: Int! @primaryKey(sortKeyFields: ["door"]) door: String! chairs: [Chair] @hasMany }
+           type Chair @model { id: ID! }"#,
+    );
+    let files = [
+        ("Desk.csv", "id,deskLampId\nd1,l1\nd2,\nd3,\n"),
+        ("Lamp.csv", "id,lampDeskId\nl1,d1\nl2,d2\n"),
+        // An older table.
+        ("Lamp.jsonl", r#"{"id":"l3","deskLampId":"d3"}"#),
+        ("Plan.csv", "id,size\nd2,7\n"),
+        ("Room.csv", "floor,door\n1,a\n2,a\n"),
+        (
+            "Chair.jsonl",
+            "{\"id\":\"c1\",\"roomChairsFloor\":2,\"roomChairsDoor\":\"a\"}\n{\"id\":\"c2\",\"roomChairsFloor\":null}",
+        ),
+    ];
+    let files = files.map(|(name, text)| moved.test_dir.write(name, text));
+    moved.import(&files.each_ref().map(String::as_str));
+
+    assert_eq!(
+        moved.read("{ desks { nodes { lamp { amplifyId } plan { size } } } }"),
+        "{desks:{nodes:[{lamp:{amplifyId:l1},plan:null},{lamp:{amplifyId:l2},plan:{size:7}},{lamp:{amplifyId:l3},plan:null}]}}"
+    );
+    assert_eq!(
+        moved.read("{ chairs { nodes { room { floor } } } }"),
+        "{chairs:{nodes:[{room:{floor:2}},{room:null}]}}"
+    );
+}
+
+#[test]
+fn only_a_table_of_amplify_loses_the_type_tags_in_its_cells() {
+    let moved = Move::converting(
+        "type Post @model { id: ID! tags: [String] free: AWSJSON stops: [Stop] } type Stop { city: String days: Int }",
+    );
+    let time = "2024-01-02T03:04:05.000Z";
+    let cells = [r#"[{"S":"a"}]"#, r#"{"S":{"L":[{"N":"1"}]}}"#, r#"[{"M":{"city":{"S":"C"},"days":{"N":"2"}}}]"#];
+    let [tags, free, stops] = cells.map(|cell| format!("\"{}\"", cell.replace('"', "\"\"")));
+    let tagged =
+        format!("id,__typename,createdAt,updatedAt,tags,free,stops\np1,Post,{time},{time},{tags},{free},{stops}\n");
+    moved.import(&[&moved.test_dir.write("Post.csv", &tagged)]);
+    moved.import(&[&moved.test_dir.write("posts.csv", &format!("id,free\np2,{tags}\n"))]);
+
+    assert_eq!(
+        moved.read("{ posts { nodes { tags free stops { city days } } } }"),
+        "{posts:{nodes:[{tags:[a],free:{S:[1]},stops:[{city:C,days:2}]},{tags:null,free:[{S:a}],stops:null}]}}"
+    );
+}
+
+#[test]
+fn the_export_of_a_converted_schema_is_imported_with_its_relations() {
+    let prisma = r#"model User {
+          id Int @id
+          profile Profile?
+        }
+        model Profile {
+          id Int @id
+          user User @relation(fields: [id], references: [id])
+          photos Photo[]
+        }
+        model Photo {
+          name String @id
+          owner Int @map("profile")
+          profile Profile @relation(fields: [owner], references: [id])
+        }"#;
+    let first = Move::converting(prisma);
+    let files = [("User.csv", "id\n1\n2\n"), ("Profile.csv", "id\n2\n"), ("Photo.csv", "name,profile\na,2\n")];
+    first.import(&files.map(|(name, text)| first.test_dir.write(name, text)).each_ref().map(String::as_str));
+
+    for (ending, format) in [("jsonl", &[][..]), ("csv", &["--csv"])] {
+        let folder = first.test_dir.text(ending);
+        succeed(&[&["export", "--url", &first.server.url, "--all", "--out", &folder], format].concat());
+        let second = Move::converting(prisma);
+        let files = ["User", "Profile", "Photo"].map(|name| format!("{folder}/{name}.{ending}"));
+        second.import(&files.each_ref().map(String::as_str));
+        let photos = second.read("{ photos { nodes { profile { user { prismaId } } } } }");
+        assert_eq!(photos, "{photos:{nodes:[{profile:{user:{prismaId:2}}}]}}", "{ending}");
+    }
+}
+
+#[test]
 fn amplify_arrives_without_its_bookkeeping_and_its_deleted_items() {
     let moved = Move::converting(
         r#"type Post @model { id: ID! title: String! version: Int tags: [Tag] @manyToMany(relationName: "Labels") }

@@ -5,7 +5,7 @@
 
 use super::foreign_key::{following, holds, on_delete};
 use super::naming::camel_case;
-use super::schema::{ReferenceEntry, Schema, is_required, list};
+use super::schema::{ReferenceEntry, Schema, list};
 use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::tests_key;
@@ -15,11 +15,9 @@ use vivarium_sql_engine::{Error, Result, Type};
 impl Schema {
     /// A dump gets one only where its import can write the rows in an order that satisfies it.
     pub(super) fn needs_key_by_value(&self, table: &str, key: &ReferenceEntry) -> bool {
-        let required = Vec::from_iter(self.members(table, &key.columns).into_iter().map(is_required));
         let fits = |key: ReferenceEntry| self.obstacle_to_reference(table, &key).is_none();
         (self.database.is_some() || self.makes_keys_by_value)
-            && (required.contains(&true) && required.contains(&false)
-                || !self.in_table_order(table, key.clone()).is_ok_and(fits))
+            && !self.in_table_order(table, key.clone()).is_ok_and(fits)
     }
 
     pub(super) fn add_key_by_value(

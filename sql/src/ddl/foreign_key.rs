@@ -7,7 +7,7 @@ use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list
 use crate::tables::{IndexKind, can_refer, names};
 use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
-use vivarium_schema::catalog::capitalize;
+use vivarium_schema::catalog::{KeyLayout, capitalize};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, identifier};
 
@@ -24,15 +24,17 @@ impl Schema {
         let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
         let [type_name, target_type] = [table, &key.target].map(|table| self.tables[table].type_name.clone());
-        let required = Vec::from_iter(fields.iter().map(|field| is_required(self.member(table, field))));
+        let required = is_required(self.member(table, &fields[0]));
         let sets_null = [constraint.on_delete, constraint.on_update].contains(&Some(ReferentialAction::SetNull));
-        if required.contains(&true) && (required.contains(&false) || sets_null) {
-            return Err(Error::unsupported("a foreign key that is NOT NULL in part, or NOT NULL and SET NULL,"));
+        if required && sets_null {
+            return Err(Error::unsupported("a foreign key that is NOT NULL and SET NULL"));
         }
         let (field, inverse) = self.relation_names(table, &key, &fields)?;
-        let mut member = Item::member(&field, &format!("{target_type}{}", if required[0] { "!" } else { "" }));
+        let mut member = Item::member(&field, &format!("{target_type}{}", if required { "!" } else { "" }));
         member.set_argument("relation", "inverse", Some(Input::String(inverse.clone())));
         member.set_argument("relation", "onDelete", on_delete(constraint)?.map(|name| Input::Enum(name.to_owned())));
+        let is_one_to_one = self.is_one_to_one(table, &key);
+        member.set_argument("relation", "holdsReference", (is_one_to_one && !required).then_some(Input::Bool(true)));
         member.set_argument("column", "references", self.referenced_fields(&key)?);
         member.directives.extend(self.foreign_key_directive(table, &key, constraint)?);
 
@@ -40,7 +42,8 @@ impl Schema {
         self.free_name(&format!("{target_type}.{inverse}"))?;
         let default = self.declared_default(table, &key.columns[0]);
         self.join_fields(table, &key, &fields, member);
-        let mut other_side = Item::member(&inverse, &format!("[{type_name}!]!"));
+        let mut other_side =
+            Item::member(&inverse, &if is_one_to_one { type_name } else { format!("[{type_name}!]!") });
         other_side.set_argument("relation", "inverse", Some(Input::String(field.clone())));
         self.definition_mut(&target_type).push(other_side);
         let column = key.columns[0].clone();
@@ -53,6 +56,12 @@ impl Schema {
             self.carry_values(table, &fields, &[field])?;
         }
         Ok(())
+    }
+
+    /// Whether the other side of a new reference is a single record. Only a dump is known to have its final keys: a
+    /// later migration may drop one.
+    fn is_one_to_one(&self, table: &str, key: &ReferenceEntry) -> bool {
+        self.makes_links && self.tables[table].indexes.iter().any(|index| index.is_key_over(&key.columns))
     }
 
     /// In PostgreSQL a new foreign key is enabled, beside the disabled ones of its table.
@@ -305,22 +314,22 @@ impl Schema {
     pub(super) fn obstacle_to_reference(&self, table: &str, key: &ReferenceEntry) -> Option<&'static str> {
         let entry = &self.tables[table];
         let overlaps = |columns: &[String]| columns.iter().any(|column| key.columns.contains(column));
-        let is_whole = |columns: &[String]| columns.windows(key.columns.len()).any(|window| window == key.columns);
         let is_default =
             |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
-        let has_default = self.members(table, &key.columns).iter().flat_map(|it| &it.directives).any(is_default);
-        if entry.references().any(|other| overlaps(&other.columns)) {
-            Some("a column of another foreign key")
-        } else if entry.indexes.iter().any(|index| overlaps(&index.columns) && !is_whole(&index.columns)) {
-            Some("columns that a key or an index covers only partly")
-        } else if key.columns.len() > 1 && has_default {
-            Some("several columns of which one has a default")
-        } else if self.references_to(table).any(|(from, it)| overlaps(&it.target_columns) && self.is_checked(from, it))
-        {
-            Some("a key that another table checks")
-        } else {
-            None
-        }
+        let members = self.members(table, &key.columns);
+        let layout = KeyLayout {
+            columns: &key.columns,
+            required: members.iter().copied().map(is_required).collect(),
+            has_default: members.iter().flat_map(|it| &it.directives).any(is_default),
+            references: entry.references().map(|other| other.columns.as_slice()).collect(),
+            indexes: entry.indexes.iter().map(|index| index.columns.as_slice()).collect(),
+        };
+
+        layout.obstacle().or_else(|| {
+            let mut keys = self.references_to(table);
+            let is_checked = keys.any(|(from, it)| overlaps(&it.target_columns) && self.is_checked(from, it));
+            is_checked.then_some("a key that another table checks")
+        })
     }
 
     /// Whether columns are among `to`, directly or through foreign keys. These have no cycle, so the recursion
@@ -349,8 +358,9 @@ impl Schema {
             stem => stem.unwrap_or(&named).to_owned(),
         };
         let field = self.relation_name(type_name, &[stem.clone(), format!("{stem}Ref")], replaced);
-        let many = self.root_names(type_name).1;
-        let wanted = [many.clone(), format!("{many}By{}", capitalize(&field))];
+        let (singular, plural) = self.root_names(type_name);
+        let other = if self.is_one_to_one(table, key) { singular } else { plural };
+        let wanted = [other.clone(), format!("{other}By{}", capitalize(&field))];
         let wanted = Vec::from_iter(wanted.into_iter().filter(|name| key.target != table || *name != field));
         Ok((field, self.relation_name(target_type, &wanted, &[])))
     }

@@ -81,9 +81,7 @@ impl Column {
         let (function, arguments) = (call.name(), call.list().filter(|_| call.is_empty()));
         (self.sequence, self.default) =
             match (function.as_ref().map(|function| function.name.as_str()), arguments.as_deref()) {
-                (Some("nextval"), Some(&[mut name])) if name.rest().starts_with('\'') => {
-                    (name.text().and_then(|name| Cursor::new(&name).name()), None)
-                }
+                (Some("nextval"), Some(&[argument])) if let Some(name) = sequence_name(argument) => (Some(name), None),
                 // The extensions pgcrypto and uuid-ossp have it in a schema of their own.
                 (Some("gen_random_uuid" | "uuid_generate_v4"), Some([])) => {
                     (None, Some("gen_random_uuid()".to_owned()))
@@ -91,6 +89,13 @@ impl Column {
                 _ => (None, (!Cursor::new(expression).sees("NULL")).then(|| expression.to_owned())),
             };
     }
+}
+
+/// The name in `'name'::regclass`, or in the older form `('name'::text)::regclass`.
+fn sequence_name(mut argument: Cursor<'_>) -> Option<Name> {
+    let mut constant = argument.list().and_then(|inner| inner.first().copied()).unwrap_or(argument);
+    let text = constant.text()?;
+    (constant.is_empty() || constant.rest().starts_with("::")).then(|| Cursor::new(&text).name())?
 }
 
 /// The type that the engine has for one of PostgreSQL's, if a scalar holds its values.

@@ -3,32 +3,37 @@
 //! Each is tried as the source declares it, and then in a plainer form with a remark.
 
 use super::column::Column;
+use super::remark::Remark;
 use super::source::{ForeignKey, Index};
 use super::translate::{Detail, Translator, list, quote};
 use crate::tables::names::literal;
+use vivarium_schema::catalog::yields_to_narrower;
 
 /// An import fills such a reference after its record, and a follower empties it before it deletes the record.
 const CIRCULAR: &str = "left out: it reads a reference of a cycle, which is null for a while";
 
 impl Translator<'_> {
+    /// Declares the sequences, and the keys and indexes over plain columns. Foreign keys depend on these.
+    pub(super) fn add_keys(&mut self, place: usize) {
+        let table = self.table(place);
+        table.stored().for_each(|column| self.add_sequence(place, column));
+        table.indexes.iter().filter(|index| index.columns.is_some()).for_each(|index| self.add_index(place, index));
+    }
+
+    /// Declares the rest, after [`Translator::add_keys`].
     pub(super) fn constrain(&mut self, place: usize) {
         let (table, name) = (self.table(place), quote(&self.tables[place].1));
-        table.stored().for_each(|column| self.add_sequence(place, column));
-        // A unique reference is one to one, so keys come before foreign keys. An expression would keep its columns plain.
-        let (plain, others): (Vec<&Index>, Vec<&Index>) =
-            table.indexes.iter().partition(|index| index.columns.is_some());
-        plain.into_iter().for_each(|index| self.add_index(place, index));
-        // The first key of a column becomes its relation. Checks can read a narrow one in more cases.
         let yields = |key: &&ForeignKey| {
-            let mut narrower = table.foreign_keys.iter().filter(|other| other.columns.len() < key.columns.len());
-            narrower.any(|other| other.columns.iter().any(|name| key.columns.contains(name)))
+            yields_to_narrower(&key.columns, table.foreign_keys.iter().map(|other| other.columns.as_slice()))
         };
         let (wide, narrow): (Vec<&ForeignKey>, Vec<&ForeignKey>) = table.foreign_keys.iter().partition(yields);
         for key in narrow.into_iter().chain(wide) {
             let can_wait = !self.is_circular(place, key) || !self.waiting_columns(place, key).is_empty();
             self.add_foreign_key(place, key, if can_wait { Translator::apply_key } else { Translator::apply });
         }
-        others.into_iter().for_each(|index| self.add_index(place, index));
+
+        // An index over an expression would have kept its columns from becoming a reference.
+        table.indexes.iter().filter(|index| index.columns.is_none()).for_each(|index| self.add_index(place, index));
         for (own, check) in &table.checks {
             let object = format!("{own} of {}", table.name);
             if self.reads_cycle(place, check) {
@@ -65,18 +70,29 @@ impl Translator<'_> {
             else {
                 return Ok(None);
             };
-            apply(self, &format!("ALTER TABLE {table} ADD {clause} ON DELETE {}", key.plain_on_delete()))?;
-            Ok(Some(format!("keeps only ON DELETE {}: {reason}", key.plain_on_delete())))
+
+            let mut plain = |action: &str| {
+                let statement = format!("ALTER TABLE {table} ADD {clause} ON DELETE {action}");
+                apply(self, &statement).map(|()| Some(format!("keeps only ON DELETE {action}: {reason}")))
+            };
+            plain(key.on_delete).or_else(|_| plain("RESTRICT"))
         });
-        if let Some(outcome) = outcome.unwrap_or_else(|reason| Some(format!("its columns are plain values: {reason}")))
-        {
-            self.remark("foreign key", &key.name, outcome);
+
+        match outcome {
+            Ok(None) => {}
+            Ok(Some(outcome)) => self.remark("foreign key", &key.name, outcome),
+            Err(reason) => {
+                let remark = Remark::new("foreign key", &key.name, format!("its columns are plain values: {reason}"));
+                // A user who leaves out a table also leaves out the relations to it.
+                let loses_relation = self.source.find(&key.target).is_some_and(|at| self.source.is_selected(at));
+                self.remarks.insert(Remark { loses_relation, ..remark });
+            }
         }
     }
 
     /// The clause of a foreign key without its name and options, or why it has none.
     pub(super) fn foreign_key(&self, place: usize, key: &ForeignKey) -> Result<String, String> {
-        let target = self.target(key).ok_or("it does not refer to the primary key of an imported table")?;
+        let target = self.target(key).ok_or("it does not refer to an imported table")?;
         let is_in_key = key.columns.iter().any(|name| self.table(place).key.contains(name));
         if target >= place && is_in_key && self.waiting_columns(place, key).is_empty() {
             return Err("it is part of the primary key, and of a reference cycle".to_owned());
@@ -118,8 +134,9 @@ impl Translator<'_> {
     }
 
     fn add_index(&mut self, place: usize, index: &Index) {
+        let kind = if index.is_unique { "unique key" } else { "index" };
         if index.is_unique && index.columns.is_none() && self.reads_cycle(place, &index.definition) {
-            return self.remark("index", &index.name, CIRCULAR);
+            return self.remark(kind, &index.name, CIRCULAR);
         }
         let table = quote(&self.tables[place].1);
         let statement = |name: &str, definition: &str| match (index.is_constraint, index.is_unique) {
@@ -140,7 +157,7 @@ impl Translator<'_> {
         } else {
             "left out"
         };
-        self.remark("index", &index.name, format!("{outcome}: {reason}"));
+        self.remark(kind, &index.name, format!("{outcome}: {reason}"));
     }
 
     /// Whether a text has the name of such a column as a word.
@@ -151,13 +168,6 @@ impl Translator<'_> {
                 .any(|(at, _)| !text[..at].ends_with(is_word) && !text[at + name.len()..].starts_with(is_word))
         };
         self.circular(place).iter().any(has)
-    }
-}
-
-impl ForeignKey {
-    /// Its `ON DELETE` as a relation can have it.
-    fn plain_on_delete(&self) -> &'static str {
-        if self.on_delete == "SET DEFAULT" { "RESTRICT" } else { self.on_delete }
     }
 }
 

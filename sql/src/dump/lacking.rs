@@ -1,7 +1,8 @@
 //! Finds the defaults, constraints and indexes of a source that an existing schema lacks. Their names do not matter.
 
 use super::remark::Remark;
-use crate::tables::{Column, Index, IndexKind, Table, Tables};
+use crate::tables::{Column, ForeignKey, Index, IndexKind, Table, Tables};
+use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
 
 const OUTCOME: &str = "the schema here lacks it. Declare it as in the schema that --dry-run writes";
@@ -23,6 +24,15 @@ fn of_table(table: &Table, own: &Table) -> Vec<Remark> {
         }
         if column.is_required && !own.columns[at].is_required {
             remarks.push(Remark::new("constraint", format!("NOT NULL of {object}"), OUTCOME));
+        }
+    }
+    let ends = |table: &Table, key: &ForeignKey| {
+        let columns = BTreeSet::from_iter(key.columns.iter().map(|at| table.columns[*at].sql.name.clone()));
+        (columns, key.target_table.clone())
+    };
+    for key in table.all_foreign_keys() {
+        if own.all_foreign_keys().all(|other| ends(own, other) != ends(table, key)) {
+            remarks.push(Remark { loses_relation: true, ..Remark::new("foreign key", &key.name, OUTCOME) });
         }
     }
     for check in &table.checks {

@@ -4,6 +4,7 @@
 
 use super::column::Column;
 use super::decoding::Datum;
+use super::reference::Reference;
 use super::source::{self, SourceSchema};
 use super::tokens::Name;
 use super::translate::quote;
@@ -84,24 +85,13 @@ enum Conversion {
     Labels(BTreeMap<String, String>),
 }
 
-pub(super) struct Reference {
-    /// By value: a field that frees the row from its target while it is null, if there is one.
-    pub(super) field: String,
-    /// The index of its table in [`Mapping::tables`].
-    pub(super) target: usize,
-    /// The cell for each column of the target's key.
-    cells: Vec<usize>,
-    /// The server looks it up. A plan has only to keep its order.
-    is_by_value: bool,
-}
-
 /// The inputs for building the tables of one mapping.
-struct Builder<'a> {
-    source: &'a SourceSchema,
-    catalog: &'a Catalog,
+pub(super) struct Builder<'a> {
+    pub(super) source: &'a SourceSchema,
+    pub(super) catalog: &'a Catalog,
     enums: &'a [tables::Enum],
     /// The source's tables in write order, each with its destination table.
-    pairs: Vec<(usize, &'a tables::Table)>,
+    pub(super) pairs: Vec<(usize, &'a tables::Table)>,
 }
 
 impl Mapping {
@@ -167,6 +157,7 @@ impl Mapping {
             let all = |datum: Datum| reference.cells.iter().all(|cell| cells[*cell] == datum);
             let value = match self.target_id(at, number, cells) {
                 Some(id) => self.tables[reference.target].global_id(id).to_string().into(),
+                None if self.is_looked_up(at, number, cells) => self.unique_key(table, reference, cells)?,
                 None if all(Datum::Null) => Json::Null,
                 None if all(Datum::Unchanged) => continue,
                 None => {
@@ -193,11 +184,35 @@ impl Mapping {
         table.step(action)
     }
 
-    /// The record that a row's reference leads to, if all its cells have values.
+    /// The record that a row's reference leads to, if it refers to a primary key and all its cells have values.
     pub(super) fn target_id(&self, at: usize, reference: usize, cells: &[Datum]) -> Option<DocumentId> {
         let reference = &self.tables[at].references[reference];
         let key = || reference.cells.iter().map(|cell| &cells[*cell]);
-        key().all(|cell| cell.text().is_some()).then(|| self.key_id(&self.tables[reference.target], key()))
+        let is_known = reference.key_paths.is_empty() && key().all(|cell| cell.text().is_some());
+        is_known.then(|| self.key_id(&self.tables[reference.target], key()))
+    }
+
+    /// Whether a row's reference has values, which the server looks up in another key than the primary one.
+    pub(super) fn is_looked_up(&self, at: usize, reference: usize, cells: &[Datum]) -> bool {
+        let reference = &self.tables[at].references[reference];
+        !reference.key_paths.is_empty() && reference.cells.iter().all(|cell| cells[*cell].text().is_some())
+    }
+
+    /// The key that the server looks up for such a reference.
+    fn unique_key(
+        &self,
+        table: &TableMapping,
+        reference: &Reference,
+        cells: &[Datum],
+    ) -> Result<Json, (String, String)> {
+        let mut key = Json::Null;
+        for (cell, path) in reference.cells.iter().zip(&reference.key_paths) {
+            let column = &table.columns[*cell];
+            let value = column.value(cells[*cell].text().unwrap_or_default(), &self.zone);
+            let part = path.iter().fold(&mut key, |inner, name| &mut inner[name.as_str()]);
+            *part = value.map_err(|reason| (column.name.clone(), reason))?;
+        }
+        Ok(key)
     }
 
     /// Keys that PostgreSQL considers equal produce the same id.
@@ -288,7 +303,10 @@ impl Builder<'_> {
         let column = |(cell, column): (usize, &Column)| {
             let ty = column.ty.map_or(Type::Text, |(ty, _)| ty);
             let mut mapped = ColumnMapping { name: column.name.clone(), ty, field: None, conversion: Conversion::Text };
-            if !references.iter().any(|reference| reference.cells.contains(&cell)) {
+            if let Some(reference) = references.iter().find(|reference| reference.cells.contains(&cell)) {
+                let stored = self.key_field(collection, reference, cell);
+                mapped.conversion = stored.map_or(Conversion::Text, |field| self.conversion(field, ty));
+            } else {
                 let missing = || format!("Its table {} has no field for the column {}.", here.name, column.name);
                 let field = field(collection, here, &column.name).ok_or_else(missing)?;
                 (mapped.field, mapped.conversion) = (Some(field.name.clone()), self.conversion(field, ty));
@@ -332,62 +350,6 @@ impl Builder<'_> {
         })
     }
 
-    /// The source's foreign key that matches a destination key; `None` if the source has none of its columns.
-    fn reference(
-        &self,
-        table: &source::Table,
-        here: &tables::Table,
-        key: &tables::ForeignKey,
-    ) -> Result<Option<Reference>, String> {
-        let names: Vec<&String> = key.columns.iter().map(|column| &here.columns[*column].sql.name).collect();
-        if names.iter().all(|name| table.cell(name).is_none()) {
-            return Ok(None);
-        }
-        let field = match (&here.columns[key.columns[0]].start, here.links) {
-            (Start::Field(path), _) => path.first().copied().filter(|_| path.len() == 1),
-            (_, links) => links.map(|links| links.field),
-        };
-        let field = field.and_then(|field| self.catalog.collection(here.collection)?.field(field));
-        let reference = |(field, (target, cells)): (&Field, _)| {
-            Some(Reference { field: field.name.clone(), target, cells, is_by_value: false })
-        };
-        field.zip(self.source_key(table, here, key)).map(reference).ok_or_else(|| {
-            let (columns, target) = (here.column_list(&key.columns), &key.target_table);
-            format!(
-                "Its {}({columns}) is a relation, but not a foreign key to the primary key of {target} at the source.",
-                here.name
-            )
-        })
-    }
-
-    /// `None` if the source lacks the key, or if it is on a cycle and none of its fields can wait.
-    fn by_value(&self, at: usize, here: &tables::Table, name: &str, key: &tables::ForeignKey) -> Option<Reference> {
-        let (target, cells) = self.source_key(&self.source.tables[at], here, key)?;
-        let collection = self.catalog.collection(here.collection)?;
-        let hidden = collection.field_named(name)?;
-        let waiting = collection.optional_sources(self.catalog, hidden).first().copied();
-        let field = waiting.or((target < self.place(at)?).then_some(hidden))?;
-        Some(Reference { field: field.name.clone(), target, cells, is_by_value: true })
-    }
-
-    /// The target and the cells of the source's foreign key that matches a destination key.
-    fn source_key(
-        &self,
-        table: &source::Table,
-        here: &tables::Table,
-        key: &tables::ForeignKey,
-    ) -> Option<(usize, Vec<usize>)> {
-        let names: Vec<&String> = key.columns.iter().map(|column| &here.columns[*column].sql.name).collect();
-        table.foreign_keys.iter().find_map(|own| {
-            let target = self.source.target(own)?;
-            let place = self.place(target).filter(|place| self.pairs[*place].1.name == key.target_table)?;
-            let cell = |name| table.cell(&own.columns[own.target_columns.iter().position(|other| other == name)?]);
-            let cells = self.source.tables[target].key.iter().map(cell).collect::<Option<Vec<usize>>>()?;
-            let is_same = own.columns.len() == names.len() && names.iter().all(|name| own.columns.contains(name));
-            is_same.then_some((place, cells))
-        })
-    }
-
     fn conversion(&self, field: &Field, ty: Type) -> Conversion {
         match field.kind {
             FieldKind::Enum(id) => {
@@ -408,7 +370,7 @@ impl Builder<'_> {
         }
     }
 
-    fn place(&self, table: usize) -> Option<usize> {
+    pub(super) fn place(&self, table: usize) -> Option<usize> {
         self.pairs.iter().position(|(at, _)| *at == table)
     }
 }

@@ -21,7 +21,7 @@ impl SourceSchema {
         let is_end = |name: &String| one.columns.contains(name) != other.columns.contains(name);
         let is_target = self.tables.iter().flat_map(|each| &each.foreign_keys).any(|key| key.target == table.name);
         table.columns.iter().all(|column| is_end(&column.name) && table.key.contains(&column.name))
-            && [one, other].iter().all(|key| self.target(key).is_some())
+            && [one, other].iter().all(|key| self.refers_to_primary_key(key))
             && table.checks.is_empty()
             && table
                 .indexes
@@ -49,13 +49,16 @@ impl SourceSchema {
         order
     }
 
-    /// The table whose primary key a foreign key refers to.
+    /// The imported table that a foreign key refers to.
     pub(super) fn target(&self, key: &ForeignKey) -> Option<usize> {
-        let target = self.find(&key.target).filter(|target| self.is_imported(*target))?;
-        let primary = &self.tables[target].key;
-        let is_primary =
-            primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name));
-        is_primary.then_some(target)
+        self.find(&key.target).filter(|target| self.is_imported(*target))
+    }
+
+    /// Whether a foreign key refers to the primary key of an imported table, from which the ids of its records derive.
+    pub(super) fn refers_to_primary_key(&self, key: &ForeignKey) -> bool {
+        self.target(key).map(|target| &self.tables[target].key).is_some_and(|primary| {
+            primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name))
+        })
     }
 
     /// Where to break a cycle that depends on no other cycle.

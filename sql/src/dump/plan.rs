@@ -171,6 +171,11 @@ fn puts(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
         rows.sort_unstable_by_key(|(changed_at, ..)| *changed_at);
         for (changed_at, id, cells) in rows {
             let comes_later = |(reference, target): &(usize, usize)| {
+                // Only the server knows which record has a unique key, so any changed row may be the target.
+                if changes.mapping.is_looked_up(at, *reference, cells) {
+                    return !changes.tables[*target].rows.is_empty();
+                }
+
                 let row = changes
                     .mapping
                     .target_id(at, *reference, cells)

@@ -23,6 +23,8 @@ const KINDS: [&str; 10] = [
     "USER MAPPING",
     "ACCESS METHOD",
 ];
+/// The words that begin a constraint among the columns of a table.
+const CONSTRAINTS: [&str; 6] = ["CONSTRAINT", "NOT NULL", "PRIMARY KEY", "FOREIGN KEY", "UNIQUE", "CHECK"];
 const LEFT_OUT: &str = "left out";
 
 /// What a dump declares.
@@ -261,8 +263,11 @@ impl SourceSchema {
             }
         }
         for mut element in elements {
-            if element.sees("CONSTRAINT") || element.sees("NOT NULL") {
+            if CONSTRAINTS.iter().any(|words| element.sees(words)) {
                 self.constraint(at, element)?;
+            } else if element.has("REFERENCES") {
+                // pg_dump never writes a foreign key as a part of its column.
+                return None;
             } else if is_typed {
                 self.tables[at].column_mut(&element.identifier()?)?.read_clauses(element);
             } else {
@@ -284,7 +289,8 @@ impl SourceSchema {
         let name = if clause.eat("CONSTRAINT") { clause.identifier()? } else { String::new() };
         let object = format!("{name} of {}", self.tables[at].name);
         let table = &mut self.tables[at];
-        if clause.has("NOT VALID") || clause.has("NOT ENFORCED") {
+        // The import validates a foreign key, and rejects the rows that violate it.
+        if clause.has("NOT VALID") && !clause.sees("FOREIGN KEY") || clause.has("NOT ENFORCED") {
             self.remark("constraint", object, "left out: it is not validated, so rows may break it");
         } else if clause.eat("CHECK") {
             table.checks.push((name, clause.token()?.to_owned()));
@@ -302,15 +308,31 @@ impl SourceSchema {
         {
             let target = clause.eat("REFERENCES").then(|| clause.name())??;
             let target_columns = clause.identifiers()?;
-            let options = clause.rest().to_owned();
+            let options = clause.rest().trim_end_matches("NOT VALID").to_owned();
             let actions = ["CASCADE", "SET NULL", "SET DEFAULT"];
             let action = clause.seek("ON DELETE").then(|| actions.into_iter().find(|action| clause.sees(action)));
             let on_delete = action.flatten().unwrap_or("RESTRICT");
-            table.foreign_keys.push(ForeignKey { name, columns, target, target_columns, on_delete, options });
+            self.add_foreign_key(at, ForeignKey { name, columns, target, target_columns, on_delete, options });
         } else {
             self.remark("constraint", object, LEFT_OUT);
         }
         Some(())
+    }
+
+    /// The foreign keys of partitions go to the table that receives their rows.
+    fn add_foreign_key(&mut self, at: usize, key: ForeignKey) {
+        let root = self.root(at);
+        let is_partitioned = self.tables.iter().any(|table| table.parent == Some(root));
+        let is_same = |other: &ForeignKey| other.columns == key.columns && other.target == key.target;
+        if is_partitioned && self.tables[root].foreign_keys.iter().any(is_same) {
+            return;
+        }
+
+        if root != at {
+            let outcome = format!("applies to all partitions of {}", self.tables[root].name);
+            self.remark("foreign key", &key.name, outcome);
+        }
+        self.tables[root].foreign_keys.push(key);
     }
 
     fn index(&mut self, name: String, is_unique: bool, mut statement: Cursor<'_>) -> Option<()> {

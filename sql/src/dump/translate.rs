@@ -51,7 +51,7 @@ pub(super) struct Translator<'s> {
     pub(super) tables: Vec<(usize, String)>,
     pub(super) enums: BTreeMap<Name, String>,
     pub(super) draft: Draft,
-    remarks: BTreeSet<Remark>,
+    pub(super) remarks: BTreeSet<Remark>,
     /// Check the whole SDL after each statement. That is slow, and finds the one that has made it invalid.
     checks_each: bool,
 }
@@ -110,11 +110,13 @@ impl<'s> Translator<'s> {
 
     /// Declares the tables at these positions.
     pub(super) fn declare(&mut self, places: impl Iterator<Item = usize>) -> Result<(), String> {
-        // Foreign keys follow the table order, so a key that consists of references is complete before it is
-        // referenced.
         let (links, records): (Vec<usize>, Vec<usize>) =
             places.partition(|place| self.source.is_links(self.tables[*place].0));
         records.iter().try_for_each(|place| self.create(*place))?;
+        // A foreign key may refer to a unique key of a later table.
+        records.iter().for_each(|place| self.add_keys(*place));
+        // Foreign keys follow the table order, so a key that consists of references is complete before it is
+        // referenced.
         records.iter().for_each(|place| self.constrain(*place));
         for place in links {
             let table = self.table(place);
@@ -124,6 +126,7 @@ impl<'s> Translator<'s> {
             let keys = table.foreign_keys.iter().map(declared).collect::<Result<Vec<_>, _>>();
             if keys.and_then(|keys| self.apply(&self.definition(place, Detail::All, &keys))).is_err() {
                 self.create(place)?;
+                self.add_keys(place);
                 self.constrain(place);
                 continue;
             }

@@ -50,7 +50,8 @@ fn keys(each: &mut Type) {
         each.add_unique("id");
     }
     each.indexes.sort_by_key(|index| !index.unique);
-    if each.indexes[0].fields.iter().any(|name| name == "id") {
+    each.primary_key = each.indexes[0].fields.clone();
+    if each.primary_key.iter().any(|name| name == "id") {
         let at = each.find("id").unwrap_or_else(|| each.add("id", "ID"));
         each.keep_ids(at, Product::Amplify);
     }

@@ -1,6 +1,7 @@
 //! Amplify's relations, which are made of fields that hold keys. Such a field becomes the relation itself.
 
 use super::draft::{Draft, FieldAt, argument};
+use super::foreign_key::{self, ForeignKey};
 use crate::catalog::capitalize;
 use crate::sdl::root_fields;
 use std::collections::BTreeMap;
@@ -36,13 +37,18 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         let has_keys = !one.far_key.is_empty() && !other.own_key.is_empty();
         one.directive.starts_with("has") && other.directive == "belongsTo" && !has_keys && !one.is_join
     });
+
     // A key that the side that holds it names comes before one that the other side implies.
+    let mut keys = Vec::new();
     for (at, side) in sides.iter().filter(|(_, side)| !side.own_key.is_empty()) {
-        absorb(draft, *at, &side.own_key);
+        add_key(draft, &mut keys, *at, &side.own_key);
     }
     for (at, side) in sides.iter().filter(|(_, side)| side.own_key.is_empty()) {
-        complete(draft, *at, side, &sides);
+        if let Some((holder, columns)) = complete(draft, *at, side, &sides) {
+            add_key(draft, &mut keys, holder, &columns);
+        }
     }
+    foreign_key::declare(draft, keys);
 }
 
 fn side(draft: &mut Draft<'_>, at: FieldAt) -> Option<Side> {
@@ -55,79 +61,109 @@ fn side(draft: &mut Draft<'_>, at: FieldAt) -> Option<Side> {
     let (mut own_key, mut far_key, mut is_join) = (Vec::new(), Vec::new(), false);
     if !references.is_empty() && (is_list || name == "hasOne") {
         far_key = references;
+    } else if name == "hasOne" && !is_list && fields == ["id"] {
+        // Both records have one id. A record may exist without the other one, which therefore holds the reference.
+        far_key.clone_from(&draft.types[target].primary_key);
     } else if !is_list {
         own_key = [fields, references].concat();
     } else if let Some(index) = {
         let (wanted, indexes) = (given(["indexName", "keyName"]).pop(), &draft.types[target].indexes);
         indexes.iter().find(|index| index.name == wanted).filter(|_| wanted.is_some() || !fields.is_empty())
     } {
-        far_key = index.fields.iter().take(fields.len().max(1)).cloned().collect();
-        is_join = !fields.is_empty() && fields != draft.types[at.0].indexes[0].fields;
+        let primary_key = &draft.types[at.0].primary_key;
+        let length = if fields.is_empty() { primary_key.len() } else { fields.len() };
+        far_key = index.fields.iter().take(length).cloned().collect();
+        is_join = !fields.is_empty() && fields != *primary_key;
     }
     Some(Side { directive: name, name: given(["name", "relationName"]).pop(), own_key, far_key, is_join })
 }
 
-/// Finds the reference for a side that names none of its own fields, and adds it if the other type lacks it.
-fn complete(draft: &mut Draft<'_>, at: FieldAt, side: &Side, sides: &BTreeMap<FieldAt, Side>) {
-    let (field, owner) = (draft.field(at), &draft.types[at.0].head.name);
-    let singular = root_fields(owner).0;
-    let implied = vec![format!("{singular}{}Id", capitalize(&field.head.name))];
-    let key = if side.far_key.is_empty() { &implied } else { &side.far_key };
-    let (inverse, is_list, owner) = (field.inverse, field.list.is_some(), owner.clone());
-    let Some(target) = draft.target(at) else { return };
+/// For a side that names none of its own fields: the side that holds the reference, with its columns. That side is added
+/// if the other type does not declare it.
+fn complete(
+    draft: &mut Draft<'_>,
+    at: FieldAt,
+    side: &Side,
+    sides: &BTreeMap<FieldAt, Side>,
+) -> Option<(FieldAt, Vec<String>)> {
+    let target = draft.target(at)?;
+    let owner = draft.types[at.0].head.name.clone();
+    let is_list = draft.field(at).list.is_some();
+    let inverse = draft.field(at).inverse;
+    let far_key = if side.far_key.is_empty() { implied_key(draft, at, at.0) } else { side.far_key.clone() };
+
     match inverse {
-        _ if side.is_join => draft.field_mut(at).head.notes.task(&format!(
-            "Amplify found these records by their {}. Here they must be connected, or found with a filter.",
-            key.join(", ")
-        )),
+        _ if side.is_join => {
+            let reason = format!("Amplify found its records by their {}. Use a filter instead", far_key.join(", "));
+            foreign_key::leave_out(draft, at, &reason);
+            None
+        }
         Some(other) if is_list && draft.field(other).list.is_some() => {
             if at < other {
                 draft.link_table(at, side.name.as_deref());
             }
+            None
         }
-        _ if side.directive == "manyToMany" || side.directive == "belongsTo" && inverse.is_some() => {}
-        _ if !is_list && side.far_key.is_empty() => absorb(draft, at, &implied),
-        Some(other) if !sides[&other].own_key.is_empty() => {}
+        _ if side.directive == "manyToMany" || side.directive == "belongsTo" && inverse.is_some() => None,
+        _ if !is_list && side.far_key.is_empty() => Some((at, implied_key(draft, at, target))),
+        Some(other) if !sides[&other].own_key.is_empty() => None,
         // With `@connection`, the side that holds the reference implies its name.
-        Some(_) if side.directive == "connection" && side.far_key.is_empty() => {}
-        Some(other) => absorb(draft, other, key),
+        Some(_) if side.directive == "connection" && side.far_key.is_empty() => None,
+        Some(other) => Some((other, far_key)),
         None => {
-            let stem = key[0].strip_suffix("ID").or(key[0].strip_suffix("Id")).filter(|stem| !stem.is_empty());
-            let name = draft.types[target].free_name(stem.filter(|_| !side.far_key.is_empty()).unwrap_or(&singular));
+            let stem = side.far_key.first().and_then(|first| first.strip_suffix("ID").or(first.strip_suffix("Id")));
+            let singular = root_fields(&owner).0;
+            let name = draft.types[target].free_name(stem.filter(|stem| !stem.is_empty()).unwrap_or(&singular));
             let other = (target, draft.types[target].add(&name, &owner));
             draft.link(at, other);
-            absorb(draft, other, key);
+            Some((other, far_key))
         }
     }
 }
 
-/// Lets the reference `at` take the place of the field that holds its key, in indexes and in imported files too.
-fn absorb(draft: &mut Draft<'_>, at: FieldAt, key: &[String]) {
-    let owner = &draft.types[at.0];
-    let holder = owner.find(&key[0]);
-    let is_taken = owner.fields.iter().any(|field| field.column.as_ref() == Some(&key[0]));
-    let is_plain = holder.is_none_or(|holder| draft.find(&owner.fields[holder].of).is_none());
+/// The columns that Amplify adds for the relation `at`, to hold the primary key of the type `keyed`.
+fn implied_key(draft: &Draft<'_>, at: FieldAt, keyed: usize) -> Vec<String> {
+    let stem = root_fields(&draft.types[at.0].head.name).0 + &capitalize(&draft.field(at).head.name);
+    match &draft.types[keyed].primary_key[..] {
+        [_] => vec![format!("{stem}Id")],
+        fields => fields.iter().map(|name| format!("{stem}{}", capitalize(name))).collect(),
+    }
+}
+
+/// Adds the foreign key of the side `at`, and the columns that the schema only implies.
+///
+/// Amplify stores a one-to-one relation in both tables. Here the first side holds it, and an import reads both columns.
+fn add_key(draft: &mut Draft<'_>, keys: &mut Vec<ForeignKey>, at: FieldAt, columns: &[String]) {
+    let Some(target) = draft.target(at) else { return };
+    let inverse = draft.field(at).inverse;
+    if keys.iter().any(|key| key.at == at || Some(key.at) == inverse) {
+        return drop_second_key(draft, at, columns);
+    }
+
+    let is_required = draft.field(at).required;
+    for (column, reference) in columns.iter().zip(draft.types[target].primary_key.clone()) {
+        let theirs = draft.types[target].find(&reference).map(|place| draft.field((target, place)).of.clone());
+        let owner = &mut draft.types[at.0];
+        if let Some(of) = theirs.filter(|_| owner.fields.iter().all(|field| field.head.name != *column)) {
+            let place = owner.add(column, &of);
+            owner.fields[place].required = is_required;
+        }
+    }
+    keys.extend(ForeignKey::new(draft, at, columns, &[]));
+}
+
+/// Leaves out a column such as `deskId` beside `desk`, so that an import fills the relation from it.
+fn drop_second_key(draft: &mut Draft<'_>, at: FieldAt, columns: &[String]) {
+    let name = draft.field(at).head.name.clone();
     let owner = &mut draft.types[at.0];
-    if key.len() > 1 || is_taken || !is_plain || owner.indexes[0].fields == key {
-        let text = format!("Amplify derived this relation from {}. Here it must be connected.", key.join(", "));
+    let Some(place) = columns.first().and_then(|first| owner.find(first)) else { return };
+
+    let is_indexed = owner.indexes.iter().any(|index| index.fields.contains(&columns[0]));
+    if columns.len() == 1 && columns[0].eq_ignore_ascii_case(&format!("{name}id")) && !is_indexed {
+        owner.fields[place].is_left_out = true;
+    } else {
+        let columns = columns.join(", ");
+        let text = format!("the other side holds this relation. Links that only {columns} has are not imported.");
         owner.fields[at.1].head.notes.task(&text);
-        owner.fields[at.1].required = false;
-        return;
     }
-    let name = owner.fields[at.1].head.name.clone();
-    for indexed in owner.indexes.iter_mut().flat_map(|index| &mut index.fields).filter(|it| **it == key[0]) {
-        indexed.clone_from(&name);
-    }
-    owner.fields[at.1].column = Some(key[0].clone());
-    let Some(holder) = holder else { return };
-    owner.fields[holder].is_left_out = true;
-    let required = owner.fields[holder].required;
-    let head = &mut owner.fields[holder].head;
-    let (notes, theirs, ours) =
-        (std::mem::take(&mut head.notes), std::mem::take(&mut head.theirs), std::mem::take(&mut head.ours));
-    let field = &mut owner.fields[at.1];
-    field.required = required;
-    field.head.notes.append(notes);
-    field.head.theirs.extend(theirs);
-    field.head.ours.extend(ours);
 }

@@ -63,6 +63,8 @@ pub(super) struct Type {
     /// Fields or enum values. `id: ID!` is not among them.
     pub(super) fields: Vec<Field>,
     pub(super) indexes: Vec<Index>,
+    /// The fields of its primary key in Prisma or Amplify, which are also among `indexes`.
+    pub(super) primary_key: Vec<String>,
     /// The name of its exported files, if that is not its own.
     pub(super) table: Option<String>,
 }
@@ -83,8 +85,14 @@ pub(super) struct Field {
     pub(super) holds_reference: bool,
     /// Its name in exported files, if that is not its own.
     pub(super) column: Option<String>,
-    /// The field of its target whose values that column has.
-    pub(super) references: Option<String>,
+    /// The columns after the first, for a reference over a composite key.
+    pub(super) further_columns: Vec<String>,
+    /// `type` of its `@column`.
+    pub(super) column_type: Option<String>,
+    /// The fields of its target whose values those columns have.
+    pub(super) references: Vec<String>,
+    /// For a foreign key by value: the field that holds each column, and its position among that field's columns, from 1.
+    pub(super) sources: Vec<(String, usize)>,
     /// Only its comments are printed.
     pub(super) is_left_out: bool,
     /// It holds the id that the record had in the source, and is printed first.

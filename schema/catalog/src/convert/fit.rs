@@ -142,8 +142,7 @@ fn names(each: &mut Type) {
 
 fn relation(draft: &mut Draft<'_>, at: FieldAt) {
     let Some(target) = draft.target(at).map(|target| &draft.types[target]) else { return };
-    let key = draft.field(at).references.as_ref().and_then(|name| target.find(name));
-    let key = key.map(|key| target.fields[key].head.printed_name().to_owned());
+    let key = draft.field(at).references.iter().map(|name| printed_name(target, name)).collect();
     let inverse = draft.field(at).inverse.filter(|other| !draft.field(*other).is_left_out);
     let other = inverse.map(|other| (other < at, draft.field(other).clone()));
     let has_counterpart = other.is_none() && has_later_counterpart(draft, at);
@@ -204,17 +203,44 @@ fn keys(each: &mut Type) {
                 each.fields[at].head.ours.push(directive.to_owned());
             }
             _ => {
-                let printed =
-                    |name: &String| quoted(each.find(name).map_or(name, |at| each.fields[at].head.printed_name()));
-                let names = Vec::from_iter(fields.iter().map(printed)).join(", ");
+                let names = Vec::from_iter(fields.iter().map(|name| quoted(&printed_name(each, name)))).join(", ");
                 each.head.ours.push(format!("{directive}(fields: [{names}])"));
             }
         }
     }
-    for field in &mut each.fields {
-        let key = field.references.as_ref().map_or_else(String::new, |key| format!(", references: {}", quoted(key)));
-        field.head.ours.extend(field.column.as_ref().map(|column| format!("@column(name: {}{key})", quoted(column))));
+
+    for at in 0..each.fields.len() {
+        let directives = [column_directive(&each.fields[at]), foreign_key_directive(each, &each.fields[at])];
+        each.fields[at].head.ours.extend(directives.into_iter().flatten());
     }
+}
+
+fn printed_name(owner: &Type, name: &str) -> String {
+    owner.find(name).map_or(name, |at| owner.fields[at].head.printed_name()).to_owned()
+}
+
+fn column_directive(field: &Field) -> Option<String> {
+    let columns = field.column.iter().chain(&field.further_columns).filter(|_| field.sources.is_empty());
+    let columns = Vec::from_iter(columns.cloned());
+    let arguments =
+        [("name", &columns[..]), ("type", field.column_type.as_slice()), ("references", &field.references[..])];
+
+    let mut given = Vec::new();
+    for (name, texts) in arguments {
+        match &Vec::from_iter(texts.iter().map(|text| quoted(text)))[..] {
+            [] => {}
+            [only] => given.push(format!("{name}: {only}")),
+            several => given.push(format!("{name}: [{}]", several.join(", "))),
+        }
+    }
+    (!given.is_empty()).then(|| format!("@column({})", given.join(", ")))
+}
+
+fn foreign_key_directive(owner: &Type, field: &Field) -> Option<String> {
+    let fields = Vec::from_iter(field.sources.iter().map(|(name, _)| quoted(&printed_name(owner, name))));
+    let parts = Vec::from_iter(field.sources.iter().map(|(_, part)| *part));
+    let parts = if parts.iter().any(|part| *part > 1) { format!(", parts: {parts:?}") } else { String::new() };
+    (!fields.is_empty()).then(|| format!("@foreignKey(fields: [{}]{parts})", fields.join(", ")))
 }
 
 /// Keeps the members that are collections, and the fields that these still have in common.

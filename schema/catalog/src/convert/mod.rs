@@ -11,6 +11,7 @@ mod dgraph;
 mod draft;
 mod fauna;
 mod fit;
+mod foreign_key;
 mod fsl;
 mod fsl_type;
 mod leftover;

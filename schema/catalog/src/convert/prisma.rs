@@ -10,8 +10,13 @@ use crate::catalog::List;
 use std::collections::BTreeMap;
 
 /// Native types that hold what our scalar for Prisma's type holds.
-const PLAIN_TYPES: [&str; 17] = [
+const PLAIN_TYPES: [&str; 21] = [
     "Text",
+    "Xml",
+    "Bit",
+    "VarBit",
+    "Real",
+    "Money",
     "TinyText",
     "MediumText",
     "LongText",
@@ -25,7 +30,6 @@ const PLAIN_TYPES: [&str; 17] = [
     "Timestamp",
     "Timestamptz",
     "DateTime",
-    "Json",
     "JsonB",
     "ByteA",
 ];
@@ -100,6 +104,7 @@ fn member(source: &str, each: &mut Type, line: &Statement) -> Option<Side> {
         let is_carried = match (attribute.name.as_str(), attribute.text("name")) {
             ("relation", _) => side.replace(Side::of(attribute, &mut field.head)).is_none(),
             ("id" | "unique", _) => {
+                each.primary_key.extend((attribute.name == "id").then(|| field.head.name.clone()));
                 each.add_unique(&field.head.name);
                 true
             }
@@ -114,6 +119,10 @@ fn member(source: &str, each: &mut Type, line: &Statement) -> Option<Side> {
         if !is_carried {
             attribute.leave_out(&mut field.head);
         }
+    }
+    // Only a field with an SQL type tells JSON's null from a missing value.
+    if each.is_collection() && field.of == "JSON" {
+        field.column_type.get_or_insert_with(|| "jsonb".to_owned());
     }
     if each.is_collection() && field.head.name == "id" {
         field.column.get_or_insert_with(|| "id".to_owned());
@@ -171,13 +180,20 @@ fn unsupported(field: &mut Field, native: &str) {
 /// Carries `@db.NAME` over, and returns whether it could.
 fn native_type(field: &mut Field, name: &str, attribute: &Attribute<'_>) -> bool {
     let numbers = Vec::from_iter(attribute.arguments.iter().filter_map(|(_, value)| value.first()?.number()));
-    let mut retype = |of: &str| {
+    let mut retype = |of: &str, column_type: Option<&str>| {
         field.of = of.to_owned();
+        field.column_type = column_type.map(str::to_owned);
         true
     };
     match (name, &numbers[..]) {
-        ("Uuid" | "UniqueIdentifier", _) => retype("UUID"),
-        ("Date", _) => retype("Date"),
+        ("Uuid" | "UniqueIdentifier", _) => retype("UUID", None),
+        ("Date", _) => retype("Date", None),
+        ("Time", [digits]) => retype("String", Some(&format!("time({digits})"))),
+        ("Time", _) => retype("String", Some("time")),
+        ("Timetz", _) => retype("String", None),
+        ("Inet", _) => retype("String", Some("inet")),
+        ("Oid", _) => retype("BigInt", None),
+        ("Json", _) => retype("JSON", Some("json")),
         ("VarChar" | "NVarChar" | "Char" | "NChar", [length]) if field.list.is_none() => {
             field.head.carry(format!("@check(expr: {{ length: {{ lte: {length} }} }})"))
         }
@@ -241,6 +257,9 @@ fn block_attribute(each: &mut Type, attribute: &Attribute<'_>) -> bool {
         ("id" | "unique" | "index", _) if !fields.is_empty() && attribute.named("where").is_none() => {
             if attribute.written.contains("sort:") && fields.len() > 1 {
                 each.head.notes.say(&format!("The index over {} has no directions here.", fields.join(", ")));
+            }
+            if attribute.name == "id" {
+                each.primary_key.clone_from(&fields);
             }
             each.indexes.push(Index { name: None, fields, unique: attribute.name != "index" });
             true

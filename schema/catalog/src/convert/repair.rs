@@ -1,7 +1,7 @@
 //! Compiles the printed draft, and mends what the compiler refuses: it renames a type, or turns a directive into a
 //! comment with the compiler's reason. Only the compiler therefore knows the limits and the generated names.
 //!
-//! Invariant: no `@access` and no `@relation` is ever removed.
+//! Invariant: no `@access`, `@relation` or `@foreignKey` is ever removed.
 
 use super::Converted;
 use super::draft::{Draft, Kind};
@@ -89,7 +89,9 @@ fn remove_directive(draft: &mut Draft<'_>, part: Part, error: &SchemaError) -> b
         Some(field) => &mut each.fields[field].head,
         None => &mut each.head,
     };
-    if ["@access", "@relation"].iter().any(|kept| head.ours[at].starts_with(kept)) || error.rule == "syntax" {
+    if ["@access", "@relation", "@foreignKey"].iter().any(|kept| head.ours[at].starts_with(kept))
+        || error.rule == "syntax"
+    {
         return false;
     }
     let directive = head.ours.remove(at);

@@ -99,11 +99,17 @@ fn a_side_that_cannot_hold_the_reference_is_refused() {
 fn the_converter_names_the_side_that_has_the_foreign_key_in_prisma() {
     let user = "model User {\n id Int @id\n avatar Avatar?\n}\n";
     let relation = "user User? @relation(fields: [key], references: [id], onDelete: Cascade)";
-    // A foreign key that is also the id is not replaced by the relation.
-    for (key, field) in [("userId", "userId Int? @unique"), ("id", "")] {
+    // A foreign key that is also the id is required, which makes its side the holder.
+    for (key, field, expected) in [
+        (
+            "userId",
+            "userId Int? @unique",
+            r#"user: User @relation(inverse: "avatar", holdsReference: true, onDelete: CASCADE)"#,
+        ),
+        ("id", "", r#"user: User! @relation(inverse: "avatar", onDelete: CASCADE)"#),
+    ] {
         let avatar = format!("model Avatar {{\n id Int @id\n {field}\n {}\n}}\n", relation.replace("key", key));
         let converted = convert(&format!("{user}{avatar}"), None).unwrap();
-        let expected = r#"user: User @relation(inverse: "avatar", holdsReference: true, onDelete: CASCADE)"#;
         assert!(converted.errors.is_empty() && converted.sdl.contains(expected), "{}", converted.sdl);
     }
 }

@@ -6,8 +6,10 @@ use super::Reason;
 use super::columns::Targets;
 use super::omissions::Omissions;
 use serde_json::{Map, Value};
+use vivarium_catalog::Catalog;
+use vivarium_catalog::catalog::{Collection, Field, FieldKind, capitalize};
 
-const TYPE: &str = "__typename";
+pub const TYPE: &str = "__typename";
 /// With conflict detection, a deleted item stays in its table with this mark.
 pub const DELETED: &str = "_deleted";
 const CHANGED: &str = "_lastChangedAt";
@@ -42,6 +44,25 @@ pub fn is_bookkeeping(title: &str, titles: &[&str]) -> bool {
 pub fn unclaimed(titles: &[&str], targets: &Targets) -> Vec<String> {
     let own = titles.iter().filter(|title| is_bookkeeping(title, titles) && !targets.claims(title, titles));
     own.map(|title| (*title).to_owned()).collect()
+}
+
+/// Amplify stores a one-to-one relation in both tables. Returns the columns that fill the sides that hold no reference
+/// here, each with its field. Older tables use the other side's column name on both sides.
+pub fn one_to_one_columns(catalog: &Catalog, collection: &Collection) -> Vec<(String, String)> {
+    let implied = |owner: &Collection, field: &Field| format!("{}{}Id", owner.singular, capitalize(&field.name));
+
+    let mut columns = Vec::new();
+    for field in &collection.fields {
+        let FieldKind::OneToOne { target, field: holder, .. } = field.kind else { continue };
+        let older = catalog.collection(target).and_then(|other| {
+            let holder = other.field(holder)?;
+            Some(implied(other, holder)).filter(|title| holder.column_names() == std::slice::from_ref(title))
+        });
+        let titles = older.into_iter().chain([implied(collection, field)]);
+        let titles = titles.filter(|title| collection.field_named(title).is_none());
+        columns.extend(titles.map(|title| (title, field.name.clone())));
+    }
+    columns
 }
 
 /// The model whose items a file has.

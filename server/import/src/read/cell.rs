@@ -230,6 +230,8 @@ impl CellType {
             (_, Value::String(text)) if self.is_read_from_string() && !text.is_empty() => {
                 self.read(&text, options, notation)?
             }
+            // PocketBase writes an unset date so.
+            (CellType::Date | CellType::Instant, Value::String(_)) => Value::Null,
             (CellType::Decimal, Value::Number(number)) => {
                 Value::Number(without_excess_zeros(number.to_string()).parse().unwrap_or(number))
             }
@@ -310,6 +312,12 @@ const BOOLEANS: [(&str, &str); 21] = [
     ("sand", "falsk"),
     ("истина", "ложь"),
 ];
+
+/// The value of a cell for `@account(verified:)`, if another system has a Boolean there. Its time is unknown, and must be
+/// the same in every run.
+pub fn verification_time(text: &str) -> Option<Value> {
+    boolean(text.trim()).map(|is_verified| is_verified.then_some("1970-01-01T00:00:00Z").into())
+}
 
 fn boolean(text: &str) -> Option<bool> {
     let text = text.to_lowercase();

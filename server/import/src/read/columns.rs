@@ -1,6 +1,7 @@
 //! Maps columns to fields: by case-insensitive name, by dotted path such as `team.slug`, by `@column`, or by `--columns`.
 
 use super::Reason;
+use super::amplify;
 use super::ascii::spellings;
 use super::cell::{CellType, normalize_name};
 use super::links::LinkTable;
@@ -9,7 +10,8 @@ use super::reference::{KeyChoice, Reference, unique_fields};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use vivarium_catalog::catalog::{
-    ACCOUNT_MEMBERS, Collection, Default as FieldDefault, Field, FieldKind, PASSWORD_HASH_MEMBER,
+    BLOCKED_MEMBER, Collection, ColumnType, Default as FieldDefault, Field, FieldKind, IDENTITIES_MEMBER,
+    PASSWORD_HASH_MEMBER,
 };
 use vivarium_catalog::suggest::nearest;
 use vivarium_catalog::{Catalog, Input, spelling};
@@ -98,6 +100,12 @@ pub struct Targets {
     aliases: Vec<(String, String)>,
     /// The relations with `@column(references:)`, whose column is a foreign key whatever its title.
     referring: Vec<String>,
+    /// The columns of the references over composite or nested keys, by their names in `@column`.
+    key_columns: BTreeMap<String, Target>,
+    /// The field of `@account(verified:)`.
+    verified: Option<String>,
+    /// The fields whose SQL type tells JSON's `null` from a missing value.
+    sql_json: Vec<String>,
     /// The normalized names of the required fields.
     required: Vec<String>,
     /// By the path of the field.
@@ -142,14 +150,18 @@ impl Targets {
         for field in &collection.fields {
             targets.add_relation(catalog, field);
         }
-        let of_account = ACCOUNT_MEMBERS.into_iter().filter(|_| catalog.has_users_in(collection));
-        for member in of_account.chain([spelling::MEMBER]) {
-            targets.keyed.insert(member.to_owned(), Target { path: vec![member.to_owned()], kind: CellType::Json });
+
+        let account = catalog.account.filter(|_| catalog.has_users_in(collection));
+        let of_account = [
+            (BLOCKED_MEMBER, CellType::Boolean),
+            (IDENTITIES_MEMBER, CellType::Json),
+            (PASSWORD_HASH_MEMBER, CellType::Trimmed),
+        ];
+        let members = of_account.into_iter().filter(|_| account.is_some()).chain([(spelling::MEMBER, CellType::Json)]);
+        for (member, kind) in members {
+            targets.keyed.insert(member.to_owned(), Target { path: vec![member.to_owned()], kind });
         }
-        if catalog.has_users_in(collection) {
-            let hash = Target { path: vec![PASSWORD_HASH_MEMBER.to_owned()], kind: CellType::Trimmed };
-            targets.keyed.insert(PASSWORD_HASH_MEMBER.to_owned(), hash);
-        }
+
         let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
         let alias = |field: &Field| match field.column_names() {
             [title] => Some((title.clone(), field.name.clone())),
@@ -158,11 +170,16 @@ impl Targets {
         let required = collection.fields.iter().filter(|field| field.required);
         let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
         let is_key = |field: &Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
+        let verified = account.and_then(|account| collection.field(account.verified?));
+        let is_sql_json =
+            |field: &&Field| matches!(field.column_type(), Some((ColumnType::Json | ColumnType::Jsonb, _)));
         Targets {
+            verified: verified.map(|field| field.name.clone()),
+            sql_json: collection.fields.iter().filter(is_sql_json).map(|field| field.name.clone()).collect(),
             empty_values,
             needs_key: collection.fields.iter().any(|field| is_key(field) && field.required && field.default.is_none()),
             spellings: spellings_of(collection),
-            aliases: written.filter_map(alias).collect(),
+            aliases: written.filter_map(alias).chain(amplify::one_to_one_columns(catalog, collection)).collect(),
             required: required.map(|field| normalize_name(&field.name)).collect(),
             expiry: expiry.map(|field| field.name.clone()),
             ..targets
@@ -223,11 +240,42 @@ impl Targets {
         let references = field.column.as_ref().map(|column| column.references.as_slice());
         let shown = unique_fields(other).into_iter().find(|key| references == Some(&[key.id][..]));
         self.referring.extend(shown.map(|_| field.name.clone()));
+        self.add_key_columns(catalog, field);
         let choice = shown.map_or(KeyChoice::Foreign, |key| KeyChoice::Named(&key.name));
         self.foreign.insert(field.name.clone(), target(choice));
         for key in unique_fields(other).into_iter().filter(|_| field.is_to_many()) {
             self.keyed.insert(format!("{}.{}", field.name, key.name), target(KeyChoice::Named(&key.name)));
         }
+    }
+
+    fn add_key_columns(&mut self, catalog: &Catalog, field: &Field) {
+        let is_reference = matches!(field.kind, FieldKind::ToOne { .. }) && !field.is_by_value();
+        let Some(columns) = field.key_columns(catalog).filter(|_| is_reference) else { return };
+
+        // The only column of a plain key is an alias of the relation.
+        for (title, column) in field.column_names().iter().zip(columns).filter(|(_, column)| column.path.len() > 1) {
+            let kind = match CellType::of(catalog, column.field) {
+                CellType::Text { .. } => CellType::Text { required: field.required },
+                kind => kind,
+            };
+            let path = std::iter::once(field.name.clone()).chain(column.path).collect();
+            self.key_columns.insert(title.clone(), Target { path, kind });
+        }
+    }
+
+    /// Whether a title is one of the columns of a reference over a composite or nested key.
+    pub fn is_key_column(&self, title: &str) -> bool {
+        self.key_columns.contains_key(title)
+    }
+
+    /// Whether a target records when a user's email address was verified.
+    pub fn is_verified(&self, target: &Target) -> bool {
+        self.verified.as_slice() == target.path
+    }
+
+    /// Whether a target tells JSON's `null` from a missing value.
+    pub fn keeps_json_null(&self, target: &Target) -> bool {
+        matches!(&target.path[..], [name] if self.sql_json.contains(name))
     }
 
     /// Whether a file may call the collection so.
@@ -311,8 +359,12 @@ impl Targets {
     /// Records a file's titles. If the file names a field directly, as an export does, that field's `@column` is
     /// ignored: `id` beside `userId` is the record's own id.
     pub fn note<'t>(&mut self, titles: impl Iterator<Item = &'t str>) {
-        for title in titles {
-            self.aliases.retain(|(column, field)| field != title.trim() || column == field);
+        for title in titles.map(str::trim) {
+            let named = title.split_once('.').map_or(title, |(field, _)| field);
+            self.aliases.retain(|(column, field)| field != named || column == field || column == title);
+            if !self.is_key_column(title) {
+                self.key_columns.retain(|_, target| target.path[0] != named);
+            }
         }
     }
 
@@ -351,16 +403,26 @@ impl Targets {
                 } else {
                     format!("The column \"{title}\"")
                 };
-                let (names, meant) =
-                    (Vec::from_iter(self.names()).join(", "), nearest(title, self.names()).unwrap_or("FIELD"));
+                let names = Vec::from_iter(self.names()).join(", ");
                 let reason = Reason::advised(
                     format_args!("{which} is not a field of {}, which has {names}.", self.collection),
                     format!(
-                        " Skip it with --columns \"{title}=\", or map it to a field, as in --columns \"{title}={meant}\"."
+                        " Map it to a field, as in --columns {}, or skip it with --columns \"{title}=\".",
+                        self.mapping(title)
                     ),
                 );
                 Err(InputError::of_column(title, reason))
             }
+        }
+    }
+
+    /// The likeliest value of `--columns` for an unknown title, quoted for a shell.
+    fn mapping(&self, title: &str) -> String {
+        let normalized = normalize_name(title);
+        let words = [(PASSWORD_HASH_MEMBER, "password"), (BLOCKED_MEMBER, "blocked")];
+        match words.into_iter().find(|(member, word)| self.keyed.contains_key(*member) && normalized.contains(*word)) {
+            Some((member, _)) => format!("'{title}={member}'"),
+            None => format!("\"{title}={}\"", nearest(title, self.names()).unwrap_or("FIELD")),
         }
     }
 
@@ -380,11 +442,16 @@ impl Targets {
             None => title,
         };
         let is_field = name != title && name != "id" && !name.contains('.') && self.exact.contains_key(name);
+        if let Some(target) = self.key_columns.get(name).filter(|_| !is_field) {
+            return Match::Field(target);
+        }
+
         let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
         // A column such as `owner_id` that is mapped to a relation is a foreign key too.
         let names_id = ["_id", " id", "Id", "ID"].iter().any(|ending| title.ends_with(ending));
-        let is_foreign = names_id || self.referring.iter().any(|relation| relation == name);
-        let foreign = self.foreign.get(name).filter(|_| name != title && is_foreign);
+        let is_referring = self.referring.iter().any(|relation| relation == name);
+        let is_foreign = if name == title { is_referring && self.has_column(title) } else { is_referring || names_id };
+        let foreign = self.foreign.get(name).filter(|_| is_foreign);
         if let Some(target) = foreign.or(self.exact.get(name).map(|at| &self.all[*at])).or(self.keyed.get(name)) {
             return Match::Field(target);
         }

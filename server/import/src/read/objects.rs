@@ -2,7 +2,7 @@
 //! object. The last two may lie inside an object.
 
 use super::Reason;
-use super::cell::CellType;
+use super::cell::{CellType, verification_time};
 use super::columns::{Target, Targets};
 use super::findings::Findings;
 use super::lines::{BOM, Lines, invalid_bytes};
@@ -470,6 +470,14 @@ impl Objects {
                 return Err(RowError::Invalid(RowProblem::new(line, name, reason), shown()));
             }
             filled.push(at);
+            // An export has the whole key under the relation's name, which may also be the name of one of its columns.
+            if value.is_object() && target.path[0] == name && self.targets.is_key_column(&name) {
+                record.insert(name, value);
+                continue;
+            }
+
+            let is_flag = self.targets.is_verified(target) && (value.is_boolean() || value.is_number());
+            let value = is_flag.then(|| verification_time(&value.to_string())).flatten().unwrap_or(value);
             let relation = self.targets.relation_of_key(target);
             let checked = relation.map_or(Ok(()), |relation| relation.check_collection(&value, &notation.referred));
             let value = match checked.and_then(|()| target.kind.read_json(value, &self.options, notation)) {

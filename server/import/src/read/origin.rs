@@ -10,6 +10,7 @@ use super::columns::Targets;
 use super::omissions::Omissions;
 use super::{fauna, firestore};
 use serde_json::{Map, Value};
+use vivarium_catalog::untrusted_json;
 
 type Members = Map<String, Value>;
 
@@ -200,6 +201,15 @@ fn wrapped_item(members: &Members) -> Option<Members> {
 /// The values of an item; `None` unless it has members, and all are typed attributes.
 fn item(members: &Members) -> Option<Members> {
     attributes(members).filter(|values| !values.is_empty())
+}
+
+/// A list or a map as DynamoDB's console writes it into a cell, without its type tags. Returns `None` for other text.
+pub fn untagged_cell(text: &str) -> Option<Value> {
+    match untrusted_json::from_str(text).ok()? {
+        Value::Array(items) => items.iter().map(attribute).collect(),
+        Value::Object(members) => attributes(&members).map(Value::Object),
+        _ => None,
+    }
 }
 
 fn attributes(members: &Members) -> Option<Members> {

@@ -5,14 +5,10 @@ use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};
-use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, extend, lacking, translate};
-
-/// The most remarks that are printed. The SDL has all of them.
-const REMARKS_SHOWN: usize = 50;
+use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, extend, lacking, summary, translate};
 
 const APPLY: &str =
     "mutation ($sdl: String!, $version: Int) { applySchema(sdl: $sdl, expectedVersion: $version) { __typename
@@ -45,7 +41,8 @@ pub fn propose(source: &SourceSchema, name: &str, settings: &PostgresOptions) ->
 /// Declares the source's tables unless the server has them, and maps the source to them.
 ///
 /// # Errors
-/// With `--strict`, when something is not carried over. When the server's tables do not match the source's.
+/// When a new schema would lose a relation, or with `--strict` anything else. When the server's tables do not match the
+/// source's.
 pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
     let sdl = if Mapping::overlaps(source, &catalog) {
@@ -58,7 +55,9 @@ pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOption
         output::print_info("The schema gets the tables, columns and enum labels that it lacks.");
         sdl
     } else {
-        translated(source, &catalog, settings)?.sdl
+        let translation = translated(source, &catalog, settings)?;
+        check_relations(&translation.remarks)?;
+        translation.sdl
     };
     let applied: Value = client.admin_field(APPLY, &json!({ "sdl": sdl, "version": version }))?;
     if applied["__typename"] != "AppliedSchema" {
@@ -106,7 +105,7 @@ pub fn check(client: &Client, source: &SourceSchema, settings: &PostgresOptions)
 /// A report of the source's defaults, constraints and indexes that a schema lacks; `None` if it has them all.
 pub fn lacks(source: &SourceSchema, here: &Catalog, settings: &PostgresOptions) -> Option<String> {
     match translation(source, &Catalog::default(), settings).and_then(|it| missing(&it.sdl, here)) {
-        Ok(remarks) => (!remarks.is_empty()).then(|| report(&remarks)),
+        Ok(remarks) => (!remarks.is_empty()).then(|| summary(&remarks)),
         Err(failure) => Some(format!("The schemas cannot be compared. {failure}")),
     }
 }
@@ -121,12 +120,11 @@ fn extended(sdl: Option<&str>, catalog: &Catalog) -> Catalog {
     sdl.and_then(|sdl| sdl::declare_stored(sdl).ok()).unwrap_or_else(|| catalog.clone())
 }
 
-/// What is not carried over into a schema that has the source's tables. With `--restart`, also what that schema lacks.
+/// What is not carried over into a schema that has the source's tables, and the foreign keys that this schema is missing.
+/// With `--restart`, also everything else that it is missing.
 fn remarks(source: &SourceSchema, here: &Catalog, settings: &PostgresOptions) -> Result<Vec<Remark>, CliError> {
     let Translation { sdl, mut remarks } = translation(source, &Catalog::default(), settings)?;
-    if settings.restart {
-        remarks.extend(missing(&sdl, here)?);
-    }
+    remarks.extend(missing(&sdl, here)?.into_iter().filter(|remark| settings.restart || remark.loses_relation));
     Ok(remarks)
 }
 
@@ -176,12 +174,27 @@ fn translation(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOpti
     translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))
 }
 
+/// Rejects a schema that loses a relation. To accept the loss, a user applies that schema before the import.
+fn check_relations(remarks: &[Remark]) -> Result<(), CliError> {
+    let lost = Vec::from_iter(remarks.iter().filter(|remark| remark.loses_relation).map(|it| it.object.as_str()));
+    if lost.is_empty() {
+        return Ok(());
+    }
+
+    let message = format!(
+        "Nothing was imported, because these foreign keys cannot be enforced here: {}.\nTo import their columns as plain \
+         values, write the schema with --dry-run, apply it with `vivarium schema apply`, and run the import again.",
+        lost.join(", ").replace(char::is_control, " ")
+    );
+    Err(CliError::new(Exit::Refused, message))
+}
+
 /// Prints the remarks, if there are any, which `--strict` then refuses.
 fn announce(remarks: &[Remark], settings: &PostgresOptions) -> Result<(), CliError> {
     if remarks.is_empty() {
         return Ok(());
     }
-    output::print_info(&report(remarks));
+    output::print_info(&summary(remarks));
     if settings.strict {
         return Err(CliError::new(
             Exit::Refused,
@@ -189,13 +202,4 @@ fn announce(remarks: &[Remark], settings: &PostgresOptions) -> Result<(), CliErr
         ));
     }
     Ok(())
-}
-
-fn report(remarks: &[Remark]) -> String {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    remarks.iter().for_each(|remark| *counts.entry(&remark.kind).or_default() += 1);
-    let counts = Vec::from_iter(counts.iter().map(|(kind, count)| format!("{kind} ({count})"))).join(", ");
-    let lines: String = remarks.iter().take(REMARKS_SHOWN).map(|remark| format!("  {remark}\n")).collect();
-    let more = if remarks.len() > REMARKS_SHOWN { "  ... The schema has all of them as comments.\n" } else { "" };
-    format!("Not carried over unchanged: {counts}.\n{lines}{more}")
 }

@@ -45,6 +45,31 @@ fn a_table_of_another_system_brings_its_passwords() {
 }
 
 #[test]
+fn the_users_of_other_systems_keep_their_blocks_and_their_verification() {
+    let instance = start();
+    instance.declare(
+        "other",
+        r#"type User @collection @account(login: "email", verified: "verifiedAt") {
+             id: ID! email: Email! @unique verifiedAt: DateTime born: Date }"#,
+    );
+    let (_, hash, _) = USERS[2];
+    let rows = format!("a@example.com,1,t,\"argon2{hash}\"\nb@example.com,false,f,\n");
+    instance.dir.write("User.csv", &format!("email,verifiedAt,$blocked,passwordHash\n{rows}"));
+    let (_, message) = instance.cli("import --database other User.csv").exit(4);
+    assert!(message.contains("--columns 'passwordHash=$passwordHash'"), "{message}");
+
+    instance.dir.write("User.jsonl", r#"{"email":"c@example.com","verifiedAt":true,"born":""}"#);
+    for _ in 0..2 {
+        instance.cli("import --database other User.csv User.jsonl --columns passwordHash=$passwordHash").succeed();
+    }
+    insta::assert_snapshot!(instance.cli("export --database other --collection User").succeed(), @r#"
+    {"email":"a@example.com","verifiedAt":"1970-01-01T00:00:00Z","born":null,"$blocked":true}
+    {"email":"b@example.com","verifiedAt":null,"born":null}
+    {"email":"c@example.com","verifiedAt":"1970-01-01T00:00:00Z","born":null}
+    "#);
+}
+
+#[test]
 fn an_import_says_how_many_hashes_it_did_not_use() {
     let instance = start();
     instance.dir.write("User.csv", "email\nada@example.com\nbob@example.com\n");

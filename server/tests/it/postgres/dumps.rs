@@ -45,6 +45,21 @@ fn a_dump_that_is_refused_leaves_nothing() {
 }
 
 #[test]
+fn a_foreign_key_that_cannot_be_enforced_fails_the_import_until_its_schema_is_applied() {
+    let target = Target::start();
+    // Each record would need the other one first.
+    let cycle = "ALTER TABLE ONLY public.notes ADD CONSTRAINT g FOREIGN KEY (id) REFERENCES public.notes(id);\nALTER";
+    target.folder.write("notes.sql", &NOTES.replacen("ALTER", cycle, 1));
+    let said = target.import(4, &["notes.sql"]);
+    assert!(said.starts_with("Not carried over unchanged: foreign key (1)"), "{said}");
+    assert!(said.contains("cannot be enforced here: g.") && target.sdl().is_empty(), "{said}");
+
+    target.import(0, &["notes.sql", "--dry-run"]);
+    target.apply(&std::fs::read_to_string(target.folder.path("notes.graphql")).unwrap());
+    assert!(target.import(0, &["notes.sql"]).contains("Note: 2 records"));
+}
+
+#[test]
 fn a_schema_is_proposed_edited_and_filled_once() {
     let target = Target::start();
     std::fs::write(target.folder.path("notes.sql.gz"), gzip(NOTES.as_bytes())).unwrap();

@@ -6,6 +6,7 @@ mod dumps;
 mod follow;
 mod follower;
 mod kerberos;
+mod keys;
 mod losses;
 mod managed;
 mod prisma;

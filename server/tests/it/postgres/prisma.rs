@@ -40,8 +40,13 @@ const INSTANTS: &[(&str, &str)] = &[
     ("2024-03-01 10:00:00.123", r#""2024-03-01T10:00:00.123000Z""#),
     ("1969-12-31 23:59:59", r#""1969-12-31T23:59:59Z""#),
 ];
-const DOCUMENTS: &[(&str, &str)] =
-    &[(r#"{"a": [1, null]}"#, r#"{"a":[1,null]}"#), (r#""NA""#, r#""NA""#), ("[]", "[]"), ("1.5", "1.5")];
+const DOCUMENTS: &[(&str, &str)] = &[
+    (r#"{"a": [1, null]}"#, r#"{"a":[1,null]}"#),
+    (r#""NA""#, r#""NA""#),
+    ("[]", "[]"),
+    ("1.5", "1.5"),
+    ("null", "null"),
+];
 const UUID: (&str, &str) = ("A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11", r#""a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11""#);
 
 const TYPES: &[Type] = &[
@@ -49,6 +54,20 @@ const TYPES: &[Type] = &[
     Type { native: "@db.VarChar(20)", ..plain("String", "varchar(20)", r#""x""#, TEXTS) },
     Type { native: "@db.Char(3)", ..plain("String", "char(3)", r#""x""#, &[("abc", r#""abc""#), ("a", r#""a  ""#)]) },
     Type { native: "@db.Uuid", ..plain("String", "uuid", "uuid()", &[UUID]) },
+    Type { native: "@db.Text", ..plain("String", "text", r#""x""#, TEXTS) },
+    Type { native: "@db.Bit(3)", ..plain("String", "bit(3)", r#""101""#, &[("011", r#""011""#)]) },
+    Type { native: "@db.VarBit", ..plain("String", "varbit", r#""1""#, &[("01", r#""01""#)]) },
+    Type { native: "@db.Xml", ..plain("String", "xml", r#""<a/>""#, &[("<a>b c</a>", r#""<a>b c</a>""#)]) },
+    Type { native: "@db.Inet", ..plain("String", "inet", r#""::1""#, &[("10.0.0.0/8", r#""10.0.0.0/8""#)]) },
+    Type { native: "@db.Oid", ..plain("Int", "oid", "5", &[("4294967295", r#""4294967295""#)]) },
+    Type { native: "@db.Real", ..plain("Float", "real", "0.5", &[("1.25", "1.25"), ("1e-05", "0.00001")]) },
+    Type {
+        native: "@db.Money",
+        ..plain("Decimal", "money", "0.5", &[("1234.5", r#""1234.50""#), ("-2", r#""-2.00""#)])
+    },
+    Type { native: "@db.Time(3)", ..plain("DateTime", "time(3)", "now()", &[("09:30:00.25", r#""09:30:00.25""#)]) },
+    Type { native: "@db.Time", ..plain("DateTime", "time", "now()", &[("09:30", r#""09:30:00""#)]) },
+    Type { native: "@db.Timetz", ..plain("DateTime", "timetz", "now()", &[("09:30+02", r#""09:30:00+02""#)]) },
     plain("Boolean", "boolean", "true", &[("true", "true"), ("false", "false")]),
     plain("Int", "integer", "5", &[("0", "0"), ("-2147483648", "-2147483648")]),
     Type { native: "@db.SmallInt", ..plain("Int", "smallint", "5", &[("32767", "32767")]) },
@@ -281,7 +300,7 @@ fn rows_arrive_equal_and_a_delete_removes_the_same_rows() {
         }
         postgres.run(&format!("DROP SCHEMA public CASCADE; CREATE SCHEMA public; {}", project.statements));
 
-        let target = moved(&postgres, &project);
+        let target = import_as_csv(&postgres, &project.schema, &project.tables);
         assert_has_samples(&target, &samples, seed);
         for id in 0..=ROWS {
             let mut deletes = String::new();
@@ -300,13 +319,13 @@ fn rows_arrive_equal_and_a_delete_removes_the_same_rows() {
 }
 
 /// A server with the converted schema and the imported tables.
-fn moved(postgres: &Postgres, project: &Project) -> Target {
+pub(super) fn import_as_csv(postgres: &Postgres, schema: &str, tables: &[String]) -> Target {
     let target = Target::start();
-    target.apply(&succeed(&["schema", "convert", &target.folder.write("schema.prisma", &project.schema)]));
+    target.apply(&succeed(&["schema", "convert", &target.folder.write("schema.prisma", schema)]));
 
     let mut copies = String::new();
     let mut files = Vec::new();
-    for table in &project.tables {
+    for table in tables {
         let file = target.folder.text(&format!("{table}.csv"));
         copies += &format!("\\copy \"{table}\" to '{file}' (format csv, header)\n");
         files.push(file);

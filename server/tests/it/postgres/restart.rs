@@ -55,7 +55,7 @@ fn a_strict_restart_refuses_what_the_schema_lacks_and_keeps_the_slot() {
     );
     let state =
         || (position(&target), postgres.run("SELECT slot_name, confirmed_flush_lsn FROM pg_replication_slots;"));
-    let (before, remarks) = (state(), "check (2), constraint (1), default (2), index (1), unique key (2).");
+    let (before, remarks) = (state(), "unique key (2), constraint (1), check (2), default (2), index (1).");
     Follower::start(&postgres, &target, &strict).end(4, remarks);
     assert_eq!(state(), before);
     let follower = Follower::following(&postgres, &target, &["--restart"]);
@@ -71,7 +71,7 @@ fn a_follower_reports_new_declarations_and_strict_refuses_them_at_the_end() {
     let declarations = "ALTER TABLE t ADD UNIQUE (a), ADD CHECK (a > 0), ALTER a SET DEFAULT 2;";
     let follower = Follower::following(&postgres, &target, &[]);
     postgres.run(declarations);
-    follower.after("check (1), default (1), unique key (1).").stop();
+    follower.after("unique key (1), check (1), default (1).").stop();
     postgres.run("INSERT INTO t VALUES (1);");
     Follower::start(&postgres, &target, &["--strict"]).interrupted().end(4, "--strict refuses a schema that lacks");
     assert_eq!(target.sql("SELECT * FROM t;"), "1|2\n");

@@ -4,7 +4,8 @@ use insta::assert_snapshot;
 use vivarium_schema::bulk::Action;
 use vivarium_schema::{Catalog, sdl};
 use vivarium_sql::dump::{
-    Datum, Error, Mapping, Message, NetChanges, Plan, Reader, Row, Selection, SourceSchema, Timestamps, translate,
+    Datum, Error, Mapping, Message, NetChanges, Plan, Reader, Row, Selection, SourceSchema, Timestamps, summary,
+    translate,
 };
 use vivarium_sql_engine::TimeZone;
 
@@ -57,6 +58,7 @@ fn what_pg_dump_does_not_write_is_refused_with_its_line() {
         ("COPY t (a, b) FROM stdin WITH (FORMAT csv);\n\\.", "Line 5: This statement cannot"),
         ("COPY t (a, b) FROM stdin;\n1\tx\n2\n\\.", "Line 7: The row has 1 value, and t takes 2."),
         ("CREATE TABLE t (a integer);", "Line 5: This statement cannot"),
+        ("CREATE TABLE u (a integer REFERENCES t (a));", "Line 5: This statement cannot"),
     ] {
         let error = read(&format!("CREATE TABLE t (a integer, b text);\n{rest}")).unwrap_err().to_string();
         assert!(error.starts_with(words), "{error}");
@@ -86,7 +88,7 @@ lines" AS SELECT 1;
         CREATE UNIQUE INDEX some ON public.staff USING btree (code) WHERE (id > 1);
         ALTER TABLE ONLY public.stores ADD CONSTRAINT f FOREIGN KEY (boss_id) REFERENCES public.staff(id);
         ALTER TABLE ONLY public.staff ADD CONSTRAINT g FOREIGN KEY (store_id) REFERENCES public.stores(id) ON DELETE CASCADE;
-        ALTER TABLE ONLY old.staff ADD CONSTRAINT h FOREIGN KEY (store_id) REFERENCES public.stores(id) NOT VALID;
+        ALTER TABLE ONLY old.staff ADD CONSTRAINT h FOREIGN KEY (store_id) REFERENCES public.stores(id) NOT ENFORCED;
         GRANT SELECT ON TABLE public.staff TO reports;"#,
     )
     .unwrap();
@@ -141,6 +143,46 @@ lines" AS SELECT 1;
     # table spatial: its rows are left out: the dump does not declare it
     # table name old.staff: becomes old_staff
     "##);
+}
+
+#[test]
+fn every_kind_of_foreign_key_is_kept_and_the_summary_begins_with_those_that_change() {
+    let times = String::from_iter((1..=7).map(|number| format!(", t{number} timestamp without time zone")));
+    let (source, _) = read(&format!(
+        "CREATE TABLE users (id integer DEFAULT nextval(('seq'::text)::regclass) NOT NULL, org integer NOT NULL{times});
+         CREATE SEQUENCE seq;
+         CREATE TABLE profiles (id integer NOT NULL, PRIMARY KEY (id));
+         CREATE TABLE docs (org integer NOT NULL, owner integer);
+         CREATE TABLE visits (user_id integer);
+         CREATE TABLE old_visits (user_id integer);
+         ALTER TABLE visits ATTACH PARTITION old_visits DEFAULT;
+         ALTER TABLE users ADD CONSTRAINT p PRIMARY KEY (id);
+         ALTER TABLE users ADD CONSTRAINT u UNIQUE (org, id);
+         ALTER TABLE profiles ADD CONSTRAINT f FOREIGN KEY (id) REFERENCES users(id) ON DELETE CASCADE NOT VALID;
+         ALTER TABLE docs ADD CONSTRAINT g FOREIGN KEY (org, owner) REFERENCES users(org, id) ON DELETE SET NULL (owner);
+         ALTER TABLE old_visits ADD CONSTRAINT h FOREIGN KEY (user_id) REFERENCES users(id);
+         CREATE POLICY own ON docs USING (true);"
+    ))
+    .unwrap();
+    let translation = translate(&source, &Catalog::default(), Timestamps::Unzoned).unwrap();
+    let sdl = &translation.sdl;
+    mapped(&source, sdl).unwrap();
+
+    for words in
+        ["userId: Int! @autoIncrement", "profile: Profile @", "visits: [Visit!]!", r#"fields: ["org", "owner"]"#]
+    {
+        assert!(sdl.contains(words), "{words}: {sdl}");
+    }
+    assert!(translation.remarks.iter().all(|remark| !remark.loses_relation), "{sdl}");
+    assert_snapshot!(summary(&translation.remarks), @r"
+    Not carried over unchanged: foreign key (2), policy (1), column type (7), partition (1).
+      foreign key h: applies to all partitions of visits
+      foreign key g: keeps only ON DELETE RESTRICT: this statement with SET NULL ( is not supported
+      policy own on docs: left out: write an @access rule
+      column type users.t1, users.t2, users.t3, users.t4, users.t5 and 2 more: timestamps without a zone are taken as UTC; --time-zone names another
+      partition old_visits: its rows are in visits
+      The schema that --dry-run writes lists all of them in comments.
+    ");
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! Reads a table with a header row: each record becomes a JSON object, and its cells become field values.
 
+mod conventions;
 mod empty;
 mod survey;
 
 use super::Reason;
-use super::cell::{CellType, normalize_name};
+use super::cell::{CellType, elements, normalize_name};
 use super::columns::Targets;
 use super::delimited::{self, CellError, Record, Syntax};
 use super::dialect;
@@ -16,6 +17,7 @@ use super::open::Text;
 use super::options::{InputError, ReadOptions};
 use super::size::TreeSize;
 use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, amplify, spreadsheet};
+use conventions::{Convention, mark_json_nulls};
 use empty::EmptyCells;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -33,6 +35,7 @@ pub struct Table {
     columns: Vec<Column>,
     /// The notation of each column.
     notations: Vec<Notation>,
+    conventions: Vec<Convention>,
     empty_cells: EmptyCells,
     /// The untitled columns that count the rows.
     counters: Vec<bool>,
@@ -101,6 +104,7 @@ impl Table {
             syntax: Syntax { spaced: !escaped && titles.iter().skip(1).any(|title| title.starts_with(' ')), ..syntax },
             above: found.above,
             notations: Vec::new(),
+            conventions: Convention::all(&columns, &targets),
             empty_cells: EmptyCells::of(&columns, &targets),
             counters: Vec::new(),
             currencies: vec![None; columns.len()],
@@ -295,18 +299,30 @@ impl Table {
             // A mark says what quotes say: the cell is text, spaces included.
             let without_marks = unmarked(text, &self.options);
             let (text, is_quoted) = without_marks.as_deref().map_or((text, is_quoted), |text| (text, true));
+            let rewritten = self.conventions[at].rewrite(text);
+            let text = rewritten.as_deref().unwrap_or(text);
             let is_text = is_quoted && self.quotes_mean_text(&target.kind, text);
             if text.is_empty() && !is_text {
                 empty_columns.push(at);
                 continue;
             }
-            let value = if self.is_null(text) && !(is_text && (text.is_empty() || text == NULL)) {
+
+            let is_null = self.is_null(text) && !(is_text && (text.is_empty() || text == NULL));
+            let mut read_amount = |kind: &CellType, text: &str| {
+                kind.read(&amount(text, &mut self.currencies[at])?, &self.options, &self.notations[at])
+            };
+            let value: Result<Value, InputError> = if is_null {
                 Ok(Value::Null)
             } else if is_text {
                 Ok(Value::String(text.to_owned()))
             } else if target.kind.is_number() {
-                amount(text, &mut self.currencies[at])
-                    .and_then(|amount| target.kind.read(&amount, &self.options, &self.notations[at]))
+                read_amount(&target.kind, text)
+            } else if let CellType::List(one) = &target.kind
+                && one.is_number()
+                && text.starts_with('{')
+            {
+                let read = |item: Option<String>| item.map_or(Ok(Value::Null), |item| read_amount(one, &item));
+                elements(text, &self.options).and_then(|items| items.into_iter().map(read).collect())
             } else {
                 target.kind.read(text, &self.options, &self.notations[at])
             };
@@ -322,6 +338,14 @@ impl Table {
 
         empty_columns.extend(record.len()..self.columns.len());
         self.empty_cells.fill(&mut tree, &empty_columns);
+
+        for (at, column) in self.columns.iter().enumerate() {
+            if let (Convention::JsonNull, ColumnMapping::Field(target)) = (self.conventions[at], &column.to)
+                && !self.is_null(record.cell(at))
+            {
+                mark_json_nulls(&mut tree, target, record.cell(at), &self.options);
+            }
+        }
         Ok(tree)
     }
 

@@ -129,6 +129,8 @@ impl Table {
                 }
             };
             cells.filled += 1;
+            let rewritten = self.conventions[at].rewrite(text);
+            let text = rewritten.as_deref().unwrap_or(text);
             if self.is_null(text) {
                 if self.may_be_text(&target.kind, text, is_quoted) {
                     cells.losses.add(Loss::Word(NULL));
