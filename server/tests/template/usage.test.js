@@ -108,6 +108,28 @@ test('a double click deletes one task, and a delete can be undone by keyboard', 
   assert.equal(await page.getByRole('listitem').count(), 2);
 });
 
+test('at the limit, a new task replaces the oldest deleted one, and the last delete can be undone', async t => {
+  const email = 'limit@example.com';
+  const page = await signedIn(t, email, ['recent']);
+  const owner = `owner: { connect: { email: "${email}" } }`;
+  const deletedAt = (/** @type {number} */ minutes) => new Date(Date.now() - minutes * 60_000).toISOString();
+  const old = Array.from(
+    { length: 99 },
+    (_, at) => `{ text: "old ${at}", deletedAt: "${deletedAt(at + 1)}", ${owner} }`,
+  );
+  await site.admin(`mutation { createTasks(data: [${old}]) { affectedCount } }`);
+
+  await click(row(page, 'recent'), 'Delete');
+  await add(page, 'new');
+  await shows(page, ['new']);
+  const tasks = await tasksOf(email);
+  assert.deepEqual([tasks.length, tasks.includes('-old 98')], [100, false]);
+
+  await click(row(page, 'recent'), 'Undo');
+  await shows(page, ['new', 'recent']);
+  assert.equal((await tasksOf(email)).at(-1), 'recent');
+});
+
 test('a task that was added offline can be edited, finished and deleted, and each change is named', async t => {
   const page = await signedIn(t, 'draft@example.com');
   site.isReachable = false;

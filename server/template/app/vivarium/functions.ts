@@ -2,7 +2,7 @@
 
 import type { Functions } from './functions.d';
 
-/** Deleted tasks count too, until addTask needs their room. */
+/** Deleted tasks count too, until addTask needs the room of the oldest. */
 const TASKS_MAX = 100;
 
 /** A function is one transaction, so two calls at once cannot exceed the limit. */
@@ -14,10 +14,12 @@ export const addTask: Functions['addTask'] = async (task, tx) => {
 
   const { tasks } = await tx.run('{ tasks { totalCount } }');
   if (tasks.totalCount >= TASKS_MAX) {
-    const { deleteTasks } = await tx.run(
-      'mutation { deleteTasks(where: { deletedAt: { isNull: false } }) { affectedCount } }',
+    const { deleted } = await tx.run(
+      '{ deleted: tasks(where: { deletedAt: { isNull: false } }, orderBy: { deletedAt: ASC }, first: 1) { nodes { id } } }',
     );
-    if (deleteTasks.affectedCount === 0) return tx.fail('TOO_MANY', `You have ${TASKS_MAX} tasks. Delete one first.`);
+    const [oldest] = deleted.nodes;
+    if (!oldest) return tx.fail('TOO_MANY', `You have ${TASKS_MAX} tasks. Delete one first.`);
+    await tx.run('mutation ($id: ID!) { deleteTask(by: { id: $id }) { __typename } }', { id: oldest.id });
   }
 
   const { createTask } = await tx.admin(
