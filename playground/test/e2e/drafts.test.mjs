@@ -58,6 +58,23 @@ describe('drafts', () => {
     await page.evaluate(() => dispatchEvent(new Event('focus')));
   };
 
+  test('on a second visit, the editor keeps its focus and its cursor while the schema is read again', async () => {
+    await page.evaluate(() => location.assign('#/live'));
+    await page.getByText('No subscription yet').waitFor();
+    const held = await holdResponse(page, '/admin/graphql', /createdMicros/);
+    await page.evaluate(hash => location.assign(hash), TEXT);
+    await held.arrived;
+    await page.locator('.cm-content[aria-label="Schema"]').click();
+    await page.keyboard.press('Control+End');
+
+    const compared = page.waitForResponse(response => /diffSchema/.test(response.request().postData() ?? ''));
+    held.release();
+    await compared;
+    await page.keyboard.type('# typed');
+    assert.equal(await textOf(page, 'Schema'), `${SCHEMA}# typed`);
+    await discard();
+  });
+
   test('force is offered only where it helps, with its count, and for one plan', async () => {
     await edit('stars: Int', 'stars: Int @unique');
     await planned('Review');

@@ -133,9 +133,11 @@ export async function loadSchema(): Promise<void> {
     await readApplied();
     const draft = await loadDraft();
     trouble.value = '';
-    // On a second visit, the page takes keys while this loads.
-    if (unkept) return void compare();
-    show(draft && draft.sdl !== applied.value?.sdl ? draft : untouched());
+
+    // On a second visit, the editor takes keys while this loads. A new one would lose the focus and the cursor.
+    const next = draft && draft.sdl !== applied.value?.sdl ? draft : untouched();
+    if (unkept || isShown(next)) void compare();
+    else show(next);
   } catch (error) {
     trouble.value = messageOf(error);
   }
@@ -187,6 +189,9 @@ export async function mergeApplied(): Promise<number> {
   restore({ sdl: merged.text, base: version });
   return merged.conflicts;
 }
+
+const isShown = (draft: Draft): boolean =>
+  textReplaced.value > 0 && draft.sdl === text.value && draft.base === base.value;
 
 function show(draft: Draft): void {
   clearTimeout(soon);
