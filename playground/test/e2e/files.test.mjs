@@ -32,6 +32,7 @@ type Formula @collection {
   count: Int
   data: JSON @default(value: 1)
 }
+type Tally @collection { id: ID! count: Int! }
 type Word @collection { id: ID! text: String! }
 type Fee @collection { id: ID! amount: Int! note: String paid: Boolean @default(value: true) }
 type Tag @collection { id: ID! slug: String! @unique people: [Person!]! @relation(inverse: "friends") }
@@ -123,6 +124,22 @@ describe('files', () => {
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText('Committed 1 change.').waitFor();
     await page.getByRole('gridcell', { name: '{"n":12345678901234567890,"m":1.10}' }).waitFor();
+    await handOver(watched);
+  });
+
+  test('rows without a key are known by the name of their file, and the advice on rejected rows says so', async () => {
+    const watched = await takeOver(server, '#/data/Tally');
+    const { page } = watched;
+    await page.getByRole('button', { name: 'Import', exact: true }).click();
+    await choose(page, 'tally.csv', 'count\n1\nmany\n');
+    await submit(page);
+    await page.getByText('import the file again under the same name').waitFor();
+
+    await choose(page, 'tally.csv', 'count\n1\n2\n');
+    await submit(page);
+    await page.getByText('1 new record · 1 already there').waitFor();
+    assert.equal((await server.data('{ tallies { totalCount } }')).tallies.totalCount, 2);
+    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
     await handOver(watched);
   });
 

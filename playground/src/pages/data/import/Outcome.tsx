@@ -44,7 +44,10 @@ export function Outcome({ done, save }: { done: Imported; save(): Promise<void> 
       </p>
       {rejected > 0 && (
         <>
-          <p class="muted">Correct the rejected lines and import the file again. Other lines are not imported twice.</p>
+          <p class="muted">
+            Correct the rejected lines and import the file again under the same name. Other lines are then not imported
+            twice.
+          </p>
           <p>
             <button type="button" class="plain" onClick={() => save().catch(error => setFault(messageOf(error)))}>
               Download {rejected > rejects.length ? `the first ${count(rejects.length)}` : 'the'} rejected rows
