@@ -1,7 +1,7 @@
 //! The control plane, typed: one function for each thing that a page asks of it.
 
-import { AdminFault, type GraphQLFault, StrangeAnswer } from './errors';
-import { received, request } from './request';
+import { AdminFault, type GraphQLFault } from './errors';
+import { parseResponse, received, request } from './request';
 
 export async function admin<T>(
   query: string,
@@ -17,15 +17,9 @@ export async function admin<T>(
     body: JSON.stringify({ query, variables }),
   });
   const raw = await received(response.text());
-  let answer: { data?: T; errors?: GraphQLFault[] };
-  try {
-    answer = JSON.parse(raw);
-  } catch {
-    throw new StrangeAnswer(response.status, raw);
-  }
-  if (answer.errors?.length || !answer.data)
-    throw new AdminFault(answer.errors ?? [{ message: 'The answer is empty.' }]);
-  return answer.data;
+  const { data, errors } = parseResponse<{ data: T; errors?: GraphQLFault[] }>(response.status, raw);
+  if (errors?.length) throw new AdminFault(errors);
+  return data;
 }
 
 export interface Health {

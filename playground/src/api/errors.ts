@@ -59,7 +59,7 @@ export function unanswered(cause: unknown): NoAnswer {
 export class StrangeAnswer extends Error {
   constructor(status: number, text: string) {
     const begin = text.trim().slice(0, 120);
-    super(`The answer (status ${status}) is not JSON${begin ? `: ${begin}` : '.'}`);
+    super(`The answer (status ${status}) is not one of Vivarium's${begin ? `: ${begin}` : '.'}`);
   }
 }
 

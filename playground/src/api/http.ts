@@ -3,9 +3,9 @@
 import { signal } from '@preact/signals';
 import { parseJson } from '../json';
 import { viewAs } from './connection';
-import { type GraphQLFault, StrangeAnswer } from './errors';
+import type { GraphQLFault } from './errors';
 import type { Preview } from './preview';
-import { received, request } from './request';
+import { parseResponse, received, request } from './request';
 import { formOf } from './uploads';
 
 /** A step of a plan, as `extensions.plan` has it. */
@@ -119,12 +119,7 @@ export async function execute(
   });
   const raw = await received(response.text());
   const millis = performance.now() - began;
-  let parsed: Body;
-  try {
-    parsed = parseJson(raw) as Body;
-  } catch {
-    throw new StrangeAnswer(response.status, raw);
-  }
+  const parsed = parseResponse<Body>(response.status, raw, parseJson);
   if (options.explain !== 'plan')
     isDataUnavailable.value = parsed.errors?.some(fault => fault.extensions?.code === 'UNAVAILABLE') ?? false;
   return {

@@ -52,6 +52,17 @@ export async function requestOk(route: string, options?: Options): Promise<Respo
   throw fault ? new Refusal(response.status, fault.message) : new StrangeAnswer(response.status, text);
 }
 
+/** Parses the body of a GraphQL response. A gateway's error may be JSON too, but has no data, errors or plan. */
+export function parseResponse<T>(status: number, raw: string, parse: (text: string) => unknown = JSON.parse): T {
+  try {
+    const body = parse(raw) as { data?: unknown; errors?: GraphQLFault[]; extensions?: { plan?: unknown } };
+    if (body.data || body.errors?.[0]?.message !== undefined || body.extensions?.plan) return body as T;
+  } catch {
+    // Its text is reported below.
+  }
+  throw new StrangeAnswer(status, raw);
+}
+
 /** Awaits a response or its body, and reports a network failure as `NoAnswer`. */
 export const received = <T>(pending: Promise<T>): Promise<T> =>
   pending.catch(error => {

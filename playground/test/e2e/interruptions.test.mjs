@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { holdResponse, open, row, Server, shows, textOf, write } from './stage.mjs';
+import { holdResponse, intercept, loseResponse, open, row, Server, shows, textOf, write } from './stage.mjs';
 
 describe('interruptions', () => {
   let server;
@@ -145,28 +145,17 @@ describe('interruptions', () => {
     }
   });
 
-  /** The server gets the next matching request, and the page gets no response. */
-  async function loseResponse(body, path) {
-    let isTaken = false;
-    await page.route(`**${path}`, async route => {
-      if (isTaken || !body.test(route.request().postData() ?? '')) return route.fallback();
-      isTaken = true;
-      await route.fetch();
-      await route.abort();
-    });
-  }
-
   test('a write whose response is lost is not reported as failed', async () => {
     const doubt = page.getByRole('alert').getByText('may or may not have been made');
     await openCreate('Lost');
-    await loseResponse(/createNote/, '/graphql');
+    await loseResponse(page, '/graphql', /createNote/);
     await runButton().click();
     await doubt.waitFor();
     assert.equal(await countOf('Lost'), 1);
 
     await page.evaluate(() => location.assign('#/databases/new'));
     await page.getByLabel('Name', { exact: true }).fill('lost');
-    await loseResponse(/createDatabase/, '/admin/graphql');
+    await loseResponse(page, '/admin/graphql', /createDatabase/);
     await dialogButton('Create').click();
     await doubt.waitFor();
     await dialogButton('Cancel').click();
@@ -178,7 +167,7 @@ describe('interruptions', () => {
     await page.evaluate(() => location.assign('#/data/Note'));
     await row(page, 'before').locator('button.link').click();
     await page.locator('#field-text').fill('after');
-    await loseResponse(/mutation Edit/, '/graphql');
+    await loseResponse(page, '/graphql', /mutation Edit/);
     const commit = () => page.getByRole('button', { name: /^Commit/ }).click();
     await commit();
     await page.getByText('Committing again does not repeat anything').waitFor();
@@ -193,7 +182,7 @@ describe('interruptions', () => {
     await page.evaluate(() => location.assign('#/buckets/carts'));
     await button('ann').click();
     await write(page, 'Value', '2');
-    await loseResponse(/putKv/, '/graphql');
+    await loseResponse(page, '/graphql', /putKv/);
     await button('Save').click();
     await page.getByText('may or may not have been made').waitFor();
     await row(page, 'ann').getByRole('cell', { name: '2', exact: true }).waitFor();
@@ -202,6 +191,107 @@ describe('interruptions', () => {
     await page.waitForTimeout(1_100);
     await button('Save').click();
     await page.getByText('Saved ann.').waitFor();
+  });
+
+  test('a rejected retry keeps the idempotency key, and a replayed response is not shown as a new write', async () => {
+    const replayed = page.getByText('This is the response to the earlier attempt');
+    const runAndShow = async name => {
+      await runButton().click();
+      await shows(page, 'Result', name);
+    };
+    await openCreate('Replayed');
+    await loseResponse(page, '/graphql', /createNote/);
+    await runButton().click();
+    await page.getByText('may or may not have been made').waitFor();
+
+    const errors = [{ message: 'Too many requests.', extensions: { code: 'RATE_LIMITED' } }];
+    await intercept(page, '/graphql', /createNote/, route => route.fulfill({ status: 429, json: { errors } }));
+    await runAndShow('Too many requests');
+    await runAndShow('Replayed');
+    assert.deepEqual([await countOf('Replayed'), await replayed.count()], [1, 1]);
+
+    // This attempt does not reach the server, so its retry is a new write.
+    await intercept(page, '/graphql', /createNote/, route => route.abort());
+    await runButton().click();
+    await page.getByText('may or may not have been made').waitFor();
+    await runAndShow('Replayed');
+    assert.deepEqual([await countOf('Replayed'), await replayed.count()], [2, 0]);
+  });
+
+  test('the JSON error of a gateway does not pass for a commit, and the doubt is shown after a reload', async () => {
+    const timeOut = route => route.fulfill({ status: 504, json: { message: 'Endpoint request timed out' } });
+    const pending = page.getByRole('region', { name: 'Pending changes' });
+    const commit = () => page.getByRole('button', { name: /^Commit/ }).click();
+    await server.data('mutation { createNote(data: { text: "unsent" }) { __typename } }');
+    await page.evaluate(() => location.assign('#/data/Note'));
+    await row(page, 'unsent').locator('button.link').click();
+    await page.locator('#field-text').fill('resent');
+    await intercept(page, '/graphql', /mutation Edit/, timeOut);
+    await commit();
+    await pending.getByText('Endpoint request timed out').waitFor();
+    assert.equal(await countOf('resent'), 0);
+
+    // The retry first asks, with the token "none", whether the server has the commit.
+    await loseResponse(page, '/graphql', /"ifPreview":"(?!none)/);
+    await commit();
+    await pending.getByText('The server did not answer').waitFor();
+    await page.reload();
+    await pending.getByText('These changes may be saved already').waitFor();
+    assert.deepEqual([await countOf('resent'), await pending.getByText('Preview').count()], [1, 0]);
+    await commit();
+    await page.getByText('Committed 1 change.').waitFor();
+
+    await page.evaluate(() => location.assign('#/databases/new'));
+    await page.getByLabel('Name', { exact: true }).fill('late');
+    await intercept(page, '/admin/graphql', /createDatabase/, timeOut);
+    await dialogButton('Create').click();
+    await page.getByRole('alert').getByText('may or may not have been made').waitFor();
+    await dialogButton('Cancel').click();
+  });
+
+  test('an entry that is typed again after a lost response is written again', async () => {
+    const saveNew = async () => {
+      await button('New entry').click();
+      await page.getByLabel('Key', { exact: true }).fill('bob');
+      await write(page, 'Value', '1');
+      await button('Save').click();
+    };
+    await page.evaluate(() => location.assign('#/buckets/carts'));
+    await loseResponse(page, '/graphql', /putKv/);
+    await saveNew();
+    await page.getByText('may or may not have been made').waitFor();
+    await button('Discard').click();
+    await server.data('mutation { deleteKv(bucket: "carts", key: "bob") { existed } }');
+
+    await saveNew();
+    await page.getByText('Saved bob.').waitFor();
+    assert.deepEqual((await server.data('{ kv(bucket: "carts", key: "bob") { value } }')).kv, { value: 1 });
+  });
+
+  test('SQL whose commit is in doubt is not reported as rolled back', async () => {
+    const rolledBack = page.getByText('are rolled back');
+    const runWrite = async (sql, code) => {
+      await write(page, 'SQL', sql);
+      await page.keyboard.press('Control+Enter');
+      await dialogButton('Run and write').click();
+      await page.getByRole('alert').getByText(code).waitFor();
+    };
+    await page.evaluate(() => location.assign('#/sql'));
+    await runWrite("INSERT INTO notes (text) VALUES ('Doubted'); SELECT 1 / 0", '22012');
+    assert.deepEqual([await countOf('Doubted'), await rolledBack.count()], [0, 1]);
+
+    // Only a cluster that loses its leader during the commit reports this by itself.
+    const error = {
+      severity: 'ERROR',
+      code: '08007',
+      message: 'it is not known whether the transaction was committed',
+    };
+    await intercept(page, '/admin/sql', /"readOnly":false/, async route => {
+      const reply = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...reply, error } });
+    });
+    await runWrite("INSERT INTO notes (text) VALUES ('Doubted')", '08007');
+    assert.deepEqual([await countOf('Doubted'), await rolledBack.count()], [1, 0]);
   });
 
   test('Cancel stops SQL that has not reached the server, or says that it came too late', async () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { IS_LONG, open, row, Server, shot, watchTasks } from './stage.mjs';
+import { holdResponse, IS_LONG, loseResponse, open, row, Server, shot, watchTasks } from './stage.mjs';
 
 const NOTES = `
 type Note @collection @history {
@@ -215,6 +215,29 @@ describe('commits', () => {
     await beginUndo(created);
     await refused('Note Elm was deleted later.');
     await watched.clean();
+  });
+
+  test('after an undo whose response is lost, a retry does not claim that nothing was undone', async () => {
+    await commit('createNote(data: { title: "Yew" })');
+    for (const isClosed of [false, true]) {
+      await beginUndo(await update('Yew', '{ stock: 5 }'));
+      await dialog.getByText('One new commit writes the following.').waitFor();
+      await loseResponse(page, '/graphql', /ifPreview/);
+      await button(dialog, 'Undo').click();
+      await dialog.getByText('may or may not have been made').waitFor();
+      assert.equal((await server.data('{ note(by: { title: "Yew" }) { stock } }')).note.stock, 0);
+
+      const held = await holdResponse(page, '/graphql', /query /);
+      await button(dialog, 'Undo').click();
+      await held.arrived;
+      if (isClosed) await button(dialog, 'Close').click();
+      if (isClosed) await dialog.waitFor({ state: 'detached' });
+      held.release();
+      await (isClosed ? page.locator('.toast') : dialog).getByText('Your earlier attempt may have succeeded').waitFor();
+    }
+    await button(page, 'Back to now').click();
+    await watched.clean('ERR_FAILED');
+    watched.wrong = [];
   });
 
   test('without @history, an update is undone from the recent past, unless a field is hidden', async () => {

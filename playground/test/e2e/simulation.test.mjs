@@ -148,6 +148,23 @@ describe('simulation', () => {
     assert.match(policy, /^sandbox allow-scripts; default-src 'none';/);
   });
 
+  test('a run that has migrated to the draft is marked once the draft has changed', async () => {
+    const outdated = page.getByText('has changed since this run began');
+    const draftWith = async field => {
+      await page.evaluate(() => location.assign('#/schema?view=text'));
+      await write(page, 'Schema', `${example('schema')}\ntype Shelf @collection { id: ID! ${field}: Int }`);
+      await page.getByRole('link', { name: 'Simulation' }).click();
+    };
+    await draftWith('width');
+    await page.getByLabel('Migrate to the draft').check();
+    await run('query Buy { sales { __typename } }');
+    await page.getByText('<b>AddsUp</b>').waitFor();
+    assert.equal(await outdated.count(), 0);
+
+    await draftWith('height');
+    await outdated.waitFor();
+  });
+
   test('without a simulator it says why, and opens a saved report', async () => {
     rmSync(file('vivarium-sim'));
     await page.reload();

@@ -270,6 +270,20 @@ export const shows = (page, label, text) =>
     [label, text],
   );
 
+/** Gives `handle` the route of the next request whose body matches. */
+export async function intercept(page, path, body, handle) {
+  let isTaken = false;
+  await page.route(`**${path}`, route => {
+    if (isTaken || !body.test(route.request().postData() ?? '')) return route.fallback();
+    isTaken = true;
+    return handle(route);
+  });
+}
+
+/** The server gets the next matching request, and the page gets no response. */
+export const loseResponse = (page, path, body) =>
+  intercept(page, path, body, route => route.fetch().then(() => route.abort()));
+
 /**
  * Holds back the response to the next request whose body matches, after the server has handled it. `arrived` resolves
  * then, and `release` lets the page have the response.
@@ -277,16 +291,12 @@ export const shows = (page, label, text) =>
 export async function holdResponse(page, path, body) {
   const arrived = Promise.withResolvers();
   const released = Promise.withResolvers();
-  let isTaken = false;
-  const handle = async route => {
-    if (isTaken || !body.test(route.request().postData() ?? '')) return route.fallback();
-    isTaken = true;
+  await intercept(page, path, body, async route => {
     const response = await route.fetch();
     arrived.resolve();
     await released.promise;
     await route.fulfill({ response });
-  };
-  await page.route(`**${path}`, handle);
+  });
   return { arrived: arrived.promise, release: released.resolve };
 }
 

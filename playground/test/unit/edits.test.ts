@@ -8,6 +8,7 @@ import {
   drop,
   dropForNow,
   edits,
+  isUnknown,
   mutationOf,
   pack,
   put,
@@ -37,7 +38,7 @@ test('a commit whose answer was lost is sent again as it was, and nothing comes 
   put(create('new-1'));
   answer();
   expect(await commit()).toBe(false);
-  expect(refused.value[0]?.message).toContain('does not repeat');
+  expect([refused.value[0]?.message, isUnknown.value]).toEqual(['The server did not answer.', true]);
   expect(put(create('new-2'))).toContain('Commit again first');
   drop('new-1');
   expect(edits.value.length).toBe(1);

@@ -14,7 +14,7 @@ import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { useLifetime } from '../../ui/useLifetime';
 import { serverNow } from '../past/as-of';
-import { Conflict, deleteEntry, draftSlot, type Entry, loadEntry, putEntry } from './kv';
+import { Conflict, draftSlot, type Entry, EntryWriter, loadEntry } from './kv';
 
 interface Props {
   bucket: string;
@@ -97,6 +97,7 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
   const [deleting, setDeleting] = useState<Entry>();
   /** The draft was sent as it is, and got no response. */
   const [isInDoubt, setInDoubt] = useState(false);
+  const [writer] = useState(() => new EntryWriter());
   const isSaving = useRef(false);
   /** What was typed after the last save began. */
   const later = useRef<Draft | undefined>(undefined);
@@ -161,7 +162,7 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
     setError('');
     try {
       afterSave(
-        await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(over), version: over.version }),
+        await writer.put({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(over), version: over.version }),
       );
     } catch (failure) {
       if (isUnanswered(failure) && !later.current) setInDoubt(true);
@@ -180,7 +181,7 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
     if (maySave) void save(draft);
   };
   const remove = async (old: Entry) => {
-    await deleteEntry(bucket, old).catch(failure => {
+    await writer.delete(bucket, old).catch(failure => {
       throw failure instanceof Conflict
         ? new Error('It has changed since you opened it. Open it again first.')
         : failure;

@@ -67,18 +67,6 @@ export const pageOperation = (
 /** The entry was written, created or deleted since it was read. */
 export class Conflict extends Error {}
 
-/** A write that got no answer. Sent again as it is, it has the same key, and happens once. */
-let unanswered: { variables: string; key: string } | undefined;
-
-async function send(query: string, variables: string) {
-  if (unanswered?.variables !== variables) unanswered = { variables, key: newId() };
-  const { body } = await execute({ query, variables, headers: { 'idempotency-key': unanswered.key } });
-  const fault = body.errors?.[0];
-  if (isConclusive(body)) unanswered = undefined;
-  if (fault) throw fault.extensions?.code === 'PRECONDITION_FAILED' ? new Conflict() : new Error(fault.message);
-  return body.data;
-}
-
 export async function loadEntry(bucket: string, key: string): Promise<Entry | null> {
   return (
     await ask(`query ($bucket: String!, $key: String!) { kv(bucket: $bucket, key: $key) ${FIELDS} }`, { bucket, key })
@@ -95,16 +83,31 @@ export interface Put {
   version?: string;
 }
 
-export async function putEntry({ text, version, ...others }: Put): Promise<Entry> {
-  const query = `mutation ($bucket: String!, $key: String!, $value: JSON!, $ttl: Duration,
-      $ifAbsent: Boolean @optional, $ifVersion: CommitVersion @optional) {
-    putKv(bucket: $bucket, key: $key, value: $value, ttl: $ttl, ifAbsent: $ifAbsent, ifVersion: $ifVersion) { entry ${FIELDS} } }`;
-  const variables = JSON.stringify({ ...others, ...(version ? { ifVersion: version } : { ifAbsent: true }) });
-  return (await send(query, `{"value":${text},${variables.slice(1)}`)).putKv.entry;
-}
+/** The writes of one form. An idempotency key that outlived the form would replay an old write in place of a new one. */
+export class EntryWriter {
+  /** A write that got no response. Sent again as it is, it has the same key, and happens once. */
+  #unanswered: { variables: string; key: string } | undefined;
 
-export async function deleteEntry(bucket: string, { key, version }: Pick<Entry, 'key' | 'version'>): Promise<void> {
-  const query = `mutation ($bucket: String!, $key: String!, $version: CommitVersion!) {
-    deleteKv(bucket: $bucket, key: $key, ifVersion: $version) { existed } }`;
-  await send(query, JSON.stringify({ bucket, key, version }));
+  async put({ text, version, ...others }: Put): Promise<Entry> {
+    const query = `mutation ($bucket: String!, $key: String!, $value: JSON!, $ttl: Duration,
+        $ifAbsent: Boolean @optional, $ifVersion: CommitVersion @optional) {
+      putKv(bucket: $bucket, key: $key, value: $value, ttl: $ttl, ifAbsent: $ifAbsent, ifVersion: $ifVersion) { entry ${FIELDS} } }`;
+    const variables = JSON.stringify({ ...others, ...(version ? { ifVersion: version } : { ifAbsent: true }) });
+    return (await this.#send(query, `{"value":${text},${variables.slice(1)}`)).putKv.entry;
+  }
+
+  async delete(bucket: string, { key, version }: Pick<Entry, 'key' | 'version'>): Promise<void> {
+    const query = `mutation ($bucket: String!, $key: String!, $version: CommitVersion!) {
+      deleteKv(bucket: $bucket, key: $key, ifVersion: $version) { existed } }`;
+    await this.#send(query, JSON.stringify({ bucket, key, version }));
+  }
+
+  async #send(query: string, variables: string) {
+    if (this.#unanswered?.variables !== variables) this.#unanswered = { variables, key: newId() };
+    const { body } = await execute({ query, variables, headers: { 'idempotency-key': this.#unanswered.key } });
+    const fault = body.errors?.[0];
+    if (isConclusive(body)) this.#unanswered = undefined;
+    if (fault) throw fault.extensions?.code === 'PRECONDITION_FAILED' ? new Conflict() : new Error(fault.message);
+    return body.data;
+  }
 }

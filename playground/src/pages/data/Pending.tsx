@@ -15,6 +15,7 @@ import {
   dropForNow,
   type Edit,
   edits,
+  IN_DOUBT,
   isCommitting,
   isUnknown,
   mutationOf,
@@ -92,7 +93,14 @@ export function Pending({ open }: { open(edit: Edit): void }) {
           </li>
         )}
       </ul>
-      <PendingPreview edits={list} />
+      {/* A preview would treat a commit that may have been written as a new one. */}
+      {isUnknown.value ? (
+        <p class="note warn-note" role="status">
+          {IN_DOUBT}
+        </p>
+      ) : (
+        <PendingPreview edits={list} />
+      )}
       {refused.value.map(one => one.at === undefined && <Refused key={one.message} refusal={one} />)}
       {conflicts.value.size > 1 && (
         <p class="note warn-note">

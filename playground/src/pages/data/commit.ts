@@ -11,7 +11,7 @@ import { count, counted } from '../../words';
 import { again, readByIds } from './browse';
 import { conflicts, forgetReread, merge } from './conflicts';
 import { awaitLookups, close, editOf } from './draft';
-import { checkEdits, commit, type Edit, edits, editsById, putAll, refused } from './edits';
+import { checkEdits, commit, type Edit, edits, editsById, IN_DOUBT, isUnknown, putAll, refused } from './edits';
 import { areLinked } from './Finder';
 import { approve } from './PendingPreview';
 import { cellIn, type Typed, untouched, withCell } from './typing';
@@ -60,7 +60,8 @@ export async function commitAndTell(): Promise<void> {
     refused.value = [{ message: 'Nothing was saved. Choose between your changes and theirs, then commit again.' }];
   }
   const [refusal] = refused.value;
-  if (refusal && (route.value.page !== 'data' || asOf.value)) toast(`Commit: ${refusal.message}`);
+  if (refusal && (route.value.page !== 'data' || asOf.value))
+    toast(`Commit: ${refusal.message}${isUnknown.value ? ` ${IN_DOUBT}` : ''}`);
 }
 
 type Update = Edit & { kind: 'update' };

@@ -2,7 +2,7 @@
 //! all of it happens or none; what exceeds the server's limits becomes several, and the user is told so first.
 
 import { computed, signal } from '@preact/signals';
-import { type GraphQLFault, messageOf } from '../../api/errors';
+import { type GraphQLFault, reasonOf } from '../../api/errors';
 import { execute, isConclusive, type Operation } from '../../api/http';
 import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import { chosenOf } from '../../api/uploads';
@@ -77,6 +77,7 @@ export const PENDING = 'Commit or discard the pending changes to this record fir
 export const isPending = (row: Row): boolean => editsById.value.has(row.id);
 const BUSY = 'Wait for the commit to end.';
 const UNKNOWN = 'Commit again first: the last commit got no answer.';
+export const IN_DOUBT = 'These changes may be saved already. Committing again does not repeat anything.';
 
 /** Whether the answer to a commit was lost. Until it is known, the edits stay as they were sent. */
 export const isUnknown = signal(false);
@@ -356,7 +357,6 @@ function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
 const STALE: Refusal = {
   message: 'Nothing was saved: others keep changing what this commit would write. Commit again.',
 };
-const STILL_UNKNOWN: Refusal = { message: 'The earlier attempt, which got no answer, may have been saved.' };
 const UNSEEN: Refusal = {
   message: 'These changes are not saved yet: they write more than you entered. Check the preview, and commit again.',
 };
@@ -368,7 +368,7 @@ async function send(list: readonly Edit[], ifPreview?: string): Promise<Refusal[
   const wasUnknown = isUnknown.value;
   const refusals = isStalePreview(body.errors?.[0]) ? [STALE] : (body.errors ?? []).map(refusalOf);
   isUnknown.value = wasUnknown ? !isConclusive(body) : refusals.some(one => one.code === 'UNAVAILABLE');
-  return wasUnknown && isUnknown.value ? [...refusals, STILL_UNKNOWN] : refusals;
+  return refusals;
 }
 
 /** Pending changes as a text that another page can take up, with the key that the server may know them by. */
@@ -443,7 +443,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
     }
   } catch (error) {
     isUnknown.value = true;
-    refusals = [{ message: `${messageOf(error)} Committing again does not repeat anything.` }];
+    refusals = [{ message: reasonOf(error) }];
   }
   refused.value = refusals;
   try {

@@ -36,7 +36,7 @@ const VERBS: Verbs = { CREATED: 'restore', UPDATED: 'revert', DELETED: 'delete' 
 const RACED = 'A record was written at the same moment. Nothing was undone: try again.';
 const STALE = 'The undo would now write something else. Nothing was undone: check the new list.';
 const CHANGED = 'Records have changed since the preview. Nothing was undone.';
-const PERHAPS_DONE = 'Your earlier attempt may have succeeded, and be that later commit. Check the records.';
+const PERHAPS_DONE = 'Your earlier attempt may have succeeded: a later commit has written these records. Check them.';
 const TOO_LARGE = 'The undo is too large for one mutation. Nothing was undone.';
 
 function errorOf(fault: GraphQLFault): Error {
@@ -88,9 +88,11 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
   const preview = plan?.preview;
   const size = plan?.written.parts.reduce((sum, part) => sum + part.records.length, 0) ?? 0;
   const done = `Undid the commit of ${clockText(String(version))}: ${counted(size, 'record')}.`;
+  const isPerhapsDone = (next: Plan) => isInDoubt.current && !next.preview;
+  const tell = (next: Plan | undefined) => (!next ? done : isPerhapsDone(next) ? PERHAPS_DONE : CHANGED);
   const show = (next: Plan | undefined) => {
     if (next?.preview) setError(STALE);
-    else if (next && isInDoubt.current) setError(PERHAPS_DONE);
+    else if (next && isPerhapsDone(next)) setError(PERHAPS_DONE);
     if (next) return setPlan(next);
     toast(done);
     travelTo(undefined);
@@ -104,7 +106,7 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
           throw failure;
         })
         .finally(refreshCounts);
-    void run({ name: 'Undo', work, show, tell: next => (next ? CHANGED : done) });
+    void run({ name: 'Undo', work, show, tell });
   };
   return (
     <Dialog label="Undo a commit" onClose={onClose}>

@@ -133,6 +133,11 @@ function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
           {outcome.problem}
         </p>
       )}
+      {outcome?.isReplayed && (
+        <p class="note warn-note" role="status">
+          This is the response to the earlier attempt, which had succeeded. This run wrote nothing; the next one will.
+        </p>
+      )}
       <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />
     </>
   );

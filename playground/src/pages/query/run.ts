@@ -12,7 +12,7 @@ import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { settle } from '../data/edits';
 import { Feed } from '../live/feed';
-import { executeAsOf } from '../past/as-of';
+import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
 import { type Meant, operationAt } from './operation';
 
@@ -30,6 +30,8 @@ export interface Outcome {
   problem?: string;
   /** The problem is a mutation that was cancelled or got no response, and may have run. */
   isInDoubt?: boolean;
+  /** The reply is that of an earlier attempt, which the server has stored under its idempotency key. */
+  isReplayed?: boolean;
   plan?: Plan;
   /** A subscription, which keeps running while other tabs are used. */
   feed?: Feed;
@@ -116,12 +118,28 @@ async function alone(
 /** Mutations that are not answered, by tab. Sent again as they are, they have the same key, and happen once. */
 const unanswered = new Map<string, { text: string; key: string }>();
 
+const textOf = (tab: Tab, meant: Meant): string => JSON.stringify([meant.name, tab.query, tab.variables]);
+
 function keyFor(tab: Tab, meant: Meant): string {
-  const text = JSON.stringify([meant.name, tab.query, tab.variables]);
+  const text = textOf(tab, meant);
   const before = unanswered.get(tab.id);
   const key = before?.text === text ? before.key : newId();
   unanswered.set(tab.id, { text, key });
   return key;
+}
+
+/** Sends an operation. A retry whose commit is no newer than the state before it has written nothing itself. */
+async function sendOrReplay(
+  tab: Tab,
+  meant: Meant,
+  signal: AbortSignal,
+): Promise<{ reply: Reply; isReplayed?: boolean }> {
+  const isRetry = unanswered.get(tab.id)?.text === textOf(tab, meant);
+  // If this fails, the mutation reports why.
+  const before = isRetry ? await serverState().catch(() => undefined) : undefined;
+  const reply = await send(tab, meant, { signal });
+  if (!before || !reply.version || reply.body.errors) return { reply };
+  return { reply, isReplayed: BigInt(reply.version) <= BigInt(before.version) };
 }
 
 /** A mutation was answered: changes that waited on the Data page may have happened by it. */
@@ -143,8 +161,8 @@ export async function run(cursor: number): Promise<void> {
   if (meant.kind === 'subscription') return startFeed(tab, meant);
   const moment = asOf.value;
   await alone(tab, meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
-    const reply = await send(tab, meant, { signal });
-    if (tab.isSecret) return { reply, moment };
+    const { reply, isReplayed } = await sendOrReplay(tab, meant, signal);
+    if (tab.isSecret) return { reply, isReplayed, moment };
     const fault = reply.body.errors?.[0];
     await record({
       name: meant.name ?? titleOf(tab.query),
@@ -154,7 +172,7 @@ export async function run(cursor: number): Promise<void> {
       ok: fault === undefined,
       fault: fault?.extensions?.code ?? fault?.message,
     });
-    return { reply, moment };
+    return { reply, isReplayed, moment };
   });
 }
 
@@ -210,6 +228,7 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
     const plan = { subject, nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
     // An estimate runs nothing, so what was answered before still stands, and so does a doubt.
     if (!measured && before?.isInDoubt) return { ...before, plan };
-    return measured || plan.faults ? { reply, moment, plan } : { reply: before?.reply, moment: before?.moment, plan };
+    if (measured || plan.faults) return { reply, moment, plan };
+    return { reply: before?.reply, isReplayed: before?.isReplayed, moment: before?.moment, plan };
   });
 }
