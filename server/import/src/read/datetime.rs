@@ -3,7 +3,7 @@
 use super::Reason;
 use super::options::{DateOrder, InputError, ReadOptions};
 use jiff::civil::{Date, DateTime, Time};
-use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
 
 /// What separates the parts of a date.
 const SEPARATORS: [char; 5] = ['-', '/', '.', ' ', ','];
@@ -102,7 +102,7 @@ pub fn zone(name: &str) -> Result<TimeZone, InputError> {
         || InputError::ambiguous("time-zone", format!("Unknown time zone {name}: use UTC, +02:00 or Europe/Berlin."));
     match offset(name) {
         Some(offset) => Ok(TimeZone::fixed(offset)),
-        None => TimeZone::get(name).map_err(|_| unknown()),
+        None => TimeZoneDatabase::bundled().get(name).map_err(|_| unknown()),
     }
 }
 

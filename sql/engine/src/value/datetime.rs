@@ -1,10 +1,12 @@
 //! Dates, times and timestamps as counts since 1970: their calendar, zones and text. Years run from 1 to 9999.
 //! A "local" timestamp counts as if its wall clock were UTC's.
 
+use std::sync::LazyLock;
+
 use jiff::{
     SignedDuration, Timestamp,
     civil::{self, Date, DateTime},
-    tz::{AmbiguousOffset, Offset, TimeZone},
+    tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase},
 };
 
 use crate::{DateOrder, Error, Interval, Result, Session, SqlState, Type, Value, error::excerpt};
@@ -32,6 +34,9 @@ const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The days of the years 1 to 9999.
 const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
 
+/// The zones that are built in, so that all nodes agree, whatever their systems have.
+static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
+
 /// Returns the zone named, for example, `Europe/Berlin`, `UTC` or `UTC+3`. As in POSIX, `UTC+3` is west of Greenwich.
 ///
 /// # Errors
@@ -44,7 +49,7 @@ pub fn time_zone(name: &str) -> Result<TimeZone> {
     }
     let zone = match parse_offset(offset) {
         Some(offset) => Some(TimeZone::fixed(-offset)),
-        None => TimeZone::get(name).or_else(|_| TimeZone::posix(name)).ok(),
+        None => ZONES.get(name).or_else(|_| TimeZone::posix(name)).ok(),
     };
     zone.ok_or_else(|| Error::invalid_argument(format!("time zone \"{}\" not recognized", excerpt(name))))
 }
