@@ -31,7 +31,7 @@ pub use flags::ServeFlags;
 pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use reload::{ReloadSource, Reloaded};
 pub use sql::SqlSettings;
-pub use temporary::Temporary;
+pub use temporary::{Temporary, random_hex};
 
 use crate::functions::FunctionSettings;
 use crate::master_keys::KeySource;

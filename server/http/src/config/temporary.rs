@@ -118,7 +118,8 @@ fn redirected(settings: &DestinationSettings, url: String, credential: &Path) ->
 }
 
 /// 256 bits.
-fn random_hex() -> String {
+/// 256 random bits, as a secret or a master key.
+pub fn random_hex() -> String {
     let runtime = Runtime::system();
     let [a, b, c, d] = [(); 4].map(|()| runtime.random());
     format!("{a:016x}{b:016x}{c:016x}{d:016x}")

@@ -21,6 +21,7 @@ use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use vivarium_http::config::{ServeFlags, Settings};
+use vivarium_http::master_keys::KeySource;
 
 /// The variable with which npm's launcher passes `--parent`.
 const PARENT_VARIABLE: &str = "VIVARIUM_PARENT";
@@ -110,7 +111,8 @@ impl Dev {
             until_input_ends: true,
             ..ServeFlags::default()
         };
-        let settings = Settings::resolve(flags, super::serve::DATA_DEFAULT)?;
+        let mut settings = Settings::resolve(flags, super::serve::DATA_DEFAULT)?;
+        settings.key_source.get_or_insert_with(|| KeySource::File(state::master_key_file()));
         if settings.is_exposed() || settings.cluster.is_some() || settings.http.tls.certificate.is_some() {
             return Err(only_local());
         }

@@ -1,4 +1,4 @@
-//! `vivarium/.dev/`: the data and the key of a project's server, which git ignores.
+//! `vivarium/.dev/`: the data and the keys of a project's server, which git ignores.
 //!
 //! Invariants: nothing is deleted in a folder that `vivarium dev` did not make, or that another server uses. A seed
 //! takes effect whole or not at all: until it is committed, a copy of the data folder waits to replace it. So does a
@@ -42,6 +42,11 @@ pub fn path(name: &str) -> PathBuf {
 /// The admin key. It is outside the data folder, so that an open playground outlasts a reset.
 pub fn key_file() -> PathBuf {
     path("admin-key")
+}
+
+/// The master key of `@encrypted` fields, unless the configuration names one. [`State::open`] generates it.
+pub fn master_key_file() -> PathBuf {
+    path("master-key")
 }
 
 /// Whether the data needs no seed.
@@ -109,6 +114,10 @@ impl State {
                     format!("A server already runs for this project{at}. Nothing was changed. Stop it first.");
                 return Err(CliError::new(Exit::Folder, message));
             }
+        }
+        if !master_key_file().exists() {
+            let key = vivarium_http::config::random_hex();
+            vivarium_http::admin_key::write(&master_key_file(), &key).map_err(failure)?;
         }
         let state = State { _lock: lock };
         state.settle()?;

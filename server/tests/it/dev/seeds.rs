@@ -99,3 +99,14 @@ fn a_seed_file_of_another_format_is_refused() {
     project.save("seed/Note.json", "[{\"text\":\"a\"}]");
     assert!(project.run(4, &["dev", "--", "true"]).contains("seed/Note.json is not a .jsonl file"));
 }
+
+#[test]
+fn an_encrypted_field_needs_no_setting_and_stays_readable_after_a_restart() {
+    let project = Project::new("type Note @collection { id: ID! text: String! @encrypted }");
+    project.save("seed/Note.jsonl", "{\"text\":\"a\"}\n");
+    for _ in 0..2 {
+        let server = project.start(&[]);
+        assert_eq!(server.data("{ notes { nodes { text } } }", json!({}))["notes"]["nodes"], json!([{ "text": "a" }]));
+        assert!(server.stop().0.success());
+    }
+}
