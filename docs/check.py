@@ -34,8 +34,10 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from shlex import quote
+from threading import Thread
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tools"))
@@ -104,6 +106,15 @@ def without_omitted(actual: Any, printed: Any, parent: str = "") -> Any:
     return actual
 
 
+class MailHook(BaseHTTPRequestHandler):
+    """Accepts every email."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["content-length"]))
+        self.send_response_only(204)
+        self.end_headers()
+
+
 class Reader:
     """Follows one page as its reader would. Closing `cleanup` stops all that it has started."""
 
@@ -169,11 +180,21 @@ class Reader:
 
     def declare(self, sdl: str, folder: str) -> None:
         if not sdl.startswith("extend "):
-            self.serve(f"vivarium serve --data {folder}")
+            hook = self.start_mail_hook() if "verified:" in sdl else ""
+            self.serve(f"{hook}vivarium serve --data {folder}")
             self.key_file = self.folder / folder / "admin-key"
             self.sdl = ""
         self.sdl += sdl
         self.run(f"echo {quote(self.sdl)} | vivarium schema apply -")
+
+    def start_mail_hook(self) -> str:
+        """Returns its settings as variables for a command. Without them, a request that needs an email gets 503."""
+        hook = self.cleanup.enter_context(HTTPServer(("127.0.0.1", 0), MailHook))
+        Thread(target=hook.serve_forever, args=(0.01,), daemon=True).start()
+        self.cleanup.callback(hook.shutdown)
+        (self.folder / "hook-secret").write_text("0" * 32)
+        url = f"http://127.0.0.1:{hook.server_port}"
+        return f"VIVARIUM_AUTH_MAIL_HOOK={url} VIVARIUM_AUTH_MAIL_HOOK_SECRET_FILE=hook-secret "
 
     def request(self, operation: str) -> str:
         variables = re.search(r"^# Variables: (.*)", operation, re.MULTILINE)

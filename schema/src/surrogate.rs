@@ -1,8 +1,9 @@
-//! Detects lone UTF-16 surrogates in JSON. JavaScript produces them when a string is cut inside an emoji: `\uD83D`
+//! Detects and replaces lone UTF-16 surrogates in JSON. JavaScript produces them when a string is cut inside an emoji: `\uD83D`
 //! without its `\uDE80`.
 
 use crate::{PathItem, untrusted_json};
 use serde_json::Value;
+use std::borrow::Cow;
 
 /// The message fragment for a lone surrogate.
 pub const HALF: &str = "holds half of a character, as JavaScript's slice leaves it where it cuts an emoji: cut between \
@@ -14,18 +15,23 @@ const MARK: &str = "\u{FFFF}\u{FFFE}";
 /// The path of the first lone surrogate; `None` if there is none, or the JSON is invalid for another reason.
 #[doc(hidden)]
 pub fn find(json: &str) -> Option<Vec<PathItem>> {
-    let marked: Value = untrusted_json::from_str(&marked(json)?).ok()?;
+    let marked: Value = untrusted_json::from_str(&replaced(json, MARK)?).ok()?;
     let mut path = Vec::new();
     is_below(&marked, &mut path).then_some(path)
 }
 
 /// Whether a JSON text contains a lone surrogate.
 pub fn has_lone_surrogate(json: &str) -> bool {
-    marked(json).is_some()
+    replaced(json, MARK).is_some()
 }
 
-/// The text with each lone surrogate replaced by the mark; `None` if there is none.
-fn marked(json: &str) -> Option<String> {
+/// A JSON text with U+FFFD for each lone surrogate, as JavaScript's `toWellFormed` has it.
+pub(crate) fn well_formed(json: &str) -> Cow<'_, str> {
+    replaced(json, "\u{FFFD}").map_or(Cow::Borrowed(json), Cow::Owned)
+}
+
+/// The text with each lone surrogate replaced by `mark`; `None` if there is none.
+fn replaced(json: &str, mark: &str) -> Option<String> {
     let (mut marked, mut copied, mut at) = (String::new(), 0, 0);
     while let Some(found) = json[at..].find('\\') {
         let start = at + found;
@@ -41,7 +47,7 @@ fn marked(json: &str) -> Option<String> {
             };
         if matches!(unit, Some(0xD800..=0xDFFF)) && !pair {
             marked.push_str(&json[copied..start]);
-            marked.push_str(MARK);
+            marked.push_str(mark);
             copied = at;
         }
     }

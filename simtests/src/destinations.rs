@@ -1,8 +1,8 @@
 //! The world outside the cluster, to which functions send requests.
 //!
 //! Each destination answers 200 with the body that it got. Until healing it also loses requests and answers, delays
-//! both, and answers 503 or 429, so that the outbox repeats itself. While it works on a request, a repeat gets 409. A
-//! user's application has destinations of its own.
+//! both, and answers 503 or 429, so that the outbox repeats itself. While it works on a request, a repeat gets 409. In
+//! half of the runs it also has a rate limit until healing. A user's application has destinations of its own.
 
 use crate::application::Run;
 use crate::rng::Rng;
@@ -26,6 +26,11 @@ const SLOW_MS: (u64, u64) = (6_000, 30_000);
 pub const RETRY_AFTER: Duration = Duration::from_secs(3_000);
 /// For one request. The outbox would take many more for the answer.
 const CONFLICTS_MAX: usize = 2;
+/// A rate limit counts the requests of this time, and `Retry-After` asks for as long.
+const RATE_WINDOW: Duration = Duration::from_secs(5);
+const RATE_MAX: u64 = 4;
+/// The body of a rate limit's 429.
+pub const TOO_FAST: &str = "too fast";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A process has one run.
@@ -40,6 +45,10 @@ struct World {
     running: BTreeMap<String, usize>,
     /// The attempts before healing, by destination and id.
     attempts: BTreeMap<(String, String), usize>,
+    /// How many requests each destination takes within [`RATE_WINDOW`].
+    rate: Option<usize>,
+    /// When it has taken those, by destination.
+    taken: BTreeMap<String, Vec<Instant>>,
     application: Option<Run>,
     /// Each request holds a clone until it ends, or its node does.
     in_flight: Arc<()>,
@@ -62,7 +71,10 @@ enum Fate {
     RequestLost,
     AnswerLost,
     Overloaded,
+    /// A quota is used up for [`RETRY_AFTER`].
     RateLimited,
+    /// It exceeds the destination's rate limit.
+    TooFast,
     /// The destination works on it for this long, and then answers.
     Slow(Duration),
     /// The destination works on it for long, and the connection breaks at once.
@@ -78,6 +90,7 @@ fn with<R>(act: impl FnOnce(&mut World) -> R) -> Option<R> {
 /// Gives a database its destinations and secrets, on all nodes that start from now on.
 pub fn begin(seed: u64, database: &str, endpoints: Endpoints) {
     let (endpoints, rng) = ([(database.to_owned(), endpoints)].into(), Rng::stream(seed, "destinations"));
+    let mut rates = Rng::stream(seed, "rate limits");
     let world = World {
         endpoints,
         rng,
@@ -85,6 +98,8 @@ pub fn begin(seed: u64, database: &str, endpoints: Endpoints) {
         received: Vec::new(),
         running: BTreeMap::new(),
         attempts: BTreeMap::new(),
+        rate: rates.chance(1, 2).then(|| rates.between(1, RATE_MAX) as usize),
+        taken: BTreeMap::new(),
         application: None,
         in_flight: Arc::default(),
     };
@@ -169,6 +184,7 @@ async fn carry(delivery: Delivery) {
         Fate::Answered | Fate::Slow(_) => Ok(Reply::new(200, body)),
         Fate::Overloaded => Ok(Reply::new(503, "")),
         Fate::RateLimited => Ok(Reply::new(429, "").with_header("retry-after", &RETRY_AFTER.as_secs().to_string())),
+        Fate::TooFast => Ok(Reply::new(429, TOO_FAST).with_header("retry-after", &RATE_WINDOW.as_secs().to_string())),
         Fate::Conflict => Ok(Reply::new(409, "")),
         Fate::RequestLost => Err("no answer came in time".to_owned()),
         Fate::AnswerLost | Fate::SlowAndLost => Err("the connection was reset".to_owned()),
@@ -196,6 +212,10 @@ impl World {
         if self.is_healed {
             return (Answered, at_once);
         }
+        if self.exceeds_rate(&request.destination) {
+            sometimes("a destination reaches its rate limit");
+            return (Fate::TooFast, at_once);
+        }
         let work = Duration::from_millis(self.rng.between(SLOW_MS.0, SLOW_MS.1));
         let faults = [RequestLost, AnswerLost, Overloaded, RateLimited, Slow(work), SlowAndLost];
         let fate = if self.rng.chance(2, 5) { Answered } else { *self.rng.pick(&faults) };
@@ -203,6 +223,16 @@ impl World {
             self.running.entry(id.clone()).or_insert(CONFLICTS_MAX);
         }
         (fate, [(); 2].map(|()| Duration::from_millis(self.rng.spread(1, WAY_MS_MAX))))
+    }
+
+    /// Counts a request, unless it exceeds the limit.
+    fn exceeds_rate(&mut self, destination: &str) -> bool {
+        let Some(rate) = self.rate else { return false };
+        let taken = self.taken.entry(destination.to_owned()).or_default();
+        taken.retain(|time| time.elapsed() < RATE_WINDOW);
+        let is_full = taken.len() >= rate;
+        taken.extend((!is_full).then(Instant::now));
+        is_full
     }
 
     fn receive(&mut self, request: Received) {

@@ -9,7 +9,10 @@ use super::time::{DAY, HOUR, MINUTE, SECOND};
 use super::token::Salt;
 use super::unproved::Unproved;
 use super::user::User;
-use super::{Digest, LinkedIdentity, Mail, MailKind, Passkey, Secret, Token, TokenKind, activity, invalid_token};
+use super::{
+    Digest, LinkedIdentity, Mail, MailKind, MailOrder, Passkey, Secret, Sending, Token, TokenKind, activity,
+    invalid_token,
+};
 use crate::meta::{self, Marker};
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use serde::{Deserialize, Serialize};
@@ -47,8 +50,8 @@ pub struct SignedIn {
 pub enum SignedUp {
     /// The user is signed in.
     SignedIn(SignedIn),
-    /// The schema requires verification. The client must not learn whether there is a mail, or of which kind.
-    Pending(Option<Mail>),
+    /// The schema requires verification. The client must not learn which email is to be queued.
+    Pending(MailOrder),
 }
 
 /// A sign-in that may have been a sign-up.
@@ -369,16 +372,21 @@ impl Account {
         transaction: &mut Transaction,
         to: String,
         kind: MailKind,
+        sending: Sending,
         runtime: &Runtime,
     ) -> Option<Mail> {
         let now = runtime.now_micros();
         self.state.mails.retain(|mail| now < mail.expires_at() && !(mail.is_lost && mail.kind == kind));
         let earlier = || self.state.mails.iter().filter(|mail| mail.kind == kind);
-        if earlier().count() >= MAILS_MAX
-            || earlier().any(|mail| mail.to == to && now < mail.sent_at + MAIL_INTERVAL_MIN)
-        {
+        let is_full = earlier().count() >= MAILS_MAX;
+        let is_too_soon = earlier().any(|mail| mail.to == to && now < mail.sent_at + MAIL_INTERVAL_MIN);
+        if sending == Sending::First && (is_full || is_too_soon) {
             return None;
         }
+        if let Some(oldest) = self.state.mails.iter().position(|mail| is_full && mail.kind == kind) {
+            self.state.mails.remove(oldest);
+        }
+
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
         meta::put(transaction, CellKind::MailToken.key(self.user.database, &digest.0), &self.user.id.to_string());
         self.state.mails.push(SentMail { token: digest, kind, to: to.clone(), sent_at: now, is_lost: false });
@@ -404,6 +412,10 @@ impl Account {
 
     pub(crate) fn invalidate_all_mails(&mut self) {
         self.state.mails.clear();
+    }
+
+    pub(crate) fn has_session(&self, id: u64) -> bool {
+        self.session(id).is_some()
     }
 
     fn session(&self, id: u64) -> Option<&UserSession> {
@@ -443,8 +455,8 @@ impl SentMail {
         match self.kind {
             MailKind::Verify => self.sent_at + DAY,
             MailKind::Reset | MailKind::NewEmail => self.sent_at + HOUR,
-            // No account lists these.
-            MailKind::SignIn | MailKind::EmailChanged => self.sent_at,
+            // No account lists it.
+            MailKind::SignIn => self.sent_at,
         }
     }
 }

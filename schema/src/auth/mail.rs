@@ -1,6 +1,7 @@
 //! The mails that Vivarium hands to an application, and the addresses that they may go to.
 
 use super::Secret;
+use super::pending_sign_ups::SignUpId;
 use crate::login::normalize_login;
 use crate::{ApiError, Code};
 use serde::{Deserialize, Serialize};
@@ -23,23 +24,61 @@ pub enum MailKind {
     SignIn,
     /// Making the address a user's login, for an hour.
     NewEmail,
-    /// Tells an address that it is no longer its user's login.
-    EmailChanged,
 }
 
-/// A token or a notice to send to a user.
+/// An email that waits in the queue. Its token is issued only when it is sent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum MailOrder {
+    /// What anybody can ask for. The login may have no user.
+    Token {
+        /// As it was typed.
+        login: String,
+        /// What the token allows.
+        kind: MailKind,
+    },
+    /// The verification of one pending sign-up.
+    SignUp {
+        /// In its normal form.
+        login: String,
+        /// Which of the login's sign-ups.
+        id: SignUpId,
+    },
+    /// The verification of a user's new address.
+    NewAddress {
+        /// The new address.
+        to: String,
+        /// The id of the user's record.
+        user: String,
+        /// The session that has asked for it. Nothing is sent once that is revoked.
+        session: u64,
+    },
+    /// An email without a token.
+    Notice(Notice),
+}
+
+/// Which attempt at an order issues a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sending {
+    /// The limits of the address apply.
+    First,
+    /// The order has passed those limits, and its earlier token may not have arrived.
+    Repeated,
+}
+
+/// A token to send to a user.
 pub struct Mail {
     /// The address, as a login is stored.
     pub to: String,
     /// What the token allows.
     pub kind: MailKind,
-    /// The token. Empty in a notice.
+    /// The token.
     pub token: Secret,
     /// The digits that do what the token of a sign-in does.
     pub code: Option<Secret>,
 }
 
 /// A mail without a token, which tells a user about their ways to sign in.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Notice {
     /// The address, as a login is stored.
     pub to: String,
@@ -48,8 +87,11 @@ pub struct Notice {
 }
 
 /// What a notice says.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum NoticeKind {
+    /// The address is no longer its user's login.
+    EmailChanged,
     /// A passkey was added to the account.
     PasskeyAdded,
     /// An identity at this provider was linked to the account.
@@ -58,10 +100,38 @@ pub enum NoticeKind {
     UseProvider(String),
 }
 
+impl MailOrder {
+    /// The name of its kind for hooks and functions.
+    pub fn kind_name(&self) -> &'static str {
+        match self {
+            MailOrder::Token { kind, .. } => kind.name(),
+            MailOrder::SignUp { .. } => MailKind::Verify.name(),
+            MailOrder::NewAddress { .. } => MailKind::NewEmail.name(),
+            MailOrder::Notice(notice) => notice.kind.name(),
+        }
+    }
+
+    /// The login or the address that it is for.
+    pub fn recipient(&self) -> &str {
+        match self {
+            MailOrder::Token { login, .. } | MailOrder::SignUp { login, .. } => login,
+            MailOrder::NewAddress { to, .. } | MailOrder::Notice(Notice { to, .. }) => to,
+        }
+    }
+
+    /// Whether its recipient has a form that an email can be sent to. Any other text may be a misplaced password, and is
+    /// not stored.
+    pub fn is_deliverable(&self) -> bool {
+        let login = normalize_login(self.recipient());
+        self.recipient().len() <= 2 * ADDRESS_BYTES_MAX && is_one_recipient(&login)
+    }
+}
+
 impl NoticeKind {
     /// Its name for hooks and functions.
     pub fn name(&self) -> &'static str {
         match self {
+            NoticeKind::EmailChanged => "EMAIL_CHANGED",
             NoticeKind::PasskeyAdded => "PASSKEY_ADDED",
             NoticeKind::IdentityAdded(_) => "IDENTITY_ADDED",
             NoticeKind::UseProvider(_) => "USE_PROVIDER",
@@ -88,7 +158,6 @@ impl MailKind {
             MailKind::Reset => "RESET",
             MailKind::SignIn => "SIGN_IN",
             MailKind::NewEmail => "NEW_EMAIL",
-            MailKind::EmailChanged => "EMAIL_CHANGED",
         }
     }
 }

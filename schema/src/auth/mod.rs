@@ -42,7 +42,7 @@ pub use identity::{
 };
 pub use links::{LinkedIdentity, Passkey, ProvedIdentity};
 pub(crate) use mail::check_address;
-pub use mail::{Mail, MailKind, Notice, NoticeKind};
+pub use mail::{Mail, MailKind, MailOrder, Notice, NoticeKind, Sending};
 pub use password_hash::{check_password_hash, is_bcrypt};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};

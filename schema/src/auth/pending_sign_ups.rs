@@ -13,9 +13,10 @@ use super::cells::CellKind;
 use super::mail::is_one_recipient;
 use super::time::{DAY, MINUTE};
 use super::user::Directory;
-use super::{Digest, Mail, MailKind, Token, TokenKind, normalize_login};
+use super::{Digest, Mail, MailKind, Sending, Token, TokenKind, normalize_login};
 use crate::{GlobalId, meta};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use vivarium_consensus::{Error, RangeCursor, Transaction};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DatabaseId, Key, Space};
@@ -40,6 +41,9 @@ pub(crate) struct SignUpForm {
     pub password_hash: String,
     /// The other fields of the record.
     pub data_json: Option<String>,
+    /// What the names in the data stood for, so that it can follow a rename.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub numbers: BTreeMap<String, i64>,
 }
 
 /// The pending sign-ups of one address.
@@ -73,8 +77,9 @@ struct SentMail {
     is_lost: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct SignUpId {
+/// Identifies a pending sign-up in its database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignUpId {
     requested_at: u64,
     random: u64,
     /// What it counts towards [`BYTES_MAX`].
@@ -154,14 +159,13 @@ impl PendingSignUps {
         }
     }
 
-    /// Stores a sign-up, after dropping the oldest ones if a bound is full. Returns its mail, unless the address has had
-    /// too many.
+    /// Stores a sign-up, after dropping the oldest ones if a bound is full.
     pub(crate) async fn add(
         self,
         transaction: &mut Transaction,
         form: SignUpForm,
         runtime: &Runtime,
-    ) -> Result<Option<Mail>, Error> {
+    ) -> Result<SignUpId, Error> {
         let PendingSignUps { database, address, state } = self;
         let bytes = OVERHEAD_BYTES + form.data_json.as_ref().map_or(0, String::len) as u64;
         let id = SignUpId { requested_at: runtime.now_micros(), random: runtime.random(), bytes };
@@ -174,25 +178,51 @@ impl PendingSignUps {
         meta::put(transaction, total_key(database), &(total + bytes));
         let mut pending = PendingSignUps::read(transaction, database, address)?;
         pending.state.sign_ups.push(id);
-        Ok(pending.mail_and_save(transaction, id, SignUp { form, address, mails: Vec::new() }, runtime))
+        pending.save(transaction);
+        meta::put_confidential(transaction, id.key(database), &SignUp { form, address, mails: Vec::new() });
+        Ok(id)
     }
 
-    /// Issues another token for the newest sign-up, unless too many were issued.
-    pub(crate) fn mail_again(self, transaction: &mut Transaction, runtime: &Runtime) -> Result<Option<Mail>, Error> {
+    /// The address's newest sign-up.
+    pub(crate) fn newest(&self) -> Option<SignUpId> {
+        self.state.sign_ups.last().copied()
+    }
+
+    /// Issues a token for a sign-up, unless that has ended or too many were issued.
+    pub(crate) fn issue_mail(
+        mut self,
+        transaction: &mut Transaction,
+        id: SignUpId,
+        sending: Sending,
+        runtime: &Runtime,
+    ) -> Result<Option<Mail>, Error> {
         let now = runtime.now_micros();
-        let Some(&id) = self.state.sign_ups.last() else { return Ok(None) };
         let Some(mut sign_up) = meta::get::<SignUp>(transaction, &id.key(self.database))? else { return Ok(None) };
         let has_expired = now >= sign_up.mails.last().map_or(id.requested_at, |mail| mail.sent_at) + LIFETIME;
-        let lost = Vec::from_iter(sign_up.mails.extract_if(.., |mail| mail.is_lost));
-        let is_too_soon = sign_up.mails.last().is_some_and(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN);
-        if has_expired || is_too_soon || sign_up.mails.len() >= MAILS_MAX || !self.may_mail(&sign_up.form, now) {
+        if has_expired || sign_up.address != self.address || !is_one_recipient(&sign_up.form.login) {
             return Ok(None);
         }
 
-        for mail in lost {
+        let mut replaced = Vec::from_iter(sign_up.mails.extract_if(.., |mail| mail.is_lost));
+        self.state.mailed_at.retain(|time| now < time + MAIL_WINDOW);
+        let is_full = sign_up.mails.len() >= MAILS_MAX;
+        let is_too_soon = sign_up.mails.last().is_some_and(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN)
+            || self.state.mailed_at.len() as u64 >= MAIL_WINDOW / MAIL_INTERVAL_MIN;
+        if sending == Sending::First && (is_full || is_too_soon) {
+            return Ok(None);
+        }
+        replaced.extend(is_full.then(|| sign_up.mails.remove(0)));
+        for mail in replaced {
             transaction.delete(Space::Meta, token_key(self.database, mail.token));
         }
-        Ok(self.mail_and_save(transaction, id, sign_up, runtime))
+
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
+        meta::put(transaction, token_key(self.database, digest), &id);
+        sign_up.mails.push(SentMail { token: digest, sent_at: now, is_lost: false });
+        meta::put_confidential(transaction, id.key(self.database), &sign_up);
+        self.state.mailed_at.push(now);
+        self.save(transaction);
+        Ok(Some(Mail { to: sign_up.form.login, kind: MailKind::Verify, token, code: None }))
     }
 
     /// Lets the next mail replace the one with this token, if that is for a pending sign-up.
@@ -212,34 +242,6 @@ impl PendingSignUps {
     fn read(transaction: &mut Transaction, database: DatabaseId, address: Digest) -> Result<PendingSignUps, Error> {
         let state = meta::get(transaction, &address_key(database, address))?.unwrap_or_default();
         Ok(PendingSignUps { database, address, state })
-    }
-
-    fn may_mail(&self, form: &SignUpForm, now: u64) -> bool {
-        let recent = self.state.mailed_at.iter().filter(|time| now < **time + MAIL_WINDOW).count();
-        is_one_recipient(&form.login) && (recent as u64) < MAIL_WINDOW / MAIL_INTERVAL_MIN
-    }
-
-    fn mail_and_save(
-        mut self,
-        transaction: &mut Transaction,
-        id: SignUpId,
-        mut sign_up: SignUp,
-        runtime: &Runtime,
-    ) -> Option<Mail> {
-        let now = runtime.now_micros();
-        let mut mail = None;
-        if self.may_mail(&sign_up.form, now) {
-            let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
-            meta::put(transaction, token_key(self.database, digest), &id);
-            sign_up.mails.push(SentMail { token: digest, sent_at: now, is_lost: false });
-            self.state.mailed_at.retain(|time| now < time + MAIL_WINDOW);
-            self.state.mailed_at.push(now);
-            mail = Some(Mail { to: sign_up.form.login.clone(), kind: MailKind::Verify, token, code: None });
-        }
-
-        meta::put_confidential(transaction, id.key(self.database), &sign_up);
-        self.save(transaction);
-        mail
     }
 
     fn save(self, transaction: &mut Transaction) {

@@ -6,7 +6,7 @@ use super::account::{MAIL_INTERVAL_MIN, MAILS_MAX};
 use super::cells::CellKind;
 use super::time::{DAY, MINUTE};
 use super::user::{Directory, logins_unindexed};
-use super::{Digest, Mail, MailKind, Secret, Token, TokenKind, invalid_proof};
+use super::{Digest, Mail, MailKind, Secret, Sending, Token, TokenKind, invalid_proof};
 use crate::{ApiError, TransactionError, meta};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -81,13 +81,25 @@ impl SignInMails {
     }
 
     /// Issues a link and a code, unless too many were issued recently.
-    pub(crate) fn issue(mut self, transaction: &mut Transaction, login: &str, runtime: &Runtime) -> Option<Mail> {
+    pub(crate) fn issue(
+        mut self,
+        transaction: &mut Transaction,
+        login: &str,
+        sending: Sending,
+        runtime: &Runtime,
+    ) -> Option<Mail> {
         let now = runtime.now_micros();
         let mails = &mut self.state.mails;
         mails.retain(|mail| !mail.is_lost);
-        if mails.len() >= MAILS_MAX || mails.iter().any(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN) {
+        let is_full = mails.len() >= MAILS_MAX;
+        let is_too_soon = mails.iter().any(|mail| now < mail.sent_at + MAIL_INTERVAL_MIN);
+        if sending == Sending::First && (is_full || is_too_soon) {
             return None;
         }
+        if is_full {
+            mails.remove(0);
+        }
+
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
         let number = u64::from_le_bytes(runtime.random_bytes()) % 10_u64.pow(CODE_DIGITS as u32);
         let code = Secret::new(format!("{number:0CODE_DIGITS$}"));

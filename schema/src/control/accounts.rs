@@ -1,6 +1,7 @@
 //! Sign-in, refresh, sign-out and password changes. The server hashes and compares passwords between two calls, so the
 //! second call checks that the hash is still the stored one.
 
+use super::Announcing;
 use crate::auth::account::{Account, FRESH_MINUTES, SessionToken};
 use crate::auth::{
     Claim, Secret, SignedIn, StoredPassword, Token, TokenKind, credential, invalid_token, wrong_password,
@@ -15,12 +16,13 @@ use vivarium_storage::runtime::BoxFuture;
 #[derive(Clone, Copy)]
 pub struct Accounts<'f> {
     pub(super) database: &'f Database,
+    pub(super) announcing: Announcing,
 }
 
 impl<'f> Accounts<'f> {
     /// Those of `database`.
     pub fn of(database: &'f Database) -> Accounts<'f> {
-        Accounts { database }
+        Accounts { database, announcing: Announcing::Nothing }
     }
 
     /// The password hash of a login, if there is such a user and it has a password.

@@ -8,14 +8,14 @@ use super::proof::Proof;
 use super::sign_up::check_login;
 use crate::auth::account::Account;
 use crate::auth::sign_in_mails::SignInMails;
-use crate::auth::{Mail, MailKind, Secret, StoredPassword, Token, check_address, normalize_login, wrong_password};
+use crate::auth::{MailKind, MailOrder, StoredPassword, Token, check_address, normalize_login, wrong_password};
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_storage::Space;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 impl<'f> Accounts<'f> {
-    /// Issues a token to mail to a new address, whether or not another user has it. `None` after too many.
+    /// The email to queue for a new address, whether or not another user has it.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `BAD_USER_INPUT` unless the schema verifies logins
@@ -24,46 +24,39 @@ impl<'f> Accounts<'f> {
         self,
         session: &'f Session,
         address: &'f str,
-    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
+    ) -> BoxFuture<'f, Result<MailOrder, TransactionError>> {
         Box::pin(async move {
             self.database.begin_read().await?.require_verified_logins()?;
             let login = &check_address(address)?;
             self.rehearse_change(session, login).await?;
+
+            let (session, account) = self.database.begin_read().await?.fresh_session(session).await?;
+            Ok(MailOrder::NewAddress { to: login.clone(), user: account.user.id.to_string(), session })
+        })
+    }
+
+    /// Makes the address of a token the caller's login, and ends its other sessions and all its mailed tokens.
+    /// The old address gets a notice.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` unless the token is valid, and was issued for the user of the session; `UNIQUE_VIOLATION` if
+    /// the address has more than an unproved sign-up; `FORBIDDEN` if no sign-up could have it; those of updating the record
+    /// as its user.
+    pub fn change_address(self, session: &'f Session, token: Token) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
             self.database
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
-                        let (_, mut account) = attempt.fresh_session(session).await?;
-                        let (node, transaction) = (self.database.node(), &mut attempt.transaction);
-                        let mail = account.issue_mail(transaction, login.clone(), MailKind::NewEmail, node.runtime());
-                        account.save(transaction);
-                        Ok(mail)
+                        let old = attempt.change_address(session, token).await?;
+                        self.announce_new_address(attempt, old).await
                     })
                 })
                 .await
         })
     }
 
-    /// Makes the address of a token the caller's login, and ends its other sessions and all its mailed tokens. Returns
-    /// the notice for the old address.
-    ///
-    /// # Errors
-    /// `UNAUTHENTICATED` unless the token is valid, and was issued for the user of the session; `UNIQUE_VIOLATION` if
-    /// the address has more than an unproved sign-up; `FORBIDDEN` if no sign-up could have it; those of updating the record
-    /// as its user.
-    pub fn change_address(
-        self,
-        session: &'f Session,
-        token: Token,
-    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
-        Box::pin(async move {
-            self.database
-                .transact(self.database.control_options(), |attempt| Box::pin(attempt.change_address(session, token)))
-                .await
-        })
-    }
-
     /// Changes the caller's login in a schema that does not verify logins, after the server has verified the password.
-    /// It ends the same tokens and returns the same notice as [`Accounts::change_address`].
+    /// It ends the same tokens and queues the same notice as [`Accounts::change_address`].
     ///
     /// # Errors
     /// `UNAUTHENTICATED` without a session, or if the password has changed; `BAD_USER_INPUT` if the schema verifies
@@ -74,12 +67,15 @@ impl<'f> Accounts<'f> {
         session: &'f Session,
         matched: &'f StoredPassword,
         login: &'f str,
-    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             let login = &check_login(login)?;
             self.database
                 .transact(self.database.control_options(), |attempt| {
-                    Box::pin(attempt.change_login(session, matched, login))
+                    Box::pin(async move {
+                        let old = attempt.change_login(session, matched, login).await?;
+                        self.announce_new_address(attempt, old).await
+                    })
                 })
                 .await
         })
@@ -110,7 +106,7 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
-    async fn change_address(&mut self, session: &Session, token: Token) -> Result<Option<Mail>, TransactionError> {
+    async fn change_address(&mut self, session: &Session, token: Token) -> Result<Option<String>, TransactionError> {
         self.require_verified_logins()?;
         let (own, mut account) = self.own_session(session).await?;
         // Backups omit the token's own cell.
@@ -136,7 +132,7 @@ impl Attempt<'_> {
         session: &Session,
         matched: &StoredPassword,
         new: &str,
-    ) -> Result<Option<Mail>, TransactionError> {
+    ) -> Result<Option<String>, TransactionError> {
         let (own, account) = self.own_session(session).await?;
         if !account.has_password(matched) {
             return Err(wrong_password().into());
@@ -156,14 +152,14 @@ impl Attempt<'_> {
         self.finish_change(account, own, new).await
     }
 
-    /// Ends all tokens of a user whose login has changed, except the session `own`. Returns the notice for the old
-    /// login, which `account` still has.
+    /// Ends all tokens of a user whose login has changed, except the session `own`. Returns the old login, which
+    /// `account` still has, if it is to get a notice.
     async fn finish_change(
         &mut self,
         mut account: Account,
         own: u64,
         new: &str,
-    ) -> Result<Option<Mail>, TransactionError> {
+    ) -> Result<Option<String>, TransactionError> {
         let old = account.user.login(&self.catalog).map(normalize_login);
         let recipient = account.user.recipient(&self.catalog).map(normalize_login);
 
@@ -178,8 +174,7 @@ impl Attempt<'_> {
         }
         account.end_sessions(&mut self.transaction, |session| session != own);
         account.save(&mut self.transaction);
-        let notice = |to| Mail { to, kind: MailKind::EmailChanged, token: Secret::new(String::new()), code: None };
-        Ok(recipient.filter(|old| old != new).map(notice))
+        Ok(recipient.filter(|old| old != new))
     }
 
     fn require_verified_logins(&mut self) -> Result<(), ApiError> {

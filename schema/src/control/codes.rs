@@ -4,7 +4,7 @@ use super::Accounts;
 use super::account_record::AccountRecords;
 use super::proof::Proved;
 use crate::auth::sign_in_mails::SignInMails;
-use crate::auth::{Digest, Entered, Mail, Secret, check_address, invalid_proof};
+use crate::auth::{Digest, Entered, Mail, Secret, Sending, check_address, invalid_proof};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::{ApiError, TransactionError};
@@ -60,27 +60,8 @@ impl<'f> Accounts<'f> {
     /// # Errors
     /// `NOT_FOUND` without the method `CODE`; `BAD_USER_INPUT` unless the address is one mailbox that the login's field
     /// takes; node errors.
-    pub fn login_for_code(self, address: &'f str) -> BoxFuture<'f, Result<String, TransactionError>> {
+    pub(super) fn login_for_code(self, address: &'f str) -> BoxFuture<'f, Result<String, TransactionError>> {
         Box::pin(async move { Ok(self.database.begin_read().await?.login_for_code(address)?) })
-    }
-
-    pub(super) async fn request_code(self, address: &str) -> Result<Option<Mail>, TransactionError> {
-        self.database
-            .transact(self.database.control_options(), |attempt| {
-                Box::pin(async move {
-                    let login = &attempt.login_for_code(address)?;
-                    let mails = attempt.sign_in_mails(login)?;
-                    attempt.transaction.check_room_for(MetaKind::Credential)?;
-                    let is_barred = match attempt.account_by_login(login).await? {
-                        Some(account) => account.state.blocked || attempt.belongs_to_issuer(&account),
-                        None => !AccountRecords::of(self.database).is_sign_up_open(attempt.schema.clone()),
-                    };
-                    // Issued for a barred user too, so that wrong codes take as long as for any other.
-                    let mail = mails.issue(&mut attempt.transaction, login, self.database.node().runtime());
-                    Ok(mail.filter(|_| !is_barred))
-                })
-            })
-            .await
     }
 
     async fn redeem_mail(
@@ -103,6 +84,25 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
+    /// Issues a link and a code. `None` after too many, and for an address that cannot sign in with them.
+    pub(super) async fn issue_code(
+        &mut self,
+        address: &str,
+        sending: Sending,
+    ) -> Result<Option<Mail>, TransactionError> {
+        let login = &self.login_for_code(address)?;
+        let mails = self.sign_in_mails(login)?;
+        self.transaction.check_room_for(MetaKind::Credential)?;
+        let is_barred = match self.account_by_login(login).await? {
+            Some(account) => account.state.blocked || self.belongs_to_issuer(&account),
+            None => !AccountRecords::of(self.database).is_sign_up_open(self.schema.clone()),
+        };
+
+        // Issued for a barred user too, so that wrong codes take as long as for any other.
+        let mail = mails.issue(&mut self.transaction, login, sending, self.database.node().runtime());
+        Ok(mail.filter(|_| !is_barred))
+    }
+
     fn login_for_code(&mut self, address: &str) -> Result<String, ApiError> {
         self.require_method(SignInMethod::Code)?;
         self.directory().0.login_for(address)

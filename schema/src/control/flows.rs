@@ -7,8 +7,8 @@ use super::accounts::{has_session_token, refuse_blocked};
 use super::proof::{Proof, Proved};
 use crate::auth::account::Account;
 use crate::auth::{
-    self, Entered, Flow, FlowPurpose, Passkey, ProvedIdentity, Secret, SignedIn, check_address, invalid_proof,
-    normalize_login,
+    self, Entered, Flow, FlowPurpose, NoticeKind, Passkey, ProvedIdentity, Secret, SignedIn, check_address,
+    invalid_proof, normalize_login,
 };
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
@@ -113,13 +113,23 @@ impl<'f> Accounts<'f> {
                     Box::pin(async move {
                         attempt.spend_flow(flow, SignInMethod::Provider)?;
                         let holder = attempt.account_by_identity(proved).await?;
-                        Ok(match (attempt.owner_of_flow(flow, session).await?, holder) {
+                        let is_new = holder.is_none();
+                        let outcome = match (attempt.owner_of_flow(flow, session).await?, holder) {
                             (Some(own), holder) => ProviderOutcome::Linked(attempt.link(own, holder, proved)?),
                             (None, Some(holder)) => {
                                 ProviderOutcome::Entered(attempt.enter_linked(holder, proved).await?)
                             }
                             (None, None) => ProviderOutcome::Entered(attempt.enter_unlinked(proved, data_json).await?),
-                        })
+                        };
+
+                        let existing = match &outcome {
+                            ProviderOutcome::Entered(entered) => (!entered.is_created).then_some(entered.session.user),
+                            ProviderOutcome::Linked(user) => Some(*user),
+                        };
+                        if let Some(user) = existing.filter(|_| is_new) {
+                            self.announce(attempt, user, NoticeKind::IdentityAdded(proved.provider.clone())).await?;
+                        }
+                        Ok(outcome)
                     })
                 })
                 .await
@@ -146,6 +156,7 @@ impl<'f> Accounts<'f> {
                         let mut account = owner.ok_or_else(|| invalid_proof("the flow began without a session"))?;
                         account.add_passkey(passkey.clone())?;
                         account.save(&mut attempt.transaction);
+                        self.announce(attempt, account.user.id, NoticeKind::PasskeyAdded).await?;
                         Ok(account.user.id)
                     })
                 })
@@ -216,10 +227,7 @@ impl Attempt<'_> {
         }
     }
 
-    pub(super) async fn account_by_identity(
-        &mut self,
-        proved: &ProvedIdentity,
-    ) -> Result<Option<Account>, TransactionError> {
+    async fn account_by_identity(&mut self, proved: &ProvedIdentity) -> Result<Option<Account>, TransactionError> {
         let (directory, transaction) = self.directory();
         let account = Account::by_identity(transaction, directory.database, proved.id()).await?;
         Ok(account.filter(|account| directory.covers(account.user.id)))

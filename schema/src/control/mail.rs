@@ -6,7 +6,7 @@
 use super::Accounts;
 use super::proof::Proof;
 use crate::auth::account::Account;
-use crate::auth::{Claim, Mail, MailKind, Secret, SignedIn, StoredPassword, Token, wrong_password};
+use crate::auth::{Claim, Mail, MailKind, MailOrder, Secret, Sending, SignedIn, StoredPassword, Token, wrong_password};
 use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
@@ -22,26 +22,34 @@ enum Companion<'a> {
 }
 
 impl<'f> Accounts<'f> {
-    /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
+    /// The email to queue for a login. It does not look at any user.
     ///
     /// # Errors
-    /// `NOT_FOUND` if the schema has no `@account(login:)`, or no codes for `SignIn`; node errors.
-    pub fn request_mail(self, login: &'f str, kind: MailKind) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
-        if kind == MailKind::SignIn {
-            return Box::pin(self.request_code(login));
-        }
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors. For `SignIn`, also `NOT_FOUND` without
+    /// the method `CODE`, and `BAD_USER_INPUT` unless the login is one mailbox that its field takes.
+    pub fn order_mail(self, login: &'f str, kind: MailKind) -> BoxFuture<'f, Result<MailOrder, TransactionError>> {
         Box::pin(async move {
-            self.database
-                .transact(self.database.control_options(), |attempt| {
-                    Box::pin(async move {
-                        match attempt.account_by_login(login).await? {
-                            Some(mut account) => Ok(attempt.issue_mail(&mut account, kind)),
-                            None if kind == MailKind::Verify => attempt.mail_sign_up_again(login),
-                            None => Ok(None),
-                        }
-                    })
-                })
-                .await
+            if kind == MailKind::SignIn {
+                return Ok(MailOrder::Token { login: self.login_for_code(login).await?, kind });
+            }
+            self.database.begin_read().await?.require_logins()?;
+            Ok(MailOrder::Token { login: login.to_owned(), kind })
+        })
+    }
+
+    /// Issues the token of an email that is about to be sent. `None` if there is none to send, which the client must not
+    /// learn.
+    ///
+    /// # Errors
+    /// As [`Accounts::order_mail`].
+    pub fn issue_mail(
+        self,
+        order: &'f MailOrder,
+        sending: Sending,
+    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
+        Box::pin(async move {
+            let options = self.database.control_options();
+            self.database.transact(options, |attempt| Box::pin(attempt.issue_order(order, sending))).await
         })
     }
 
@@ -49,7 +57,7 @@ impl<'f> Accounts<'f> {
     ///
     /// # Errors
     /// `BAD_USER_INPUT` without a JWT; `UNAUTHENTICATED` for the JWT of another user, and for a token that is unknown,
-    /// used, expired, of another kind or for an earlier address; as [`Accounts::request_mail`].
+    /// used, expired, of another kind or for an earlier address; as [`Accounts::order_mail`].
     pub fn verify_login_as(
         self,
         session: &'f Session,
@@ -150,6 +158,24 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
+    async fn issue_order(&mut self, order: &MailOrder, sending: Sending) -> Result<Option<Mail>, TransactionError> {
+        match order {
+            MailOrder::Token { login, kind: MailKind::SignIn } => self.issue_code(login, sending).await,
+            MailOrder::Token { login, kind } => match self.account_by_login(login).await? {
+                Some(account) => Ok(self.issue_to_login(account, *kind, sending)),
+                None if *kind == MailKind::Verify => self.issue_for_sign_up(login, None, sending),
+                None => Ok(None),
+            },
+            MailOrder::SignUp { login, id } => self.issue_for_sign_up(login, Some(*id), sending),
+            MailOrder::NewAddress { to, user, session } => {
+                let Some(user) = GlobalId::parse(user) else { return Ok(None) };
+                let account = self.account_by_id(user).await?.filter(|account| account.has_session(*session));
+                Ok(account.and_then(|account| self.issue_to(account, to.clone(), MailKind::NewEmail, sending)))
+            }
+            MailOrder::Notice(_) => Ok(None),
+        }
+    }
+
     async fn verify(&mut self, token: Token, companion: Companion<'_>) -> Result<GlobalId, TransactionError> {
         self.require_logins()?;
         let (mut account, proof) = match companion {
@@ -205,16 +231,22 @@ impl Attempt<'_> {
                     && !self.belongs_to_issuer(account)
                     && (!self.belongs_to_provider(account) || mutant("reset-bypasses-provider"))
             }
-            MailKind::SignIn | MailKind::NewEmail | MailKind::EmailChanged => false,
+            MailKind::SignIn | MailKind::NewEmail => false,
         };
         applies && !state.blocked
     }
 
-    /// Issues a token and saves the account, if the user may have one of this kind.
-    pub(super) fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
+    /// Issues a token for a user's login, if the user may have one of this kind.
+    fn issue_to_login(&mut self, account: Account, kind: MailKind, sending: Sending) -> Option<Mail> {
         let is_needed = kind != MailKind::Verify || account.user.verified(&self.catalog) == Some(false);
-        let to = account.user.recipient(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
-        let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
+        let to =
+            account.user.recipient(&self.catalog).filter(|_| is_needed && self.may_use(&account, kind))?.to_owned();
+        self.issue_to(account, to, kind, sending)
+    }
+
+    /// Issues a token and saves the account, unless too many were issued recently.
+    fn issue_to(&mut self, mut account: Account, to: String, kind: MailKind, sending: Sending) -> Option<Mail> {
+        let mail = account.issue_mail(&mut self.transaction, to, kind, sending, self.database.node().runtime())?;
         account.save(&mut self.transaction);
         Some(mail)
     }

@@ -1,7 +1,8 @@
 //! Signing up with a password.
 //!
 //! If the schema verifies logins:
-//! 1. The sign-up is rehearsed, so that the form gets its errors. Then only the form is stored, and a token is mailed.
+//! 1. The sign-up is rehearsed, so that the form gets its errors. Then only the form is stored, and the server queues
+//!    its email.
 //! 2. The token and the form's password create the user, and end all sign-ups of the address. If the schema refuses the
 //!    form by then, nothing changes.
 //!
@@ -12,12 +13,15 @@
 use super::Accounts;
 use super::account_record::{AccountRecords, NewRecord, new_user};
 use super::accounts::refuse_blocked;
+use super::form_names::{self, Numbers};
 use super::mail::invalid_verification;
 use super::proof::Proof;
 use crate::auth::account::Account;
-use crate::auth::pending_sign_ups::{PendingSignUps, SignUpForm};
+use crate::auth::pending_sign_ups::{PendingSignUps, SignUpForm, SignUpId};
 use crate::auth::user::logins_unindexed;
-use crate::auth::{Mail, MailKind, Secret, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
+use crate::auth::{
+    Mail, MailKind, MailOrder, Secret, Sending, SignedUp, StoredPassword, Token, normalize_login, wrong_password,
+};
 use crate::catalog::{ChangeKind, SignInMethod};
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
@@ -54,6 +58,7 @@ impl<'f> Accounts<'f> {
                 login: check_login(login)?,
                 password_hash: hash.expose().to_owned(),
                 data_json: data_json.map(str::to_owned),
+                numbers: Numbers::new(),
             };
             self.database
                 .transact(self.database.control_options(), |attempt| Box::pin(attempt.sign_up(login, form)))
@@ -81,8 +86,13 @@ impl Attempt<'_> {
         Ok(PendingSignUps::form_of_token(transaction, directory, token.digest, now)?)
     }
 
-    /// Issues another token for the newest pending sign-up of a login, if there is one.
-    pub(super) fn mail_sign_up_again(&mut self, login: &str) -> Result<Option<Mail>, TransactionError> {
+    /// Issues a token for a pending sign-up of a login: that with this id, or else the newest.
+    pub(super) fn issue_for_sign_up(
+        &mut self,
+        login: &str,
+        id: Option<SignUpId>,
+        sending: Sending,
+    ) -> Result<Option<Mail>, TransactionError> {
         if !self.has_method(SignInMethod::Password) {
             return Ok(None);
         }
@@ -91,7 +101,8 @@ impl Attempt<'_> {
         let Some(pending) = PendingSignUps::of(transaction, directory, &normalize_login(login))? else {
             return Ok(None);
         };
-        Ok(pending.mail_again(transaction, runtime)?)
+        let Some(id) = id.or(pending.newest()) else { return Ok(None) };
+        Ok(pending.issue_mail(transaction, id, sending, runtime)?)
     }
 
     /// Removes the pending sign-ups of a login that has been proved.
@@ -156,7 +167,7 @@ impl Attempt<'_> {
         if self.is_unproved(&holder) && !holder.state.blocked {
             return self.add_pending(form).await;
         }
-        Ok(self.offer_reset(holder)?)
+        Ok(self.offer_reset(&holder, spelling)?)
     }
 
     /// Whether the schema has `@account(verified:)`.
@@ -239,18 +250,21 @@ impl Attempt<'_> {
 
     async fn add_pending(&mut self, form: &SignUpForm) -> Result<SignedUp, TransactionError> {
         let runtime = self.database.node().runtime();
+        let numbers = form_names::numbers(&self.catalog, form.data_json.as_deref());
         let (directory, transaction) = self.directory();
         let pending = PendingSignUps::of(transaction, directory, &form.login)?.ok_or_else(logins_unindexed)?;
-        Ok(SignedUp::Pending(pending.add(transaction, form.clone(), runtime).await?))
+        let id = pending.add(transaction, SignUpForm { numbers, ..form.clone() }, runtime).await?;
+        Ok(SignedUp::Pending(MailOrder::SignUp { login: form.login.clone(), id }))
     }
 
     async fn prove_sign_up(&mut self, token: Token, matched: &StoredPassword) -> Result<GlobalId, TransactionError> {
         self.require_method(SignInMethod::Password)?;
-        let form = self.pending_form(token)?.ok_or_else(invalid_verification)?;
+        let mut form = self.pending_form(token)?.ok_or_else(invalid_verification)?;
         if form.password_hash != matched.hash.expose() {
             return Err(wrong_password().into());
         }
 
+        form.data_json = form.data_json.as_ref().map(|data| form_names::renamed(&self.catalog, data, &form.numbers));
         let data_json = form.data_json.as_deref();
         let mut account = match self.account_by_login(&form.login).await? {
             None => self.create_user(record_of(&form)).await?,
@@ -270,13 +284,13 @@ impl Attempt<'_> {
     }
 
     /// Completes a sign-up with a taken login.
-    fn offer_reset(&mut self, mut account: Account) -> Result<SignedUp, ApiError> {
+    fn offer_reset(&mut self, account: &Account, spelling: &str) -> Result<SignedUp, ApiError> {
         if !self.verifies_logins() {
             return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
         }
-        // Saved even without a mail, so that the response waits for a commit, as it does for a new login.
+        // Saved so that the response waits for a commit, as it does for a new login.
         account.save(&mut self.transaction);
-        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Reset)))
+        Ok(SignedUp::Pending(MailOrder::Token { login: spelling.to_owned(), kind: MailKind::Reset }))
     }
 }
 

@@ -64,7 +64,8 @@ pub use functions::{
 pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions, started_exports};
 pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};
 pub use jobs::{
-    Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply, paused_queue_of,
+    Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, MAIL_LANE, MailDelivery,
+    MailOutcome, Pause, Reply, paused_queue_of,
 };
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};

@@ -29,7 +29,7 @@ impl MailMutation {
         context: &Context<'_>,
         #[graphql(desc = "A destination of this database in the node's configuration.")] destination: String,
         from: String,
-        to: String,
+        #[graphql(desc = "Without it, only the connection and the credentials are checked.")] to: Option<String>,
     ) -> Result<TestMailOutcome> {
         let services = context.data::<Arc<FunctionServices>>()?;
         let name = &context.data::<Caller>()?.database_name;
@@ -40,9 +40,7 @@ impl MailMutation {
         }
 
         let mail = TestMail { destination, from, to };
-        Ok(match services.send_test_mail(name, database_of(context)?, mail).await {
-            Ok(reply) => TestMailOutcome { accepted: reply.is_success(), answer: reply.describe() },
-            Err(reason) => TestMailOutcome { accepted: false, answer: format!("No answer: {reason}") },
-        })
+        let outcome = services.send_test_mail(name, database_of(context)?, mail).await;
+        Ok(TestMailOutcome { accepted: outcome.is_accepted, answer: outcome.answer })
     }
 }

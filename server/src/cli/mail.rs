@@ -6,7 +6,7 @@ use clap::Subcommand;
 use serde::Deserialize;
 use serde_json::json;
 
-const SEND: &str = "mutation ($destination: String!, $from: String!, $to: String!) { \
+const SEND: &str = "mutation ($destination: String!, $from: String!, $to: String) { \
                     sendTestMail(destination: $destination, from: $from, to: $to) { accepted answer } }";
 
 /// Test the mail settings of a node.
@@ -17,9 +17,9 @@ pub enum Mail {
         /// The sender
         #[arg(long, value_name = "ADDRESS")]
         from: String,
-        /// The recipient
+        /// The recipient; without it, no mail is sent, and only the connection and the credentials are checked
         #[arg(long, value_name = "ADDRESS")]
-        to: String,
+        to: Option<String>,
         /// The destination in the node's configuration
         #[arg(long, value_name = "NAME", default_value = "mail")]
         destination: String,
@@ -44,11 +44,12 @@ impl Mail {
         let variables = json!({ "destination": destination, "from": from, "to": to });
         let outcome: Outcome = server.client()?.admin_field(SEND, &variables)?;
 
+        let subject = if to.is_some() { "the mail" } else { "the connection" };
         let answer = printable(&outcome.answer);
         if !outcome.accepted {
-            let message = format!("The destination {destination} has not accepted the mail. {answer}");
+            let message = format!("The destination {destination} has not accepted {subject}. {answer}");
             return Err(CliError::new(Exit::Refused, message));
         }
-        output::data(&format!("The destination {destination} has accepted the mail. {answer}"))
+        output::data(&format!("The destination {destination} has accepted {subject}. {answer}"))
     }
 }

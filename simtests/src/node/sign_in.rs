@@ -2,8 +2,8 @@
 
 use crate::workload::access::{Grant, GrantKind};
 use vivarium_schema::auth::{
-    Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, Secret, SignedIn, SignedUp, StoredPassword,
-    Token,
+    Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, Secret, Sending, SignedIn, SignedUp,
+    StoredPassword, Token,
 };
 use vivarium_schema::control::{Accounts, ProviderOutcome, Users};
 use vivarium_schema::{ApiError, Code, Database, GlobalId, Session, TransactionError};
@@ -69,17 +69,19 @@ pub(super) async fn reuse(database: &Database, grant: &Grant) -> Result<Option<G
 }
 
 async fn by_password(accounts: Accounts<'_>, address: &str) -> Result<SignedIn, TransactionError> {
-    let mail = match accounts.sign_up(address, &Secret::new("hash".into()), None).await? {
-        SignedUp::Pending(Some(mail)) if mail.kind == MailKind::Verify => mail,
-        _ => return Err(taken()),
+    let SignedUp::Pending(order) = accounts.sign_up(address, &Secret::new("hash".into()), None).await? else {
+        return Err(taken());
     };
+    let mail = accounts.issue_mail(&order, Sending::First).await?;
+    let mail = mail.filter(|mail| mail.kind == MailKind::Verify).ok_or_else(taken)?;
     let stored = accounts.password_of_mail(parsed(&mail.token)).await?.expect("the user has signed up with one");
     let user = accounts.verify_login_with_password(parsed(&mail.token), &stored).await?;
     accounts.sign_in(&StoredPassword { user, ..stored }).await
 }
 
 async fn by_code(accounts: Accounts<'_>, address: &str) -> Result<(SignedIn, Mail), TransactionError> {
-    let mail = accounts.request_mail(address, MailKind::SignIn).await?.ok_or_else(taken)?;
+    let order = accounts.order_mail(address, MailKind::SignIn).await?;
+    let mail = accounts.issue_mail(&order, Sending::First).await?.ok_or_else(taken)?;
     let code = mail.code.clone().expect("a sign-in has a code");
     Ok((accounts.sign_in_by_code(address, &code, None).await?.session, mail))
 }

@@ -4,9 +4,9 @@ use super::call::Invocation;
 use super::outgoing::Outgoing;
 use super::tx::Purpose;
 use crate::auth::{Mail, Notice};
-use crate::database::jobs::{Control, QueueChange, Work};
+use crate::database::jobs::{QueueChange, Work};
 use crate::database::request::execution::Execution;
-use crate::{ApiError, Code, Database, TransactionError};
+use crate::{Database, TransactionError};
 use serde_json::{Map, Value};
 use vivarium_storage::runtime::BoxFuture;
 
@@ -19,7 +19,7 @@ impl Database {
     /// The requests that the schema's mail function makes for a token; `None` if it has no such function.
     ///
     /// # Errors
-    /// `PRECONDITION_FAILED` while jobs are paused; those of the function; node errors.
+    /// Those of the function; node errors.
     pub fn compose_mail<'f>(
         &'f self,
         mail: &'f Mail,
@@ -40,10 +40,6 @@ impl Database {
             let mut attempt = self.begin_read().await?;
             attempt.transaction.read_only();
             let Some(export) = &attempt.schema.catalog.logic.mail else { return Ok(None) };
-            if Control::pause(self, &mut attempt.transaction)?.is_some() {
-                let message = "Jobs are paused, so no mail is sent: see `vivarium jobs`.";
-                return Err(ApiError::new(Code::PreconditionFailed, message).into());
-            }
             let argument = Value::Object(members).to_string();
             let mut execution = Execution::anonymous(self, attempt.schema.clone(), self.default_deadline());
             let finished =

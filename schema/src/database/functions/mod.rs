@@ -160,7 +160,7 @@ impl Database {
     }
 
     /// A permit for each request that this node may have in flight to a destination.
-    pub(super) fn destination_slots(&self, destination: &str) -> Arc<Semaphore> {
+    pub fn destination_slots(&self, destination: &str) -> Arc<Semaphore> {
         let (count, mut all) = (self.destination_limits(destination).concurrency, lock(&self.inner.functions.slots));
         if all.get(destination).is_none_or(|(permits, _)| *permits != count) {
             all.insert(destination.to_owned(), (count, Arc::new(Semaphore::new(count))));

@@ -10,7 +10,7 @@ use crate::function::result_value;
 use crate::plan::call::CallPlan;
 use crate::plan::tree::Root;
 use crate::view::Record;
-use crate::{Input, TransactionError, untrusted_json};
+use crate::{Input, TransactionError, surrogate, untrusted_json};
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -62,8 +62,8 @@ impl Execution<'_> {
     fn coerce(&self, name: &str, result: &str) -> Result<Record, String> {
         let catalog = &self.caller.schema.catalog;
         let field = &catalog.logic.function(name).expect("a plan is used with its own catalog").field;
-        let mut json =
-            untrusted_json::from_str(result).map_err(|error| format!("the result cannot be read: {error}."))?;
+        let mut json = untrusted_json::from_str(&surrogate::well_formed(result))
+            .map_err(|error| format!("the result cannot be read: {error}."))?;
         let value = result_value(catalog, field, &Input::from_json(&mut json))?;
         Record::detached(field.id, value).map_err(|error| format!("the result cannot be used: {error}."))
     }

@@ -12,10 +12,11 @@ use super::signed_url::UrlQuestion;
 use crate::database::jobs::{Later, QueueChange, Retries, Work};
 use crate::database::request::execution::Execution;
 use crate::scalar;
-use crate::{ApiError, Catalog, Code, did_you_mean, untrusted_json};
+use crate::{ApiError, Catalog, Code, did_you_mean, surrogate, untrusted_json};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use vivarium_storage::runtime::{Runtime, mutant};
@@ -148,6 +149,9 @@ impl Tx {
     /// # Errors
     /// What ends the call.
     pub(super) fn answer(&mut self, question: &str, meter: &Meter) -> Result<String, ApiError> {
+        // A text that was cut inside an emoji must not lose a request.
+        let is_request = question.starts_with(r#"{"send":"#) || question.starts_with(r#"{"fetch":"#);
+        let question = &*if is_request { surrogate::well_formed(question) } else { Cow::Borrowed(question) };
         let answered = untrusted_json::from_str(question).map_err(|error| misuse(question, &error));
         match answered.and_then(|question| self.value(question, meter)) {
             Ok(value) => Ok(format!("{{\"value\":{value}}}")),

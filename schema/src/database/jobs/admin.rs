@@ -2,6 +2,7 @@
 
 use super::attempt::now;
 use super::control::{Control, Pause};
+use super::mail::MAIL_LANE;
 use super::outlook::QueueSummary;
 use super::row::{self, Job, JobState, Place, Work};
 use super::selection::JobSelection;
@@ -43,7 +44,7 @@ pub struct JobInfo {
     pub name: String,
     /// By which a call can be replaced or cancelled.
     pub key: Option<String>,
-    /// The argument; the method, the path and the body; or the cron line with its zone.
+    /// The argument; the method, the path and the body; the cron line with its zone; or the kind and the recipient.
     pub detail: String,
     /// Its attempts so far.
     pub attempts: u32,
@@ -68,7 +69,7 @@ pub enum JobKind {
     Call,
     /// The next run of a `@schedule`.
     Schedule,
-    /// `tx.send`.
+    /// `tx.send`, or an account email.
     Delivery,
     /// A call or a request whose master key this node lacks. Only its id, its due time and the destination of a waiting
     /// request are known.
@@ -296,6 +297,9 @@ impl JobInfo {
                 (JobKind::Schedule, run, format!("{cron} in {time_zone}"))
             }
             Work::Schedule(schedule) => (JobKind::Schedule, schedule.run, String::new()),
+            Work::Mail { order, .. } => {
+                (JobKind::Delivery, MAIL_LANE.to_owned(), format!("{} to {}", order.kind_name(), order.recipient()))
+            }
             Work::Delivery { request, .. } => {
                 let parts = [request.method, request.path, request.body.unwrap_or_default()];
                 (

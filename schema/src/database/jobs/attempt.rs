@@ -20,7 +20,7 @@ use vivarium_storage::{DocumentId, KeyRange};
 const SECOND_MICROS: i64 = 1_000_000;
 const DAY_MICROS: i64 = 86_400 * SECOND_MICROS;
 /// The pause after the first attempt. It doubles with each further one.
-const BACKOFF_MICROS_MIN: i64 = 10 * SECOND_MICROS;
+pub(super) const BACKOFF_MICROS_MIN: i64 = 10 * SECOND_MICROS;
 const BACKOFF_MICROS_MAX: i64 = 3_600 * SECOND_MICROS;
 /// An outage over a weekend loses nothing.
 const RETRY_MICROS_MAX: i64 = 3 * DAY_MICROS;
@@ -38,7 +38,8 @@ enum Ending {
 }
 
 /// What becomes of a job whose attempt has failed.
-enum Fate {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
     Retried,
     GivenUp,
     /// The row of its schedule has moved on to the next run, and has the error.
@@ -102,7 +103,7 @@ impl Database {
                             let argument = json!({ "time": date_time(since_micros) }).to_string();
                             call(attempt, (id, lineage, None), &schedule.run, argument).await?;
                         }
-                        Work::Schedule(_) | Work::Delivery { .. } => return Ok(Ending::Skipped),
+                        Work::Schedule(_) | Work::Delivery { .. } | Work::Mail { .. } => return Ok(Ending::Skipped),
                     }
                     Ok(Ending::Done)
                 })
@@ -121,7 +122,7 @@ impl Database {
             }
             // It is no failure of the job, whose row stays as it is.
             Err(abort) if is_disk_full(&abort) => Err(abort),
-            Err(abort) => self.record_failure(place, None, abort).await,
+            Err(abort) => self.record_failure(place, None, abort).await.map(drop),
         }
     }
 
@@ -135,13 +136,13 @@ impl Database {
     }
 
     /// Moves a row to its next attempt, or gives it up: for `REJECTED`, after its last attempt, and after three days.
-    /// `instead` replaces its work: a request with what its answer has shown, or a new job.
+    /// `instead` replaces its work: a request with what its answer has shown, or a new job. `None` if the row is gone.
     pub(super) async fn record_failure(
         &self,
         place: &Place,
         instead: Option<&Work>,
         abort: TransactionError,
-    ) -> Result<(), TransactionError> {
+    ) -> Result<Option<Fate>, TransactionError> {
         let lacks_room = is_disk_full(&abort) && instead.is_some();
         let failure = abort.into_failure();
         let (is_final, error) = (failure.code == Code::Rejected, &describe(&failure));
@@ -150,16 +151,16 @@ impl Database {
                 let (now, transaction) = (now(attempt), &mut *attempt.transaction);
                 let Some(old) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
                 let mut job = match instead.cloned() {
-                    Some(work @ Work::Delivery { .. }) => Job { work, ..old },
+                    Some(work) if work.retries().is_some() => Job { work, ..old },
                     Some(work) => Job { trace: old.trace, ..Job::new(work, old.created_micros, now) },
                     None => old,
                 };
                 // A delivery is counted before it leaves.
-                job.attempts += u32::from(!lacks_room && !matches!(job.work, Work::Delivery { .. }));
+                job.attempts += u32::from(!lacks_room && job.work.retries().is_none());
                 job.end_attempt();
                 job.error = Some(error.clone());
                 let name = job.work.name().to_owned();
-                let due = if lacks_room { now } else { now + job.pause_micros() };
+                let due = if lacks_room { now } else { now + job.retry_micros(place.id) };
                 let is_given_up = is_final || job.is_spent() || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
                     Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
@@ -177,14 +178,14 @@ impl Database {
                 Ok(Some((name, if is_given_up { Fate::GivenUp } else { Fate::Retried })))
             })
         });
-        let fate = recorded.await?;
-        if let Some((name, _)) = fate.as_ref().filter(|_| is_final) {
-            self.log_rejection(place, name, error);
+        let Some((name, fate)) = recorded.await? else { return Ok(None) };
+        if is_final {
+            self.log_rejection(place, &name, error);
         }
 
         let (database, job, error) = (&self.inner.name, row::id_text(place.id), self.loggable(error));
         match fate {
-            Some((name, Fate::RunGivenUp)) => {
+            Fate::RunGivenUp => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);
                 tracing::warn!(
                     database,
@@ -194,18 +195,17 @@ impl Database {
                     "a run of a schedule was given up: see `vivarium jobs list`"
                 );
             }
-            Some((name, Fate::GivenUp)) => {
+            Fate::GivenUp => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);
                 tracing::warn!(database, job, name, error, "a job was given up: see `vivarium jobs list --failed`");
             }
-            Some((name, Fate::Retried)) => {
+            Fate::Retried => {
                 sometimes("a job is retried");
                 self.counters().jobs_retried.fetch_add(1, Relaxed);
                 tracing::warn!(database, job, name, error, "a job failed, and will be retried");
             }
-            None => {}
         }
-        Ok(())
+        Ok(Some(fate))
     }
 
     /// A call that ends with `tx.fail` logs nothing, because its client gets the error. A job has no client.
@@ -264,9 +264,9 @@ pub(super) fn check_room_for_retry(transaction: &Transaction, job: &Job) -> Resu
     }
 }
 
-/// The pause after so many attempts.
-pub(super) fn backoff_micros(attempts: u32) -> i64 {
-    (BACKOFF_MICROS_MIN << attempts.saturating_sub(1).min(16)).min(BACKOFF_MICROS_MAX)
+/// The pause after so many attempts, if that after the first is `first_micros`.
+pub(super) fn backoff_micros(first_micros: i64, attempts: u32) -> i64 {
+    (first_micros << attempts.saturating_sub(1).min(16)).min(BACKOFF_MICROS_MAX)
 }
 
 pub(super) fn now(attempt: &Attempt<'_>) -> i64 {

@@ -25,7 +25,7 @@ pub enum Pause {
     ClockJump,
 }
 
-/// The cell `[1e][database][00]`. It exists from the first module on.
+/// The cell `[1e][database][00]`. It exists from the first module or account email on.
 #[derive(Serialize, Deserialize)]
 pub(in crate::database) struct Control {
     cluster: String,

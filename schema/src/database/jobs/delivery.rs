@@ -3,8 +3,9 @@
 //! This crate has no network. The server pulls each [`Delivery`], sends it, and reports the answer.
 
 use super::attempt::call;
-use super::lease::Claim;
 use super::lineage::Lineage;
+use super::mail::MailDelivery;
+use super::pace::Pace;
 use super::reply::Reply;
 use super::row::{self, Place, Work};
 use crate::database::functions::{Attachment, DestinationLimits, Outgoing};
@@ -14,7 +15,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc, oneshot};
 use vivarium_storage::DocumentId;
-use vivarium_storage::runtime::{self, BoxFuture, mutant, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant, sometimes};
 
 /// After the timeout of its destination, the sender has this long to report.
 const REPORT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -42,27 +43,40 @@ pub struct Delivery {
 
 /// The deliveries of all databases of a node that wait for the sender. The lanes and the places of actions bound
 /// their number.
+#[derive(Default)]
 pub(in crate::database) struct Outbox {
-    sender: mpsc::UnboundedSender<Delivery>,
-    receiver: Mutex<mpsc::UnboundedReceiver<Delivery>>,
+    requests: Tray<Delivery>,
+    pub(super) mails: Tray<MailDelivery>,
     /// Whether the queues begin no further attempt.
     is_closed: AtomicBool,
 }
 
-impl Default for Outbox {
-    fn default() -> Outbox {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        Outbox { sender, receiver: Mutex::new(receiver), is_closed: AtomicBool::new(false) }
-    }
+/// The deliveries of one kind.
+pub(super) struct Tray<T> {
+    sender: mpsc::UnboundedSender<T>,
+    receiver: Mutex<mpsc::UnboundedReceiver<T>>,
 }
 
 impl Outbox {
     pub(super) fn is_closed(&self) -> bool {
         self.is_closed.load(Relaxed)
     }
+}
 
-    fn add(&self, delivery: Delivery) {
-        assert!(self.sender.send(delivery).is_ok(), "the outbox holds the receiver");
+impl<T> Default for Tray<T> {
+    fn default() -> Tray<T> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        Tray { sender, receiver: Mutex::new(receiver) }
+    }
+}
+
+impl<T> Tray<T> {
+    pub(super) fn add(&self, delivery: T) {
+        assert!(self.sender.send(delivery).is_ok(), "the tray holds the receiver");
+    }
+
+    pub(super) async fn next(&self) -> T {
+        self.receiver.lock().await.recv().await.expect("the tray holds a sender")
     }
 }
 
@@ -82,9 +96,7 @@ impl Delivery {
 impl Database {
     /// Waits for the next request of any database of this node. Dropping the future loses none.
     pub fn next_delivery(&self) -> BoxFuture<'_, Delivery> {
-        Box::pin(async move {
-            self.inner.shared.outbox.receiver.lock().await.recv().await.expect("the outbox holds a sender")
-        })
+        Box::pin(self.inner.shared.outbox.requests.next())
     }
 
     /// For a node that stops: no queue of any of its databases begins another attempt at a request. Attempts that have
@@ -94,19 +106,9 @@ impl Database {
     }
 
     /// Sends the request at `place`, if it is still there, and commits what follows from the answer.
-    pub(super) async fn attempt_delivery(&self, place: &Place) -> Result<(), TransactionError> {
-        // Its lane may have waited for a slot since before the outbox was closed.
-        if self.inner.shared.outbox.is_closed() {
-            return Ok(());
-        }
-        let (place, mut job) = match self.claim(place).await? {
-            Claim::Leased(place, job) => (place, job),
-            Claim::Spent => {
-                let failure = ApiError::new(Code::Unavailable, "No answer: the node that sent it has not reported");
-                return self.record_failure(place, None, failure.into()).await;
-            }
-            Claim::Missed => return Ok(()),
-        };
+    pub(super) async fn attempt_delivery(&self, place: &Place, pace: &Pace) -> Result<(), TransactionError> {
+        let began = runtime::now();
+        let Some((place, mut job)) = self.lease(place).await? else { return Ok(()) };
         if mutant("delivery-deleted-before-answer") {
             self.remove_job(&place).await?;
         }
@@ -119,6 +121,10 @@ impl Database {
         let (place, outcome) = self.hold(place, lease_micros, reported).await?;
         let outcome =
             outcome.ok().and_then(Result::ok).unwrap_or_else(|| Err("the sender has not reported".to_owned()));
+        if let Ok(reply) = &outcome {
+            self.adjust_pace(pace, place.id, began, reply);
+        }
+
         let now_micros = self.node().runtime().now_micros();
         let (code, message) = match (outcome, then) {
             (Err(reason), _) => (Code::Unavailable, format!("No answer: {reason}")),
@@ -134,7 +140,17 @@ impl Database {
                 }
             },
         };
-        self.record_failure(&place, Some(&job.work), ApiError::new(code, message).into()).await
+        self.record_failure(&place, Some(&job.work), ApiError::new(code, message).into()).await.map(drop)
+    }
+
+    /// Tells a lane's pace of the response to an attempt.
+    pub(super) fn adjust_pace(&self, pace: &Pace, id: DocumentId, began: Instant, reply: &Reply) {
+        let now_micros = self.node().runtime().now_micros();
+        if reply.is_pushback(now_micros) {
+            pace.note_pushback(id, began, runtime::now(), reply.retry_after(now_micros));
+        } else if !reply.is_temporary() {
+            pace.note_success();
+        }
     }
 
     /// Gives a request to the sender.
@@ -145,7 +161,7 @@ impl Database {
         wants_body: bool,
     ) -> oneshot::Receiver<Result<Reply, String>> {
         let (delivery, receiver) = self.delivery_of(id, request);
-        self.inner.shared.outbox.add(Delivery { wants_body, ..delivery });
+        self.inner.shared.outbox.requests.add(Delivery { wants_body, ..delivery });
         receiver
     }
 
@@ -158,7 +174,7 @@ impl Database {
         slot: Option<OwnedSemaphorePermit>,
     ) -> oneshot::Receiver<Result<Reply, String>> {
         let (delivery, receiver) = self.delivery_of(id, request);
-        self.inner.shared.outbox.add(Delivery { files, _slot: slot, ..delivery });
+        self.inner.shared.outbox.requests.add(Delivery { files, _slot: slot, ..delivery });
         receiver
     }
 
@@ -193,9 +209,9 @@ impl Database {
                 let reason = abort.into_failure().message;
                 let message =
                     format!("An answer of over {KEPT_BYTES_MAX} bytes is not kept for a retry of {run}. {reason}");
-                self.record_failure(place, None, ApiError::new(Code::Rejected, message).into()).await
+                self.record_failure(place, None, ApiError::new(Code::Rejected, message).into()).await.map(drop)
             }
-            Err(abort) => self.record_failure(place, Some(&Work::Call { run, argument }), abort).await,
+            Err(abort) => self.record_failure(place, Some(&Work::Call { run, argument }), abort).await.map(drop),
         }
     }
 }

@@ -1,7 +1,10 @@
-//! One lane of a queue on the leader: the calls, or the requests to one destination. It starts those that are due.
+//! One lane of a queue on the leader: the calls, the requests to one destination, or the account emails. It starts those
+//! that are due.
 
 use super::clock_hold::ClockHold;
 use super::control::Control;
+use super::mail::{MAIL_LANE, MAILS_AT_ONCE};
+use super::pace::Pace;
 use super::parked::{Conditions, Parked};
 use super::row::{self, Place};
 use super::stranded;
@@ -23,7 +26,7 @@ use vivarium_storage::{DocumentId, Key, KeyRange, Space};
 /// The longest pause between the rounds of a lane that has rows.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Jobs that arrive closer together than this share a round.
-const PAUSE_MIN: Duration = Duration::from_millis(5);
+pub(super) const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// Enough to share fsyncs, and a quarter of the default number of engines.
 const CALLS_AT_ONCE: usize = 16;
 /// Rows that one round starts.
@@ -36,9 +39,11 @@ const RESCAN_PAUSE_FACTOR: u32 = 50;
 const PRUNE_INTERVAL_MICROS: u64 = 60_000_000;
 
 pub(super) struct Lane {
-    /// The destination; empty for calls.
+    /// The destination, or [`MAIL_LANE`]; empty for calls.
     name: String,
-    call_slots: Arc<Semaphore>,
+    /// Those of calls or emails. A destination shares its slots with actions.
+    slots: Option<Arc<Semaphore>>,
+    pace: Arc<Pace>,
     running: Arc<Mutex<BTreeSet<DocumentId>>>,
     /// No row was due earlier at the last scan.
     start_micros: i64,
@@ -82,9 +87,15 @@ impl BackgroundTask for Lane {
 
 impl Lane {
     pub(super) fn new(name: String) -> Lane {
+        let slots = match name.as_str() {
+            "" => Some(CALLS_AT_ONCE),
+            MAIL_LANE => Some(MAILS_AT_ONCE),
+            _ => None,
+        };
         Lane {
             name,
-            call_slots: Arc::new(Semaphore::new(CALLS_AT_ONCE)),
+            slots: slots.map(|count| Arc::new(Semaphore::new(count))),
+            pace: Arc::default(),
             running: Arc::default(),
             start_micros: 0,
             rescan_at: runtime::now(),
@@ -107,7 +118,8 @@ impl Lane {
         let running = lock(&self.running).clone();
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         database.inner.registration.check_live(&mut snapshot)?;
-        if Control::pause(database, &mut snapshot)?.is_some() {
+        let is_for_hook = self.name == MAIL_LANE && !database.has_mail_function();
+        if Control::pause(database, &mut snapshot)?.is_some() && !is_for_hook {
             return Ok(Next::After(POLL_INTERVAL));
         }
         let jump = Clock::read(&mut snapshot, database.id())?.and_then(|clock| clock.at(now).jump());
@@ -125,7 +137,8 @@ impl Lane {
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
         let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
-            self.start(database.clone(), place, conditions.clone()).await;
+            let Some(slot) = self.await_turn(database).await else { return Ok(Next::After(POLL_INTERVAL)) };
+            self.start(database.clone(), place, conditions.clone(), slot);
         }
         if hold.is_some() {
             return Ok(Next::After(if is_full { Duration::ZERO } else { POLL_INTERVAL }));
@@ -197,25 +210,42 @@ impl Lane {
         Place::waiting(&self.name, time_micros, DocumentId([0; 16])).key(database.id())
     }
 
-    /// Waits for a free slot, and works on a row in a task of its own.
-    async fn start(&self, database: Database, place: Place, conditions: Conditions) {
-        let slots = if self.name.is_empty() { self.call_slots.clone() } else { database.destination_slots(&self.name) };
+    /// Waits for a free slot, and until the pace lets a row start. `None` if that is left to a later round.
+    async fn await_turn(&self, database: &Database) -> Option<OwnedSemaphorePermit> {
+        let slots = self.slots.clone().unwrap_or_else(|| database.destination_slots(&self.name));
         let slot = slots.acquire_owned().await.expect("the semaphore is never closed");
+        loop {
+            match self.pace.admit(runtime::now()) {
+                Ok(()) => return Some(slot),
+                Err(wait) if wait <= POLL_INTERVAL => runtime::sleep(wait).await,
+                Err(_) => return None,
+            }
+        }
+    }
+
+    /// Works on a row in a task of its own.
+    fn start(&self, database: Database, place: Place, conditions: Conditions, slot: OwnedSemaphorePermit) {
         if !lock(&self.running).insert(place.id) {
             return;
         }
-        let (running, is_call) =
-            (Running { all: self.running.clone(), id: place.id, _slot: slot }, self.name.is_empty());
-        let (failing_since, reporter) = (self.failing_since.clone(), database.clone());
+
+        let running = Running { all: self.running.clone(), id: place.id, _slot: slot };
+        let failing_since = self.failing_since.clone();
+        let reporter = database.clone();
         let parked = self.parked.clone();
+        let pace = self.pace.clone();
         let work = Box::pin(async move {
             let attempt = async {
-                if is_call { database.attempt_call(&place).await } else { database.attempt_delivery(&place).await }
+                match place.lane.as_str() {
+                    "" => database.attempt_call(&place).await,
+                    MAIL_LANE => database.attempt_mail(&place, &pace).await,
+                    _ => database.attempt_delivery(&place, &pace).await,
+                }
             };
             match catch_panic(pin!(attempt)).await {
                 Ok(Err(error)) if parked.park(&database, &place, &conditions, &error) => Ok(()),
                 Ok(outcome) => outcome,
-                Err(panic) => database.record_failure(&place, None, panic.into()).await,
+                Err(panic) => database.record_failure(&place, None, panic.into()).await.map(drop),
             }
         });
         let task = async move {

@@ -5,10 +5,11 @@
 
 use super::attempt::{check_room_for_retry, now};
 use super::control::Control;
-use super::row::{Job, Place, Work};
+use super::mail::MAIL_LANE;
+use super::row::{Job, Place};
 use crate::database::lock::lock;
 use crate::database::transact::Attempt;
-use crate::{Database, TransactionError};
+use crate::{ApiError, Code, Database, TransactionError};
 use std::pin::pin;
 use std::time::Duration;
 use vivarium_storage::runtime::{self, sometimes};
@@ -32,10 +33,24 @@ pub enum Claim {
 }
 
 impl Database {
-    /// Commits an attempt, and the time of the next in case that this node never reports its answer.
-    pub(super) async fn claim(&self, place: &Place) -> Result<Claim, TransactionError> {
+    /// Commits an attempt, and the time of the next in case that this node never reports its answer. Returns the
+    /// row with its new place; `None` if nothing is to be sent.
+    pub(super) async fn lease(&self, place: &Place) -> Result<Option<(Place, Box<Job>)>, TransactionError> {
+        // Its lane may have waited for a slot since before the outbox was closed.
+        if self.inner.shared.outbox.is_closed() {
+            return Ok(None);
+        }
+
         let moves = &Moves::default();
-        self.transact(self.job_options().without_quota(), |attempt| Box::pin(claim_in(attempt, place, moves))).await
+        let options = self.job_options().without_quota();
+        match self.transact(options, |attempt| Box::pin(claim_in(attempt, place, moves))).await? {
+            Claim::Leased(place, job) => Ok(Some((place, job))),
+            Claim::Spent => {
+                let failure = ApiError::new(Code::Unavailable, "No answer: the node that sent it has not reported");
+                self.record_failure(place, None, failure.into()).await.map(|_| None)
+            }
+            Claim::Missed => Ok(None),
+        }
     }
 
     /// Renews the lease of a claimed row until `answer` is there. Returns that, and the row's last place.
@@ -72,14 +87,19 @@ impl Database {
     }
 }
 
-/// The body of [`Database::claim`]. If the row has left `place` for one of its own `moves`, the claim is committed.
+/// The body of [`Database::lease`]. If the row has left `place` for one of its own `moves`, the claim is committed.
 pub async fn claim_in(attempt: &mut Attempt<'_>, place: &Place, moves: &Moves) -> Result<Claim, TransactionError> {
     let database = attempt.database;
     let now = now(attempt);
-    let transaction = &mut *attempt.transaction;
-    if Control::pause(database, transaction)?.is_some() {
+    let is_paused = match place.lane.as_str() {
+        MAIL_LANE => attempt.is_mail_paused()?,
+        _ => Control::pause(database, &mut attempt.transaction)?.is_some(),
+    };
+    if is_paused {
         return Ok(Claim::Missed);
     }
+
+    let transaction = &mut *attempt.transaction;
     if place.read(transaction, database.id())?.is_some_and(|job| job.is_spent()) {
         return Ok(Claim::Spent);
     }
@@ -107,7 +127,7 @@ async fn renew_in(attempt: &mut Attempt<'_>, moves: &Moves) -> Result<(Place, i6
         let Some(mut job) = place.take(&mut attempt.transaction, database, &attempt.catalog.logic)? else { continue };
         sometimes("the lease of a request is renewed");
         let doubled = LEASE_MICROS_MAX.min(2 * job.pause_micros());
-        if let Work::Delivery { retries, .. } = &mut job.work {
+        if let Some(retries) = job.work.retries_mut() {
             retries.pause_micros = Some(doubled);
         }
         let moved = job.put_waiting(&mut attempt.transaction, database, place.id, now + job.pause_micros());

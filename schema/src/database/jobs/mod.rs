@@ -1,4 +1,4 @@
-//! The queue of jobs, schedules and outgoing requests: rows by due time, which the leader works off.
+//! The queue of jobs, schedules, outgoing requests and account emails: rows by due time, which the leader works off.
 //!
 //! Invariant: a call's writes and the deletion of its row are one commit, and a request leaves only after the commit that
 //! records its attempt. Every commit reads the row that it changes, so any of this may run twice, or on a former leader.
@@ -15,7 +15,9 @@ mod key_index;
 mod lane;
 pub(crate) mod lease;
 mod lineage;
+mod mail;
 mod outlook;
+mod pace;
 mod parked;
 mod reply;
 mod retries;
@@ -30,7 +32,7 @@ use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::catalog::Logic;
 use crate::{TransactionError, commit};
-use lane::{Lane, POLL_INTERVAL};
+use lane::{Lane, PAUSE_MIN, POLL_INTERVAL};
 use row::{Job, Place};
 use schedule::schedule_id;
 use std::collections::BTreeMap;
@@ -50,6 +52,7 @@ pub(super) use delivery::Outbox;
 #[cfg(madsim)]
 pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
+pub use mail::{MAIL_LANE, MailDelivery, MailOutcome};
 pub(super) use outlook::{QueueSummary, next_due, next_due_despite};
 pub use reply::Reply;
 pub(super) use retries::Retries;
@@ -59,7 +62,7 @@ pub(super) use row::Work;
 pub(super) use row::id_text;
 pub use selection::{JobSelection, JobSet};
 
-/// Starts the lanes of a database's queue, once it has a module. Each destination has a lane of its own, so that one
+/// Starts the lanes of a database's queue, once it has a module or an email. Each destination has a lane of its own, so that one
 /// that hangs holds up no other.
 #[derive(Default)]
 pub(super) struct Lanes(BTreeMap<String, Task>);
@@ -76,23 +79,29 @@ impl BackgroundTask for Lanes {
                 let Some(endpoints) = database.endpoints_of_jobs() else { return Ok(Next::After(POLL_INTERVAL)) };
                 let mut names = vec![String::new()];
                 names.extend(endpoints.destinations.keys().cloned());
-                names.retain(|name| !self.0.contains_key(name));
-                if names.is_empty() {
-                    names = self.strays(database.id(), &mut snapshot).await?;
-                }
-                if !names.is_empty() {
-                    self.0.extend(names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name)))));
+                let running = self.0.len();
+                self.start(database, names);
+                let strays = self.strays(database.id(), &mut snapshot).await?;
+                self.start(database, strays);
+                if self.0.len() > running {
                     return Ok(Next::After(POLL_INTERVAL));
                 }
             }
             let since = snapshot.version();
-            Ok(Next::idle(snapshot.into_reads(), since, POLL_INTERVAL))
+            Ok(Next::idle(snapshot.into_reads(), since, PAUSE_MIN))
         })
     }
 }
 
 impl Lanes {
-    /// Destinations with requests that this node's configuration lacks. In a lane they fail with that reason.
+    fn start(&mut self, database: &Database, names: Vec<String>) {
+        for name in names {
+            self.0.entry(name).or_insert_with_key(|name| database.repeat(Lane::new(name.clone())));
+        }
+    }
+
+    /// The lanes with rows that have not been started: that of account emails, and those of destinations that this node's
+    /// configuration does not have, whose requests fail with that reason.
     async fn strays(&self, database: DatabaseId, snapshot: &mut Transaction) -> Result<Vec<String>> {
         let mut strays = Vec::new();
         for gap in row::between_lanes(database, &Vec::from_iter(self.0.keys())) {

@@ -4,6 +4,7 @@ use super::admin::JobStatus;
 use super::attempt::FAILED_RETENTION_MICROS;
 use super::clock_hold::ClockHold;
 use super::control::{Control, Pause};
+use super::mail;
 use super::row::{self, JobState, Place};
 use super::stranded::is_ahead;
 use crate::database::expiry::Clock;
@@ -61,14 +62,14 @@ impl QueueSummary {
     }
 }
 
-/// When a lane first has a row to start, to move or to prune. `None` while the queue is empty or paused.
+/// When a lane first has a row to start, to move or to prune. While the queue is paused, only emails count.
 pub(in crate::database) async fn next_due(
     (node, database): (&Node, DatabaseId),
     snapshot: &mut Transaction,
     now: i64,
 ) -> Result<Option<i64>> {
     if Control::pause_of((node, database), snapshot)?.is_some() {
-        return Ok(None);
+        return Ok(row::places(snapshot, mail::lane_range(database), 1).await?.pop().map(|first| first.time_micros));
     }
     if has_stranded(snapshot, database, now).await? {
         return Ok(Some(now));

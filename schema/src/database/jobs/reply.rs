@@ -1,5 +1,6 @@
 //! The answer of a destination, as the queue judges it and as a function gets it.
 
+use super::pace::ASKED_PAUSE_MAX;
 use crate::database::functions::{DestinationLimits, header_object};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -16,8 +17,10 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
 pub struct Reply {
     /// Its HTTP status, or the reply code of a mail server.
     pub status: u16,
-    /// Whether it is from a mail server, for which 4xx means "try later" and 5xx is final.
+    /// Whether it is from a mail server, for which 4xx means "try later".
     pub is_smtp: bool,
+    /// Whether a mail server's refusal is about the account or the connection, and not about this email.
+    pub is_about_service: bool,
     /// With names in lower case.
     pub headers: Vec<(String, String)>,
     /// Empty for a 2xx unless it was wanted. The sender may stop reading one byte past the destination's limit.
@@ -29,7 +32,7 @@ pub struct Reply {
 impl Reply {
     /// An answer without headers.
     pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Reply {
-        Reply { status, is_smtp: false, headers: Vec::new(), body: body.into(), memory: None }
+        Reply { status, is_smtp: false, is_about_service: false, headers: Vec::new(), body: body.into(), memory: None }
     }
 
     /// The answer of a mail server.
@@ -45,6 +48,16 @@ impl Reply {
     /// Whether it means "try later".
     pub fn is_temporary(&self) -> bool {
         if self.is_smtp { (400..500).contains(&self.status) } else { matches!(self.status, 408 | 429 | 500..) }
+    }
+
+    /// Whether it asks for fewer requests.
+    pub(super) fn is_pushback(&self, now_micros: u64) -> bool {
+        match self.status {
+            _ if self.is_smtp => self.is_about_service,
+            429 => true,
+            503 => self.retry_after(now_micros).is_some_and(|pause| pause <= ASKED_PAUSE_MAX),
+            _ => false,
+        }
     }
 
     /// Whether the destination has surely not acted. HTTP's 5xx may come from a proxy, behind which the request goes on.

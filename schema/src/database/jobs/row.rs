@@ -4,8 +4,10 @@
 //! their database is.
 
 use super::key_index::KeyDigest;
+use super::mail::MAIL_LANE;
 use super::retries::Retries;
 use super::schedule::{Done, schedule_id};
+use crate::auth::MailOrder;
 use crate::catalog::{Logic, Schedule};
 use crate::database::{Outgoing, TraceContext};
 use crate::meta;
@@ -35,7 +37,8 @@ pub struct Job {
     /// Why the last attempt failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) error: Option<String>,
-    /// Of a schedule, the cluster that planned its first run. A restored copy keeps it.
+    /// Of a schedule, the cluster that planned its first run. Of an email, the cluster and the database that queued it.
+    /// A restored copy keeps it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) cluster: Option<String>,
     /// Of a schedule, see [`crate::catalog::Run`].
@@ -77,13 +80,18 @@ pub(in crate::database) enum Work {
         #[serde(default, skip_serializing_if = "Retries::is_default")]
         retries: Retries,
     },
+    /// An account email.
+    Mail {
+        order: MailOrder,
+        retries: Retries,
+    },
 }
 
 /// The key of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     pub(super) state: JobState,
-    /// The destination of a waiting request; otherwise empty.
+    /// The destination of a waiting request, or [`MAIL_LANE`]; otherwise empty.
     pub(super) lane: String,
     /// When it is due, or was given up.
     pub(super) time_micros: i64,
@@ -105,6 +113,22 @@ impl Work {
         match self {
             Work::Call { run, .. } | Work::Schedule(Schedule { run, .. }) => run,
             Work::Delivery { request, .. } => &request.destination,
+            Work::Mail { .. } => MAIL_LANE,
+        }
+    }
+
+    /// `None` for a call, which does not leave this node.
+    pub(super) fn retries(&self) -> Option<&Retries> {
+        match self {
+            Work::Delivery { retries, .. } | Work::Mail { retries, .. } => Some(retries),
+            Work::Call { .. } | Work::Schedule(_) => None,
+        }
+    }
+
+    pub(super) fn retries_mut(&mut self) -> Option<&mut Retries> {
+        match self {
+            Work::Delivery { retries, .. } | Work::Mail { retries, .. } => Some(retries),
+            Work::Call { .. } | Work::Schedule(_) => None,
         }
     }
 
@@ -112,7 +136,7 @@ impl Work {
     pub(super) fn exports(&self) -> impl Iterator<Item = &String> {
         let (first, second) = match self {
             Work::Call { run, .. } => (Some(run), None),
-            Work::Schedule(_) => (None, None),
+            Work::Schedule(_) | Work::Mail { .. } => (None, None),
             Work::Delivery { then, retries, .. } => (then.as_ref(), retries.on_give_up.as_ref()),
         };
         first.into_iter().chain(second.filter(|_| second != first))
@@ -121,7 +145,7 @@ impl Work {
     pub(in crate::database) fn payload_bytes(&self) -> usize {
         match self {
             Work::Call { argument, .. } => argument.len(),
-            Work::Schedule(_) => 0,
+            Work::Schedule(_) | Work::Mail { .. } => 0,
             Work::Delivery { request, context, .. } => {
                 let headers: usize = request.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
                 request.path.len() + headers + request.body.as_ref().map_or(0, String::len) + context.len()
@@ -157,7 +181,7 @@ impl Job {
         id: DocumentId,
         due_micros: i64,
     ) -> Place {
-        let lane = if let Work::Delivery { request, .. } = &self.work { request.destination.as_str() } else { "" };
+        let lane = if self.work.retries().is_some() { self.work.name() } else { "" };
         self.put(transaction, database, Place::waiting(lane, due_micros, id))
     }
 

@@ -119,7 +119,9 @@ impl Job {
             _ if self.created_micros <= now + TOLERANCE_MICROS => return None,
             Work::Schedule(schedule) => self.done.first_run(schedule, now).due_micros,
             Work::Call { .. } if self.at_micros.is_some() => self.at_micros?.max(now),
-            Work::Call { .. } | Work::Delivery { .. } => now.saturating_add(self.since_micros - self.created_micros),
+            Work::Call { .. } | Work::Delivery { .. } | Work::Mail { .. } => {
+                now.saturating_add(self.since_micros - self.created_micros)
+            }
         };
         (due < place.time_micros - TOLERANCE_MICROS).then_some(due)
     }

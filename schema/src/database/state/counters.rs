@@ -36,7 +36,7 @@ pub struct Counters {
     pub jobs_given_up: AtomicU64,
     /// Requests for account mails and notices that their hook or destination has accepted.
     pub mails_sent: AtomicU64,
-    /// Their attempts that failed, and will be repeated.
+    /// Attempts at those emails that failed, and will be repeated.
     pub mails_retried: AtomicU64,
     /// Account mails and notices that were given up.
     pub mails_given_up: AtomicU64,

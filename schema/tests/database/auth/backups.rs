@@ -13,7 +13,7 @@ fn a_restore_keeps_keys_and_passwords_and_ends_sessions() {
     run(async {
         let host = Host::open(USERS).await;
         let (root, ann) = (host.close().await, host.sign_up(ANN).await);
-        let mail = Accounts::of(&host.main).request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
+        let mail = host.mail(ANN, MailKind::Reset).await.unwrap();
         let copy = host.restored(None).await;
         assert!(!copy.accepts(&bearer(&ann.token)).await);
         assert_eq!(Users::of(&copy.main).list(&root, None, 1).await.unwrap()[0].sessions, 0);

@@ -4,8 +4,7 @@ use super::fixture::*;
 use super::ways::*;
 use crate::fixtures::server::{json, request};
 use serde_json::{Value, json};
-use vivarium_schema::auth::{MailKind, NoticeKind, SignedUp};
-use vivarium_schema::control::Users;
+use vivarium_schema::auth::{MailKind, SignedUp};
 use vivarium_schema::database::Quotas;
 use vivarium_schema::{Code, GlobalId, Session};
 
@@ -66,9 +65,10 @@ fn any_other_proof_takes_only_the_address_from_an_early_record() {
                     accounts.reset_password_with_data(mailed, &hash("own"), data).await.unwrap().user
                 }
                 _ => {
-                    let Ok(SignedUp::Pending(Some(mail))) = accounts.sign_up(&address, &hash("own"), data).await else {
+                    let Ok(SignedUp::Pending(order)) = accounts.sign_up(&address, &hash("own"), data).await else {
                         panic!("the owner has got no mail")
                     };
+                    let mail = host.issue(&order).await.unwrap();
                     let stored = accounts.password_of_mail(token(&mail.token)).await.unwrap().unwrap();
                     accounts.verify_login_with_password(token(&mail.token), &stored).await.unwrap()
                 }
@@ -172,16 +172,14 @@ fn no_mail_goes_to_a_login_that_a_mailer_could_read_as_other_recipients() {
         for (login, is_mailed) in
             [("eve@a.io,boss@b.io", false), ("<eve@a.io>boss@b.io", false), ("eve boss", false), ("+15550100", true)]
         {
-            let SignedUp::Pending(mail) = host.accounts().sign_up(login, &hash("x"), None).await.unwrap() else {
+            let SignedUp::Pending(order) = host.accounts().sign_up(login, &hash("x"), None).await.unwrap() else {
                 panic!("an unverified user has no session")
             };
-            assert_eq!(mail.is_some(), is_mailed, "{login}");
+            assert_eq!(order.is_deliverable(), is_mailed, "{login}");
+            assert_eq!(host.issue(&order).await.is_some(), is_mailed, "{login}");
 
             mutate(&host.main, &format!(r#"createUser(data: {{ email: "{login}" }})"#)).await;
             assert_eq!(host.mail(login, MailKind::Reset).await.is_some(), is_mailed, "{login}");
-            let user = Users::of(&host.main).get(&Session::admin(), login).await.unwrap().id;
-            let notice = host.accounts().notice(user, NoticeKind::PasskeyAdded).await.unwrap();
-            assert_eq!(notice.is_some(), is_mailed, "{login}");
         }
     });
 }

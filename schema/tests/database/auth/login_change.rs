@@ -3,7 +3,8 @@
 use super::fixture::*;
 use crate::fixtures::server::{json, request};
 use serde_json::{Value, json};
-use vivarium_schema::auth::{Mail, MailKind};
+use vivarium_schema::auth::MailKind;
+use vivarium_schema::control::Announcing;
 use vivarium_schema::{Code, Session, TransactionError};
 
 const BOB: &str = "bob@example.com";
@@ -21,9 +22,9 @@ async fn error_of(host: &Host, session: &Session, field: &str) -> Value {
     json(&host.main.execute(mutation.into(), session).await)["errors"][0]["extensions"]["code"].clone()
 }
 
-async fn change(host: &Host, session: &Session, login: &str) -> Result<Option<Mail>, TransactionError> {
+async fn change(host: &Host, session: &Session, login: &str) -> Result<(), TransactionError> {
     let stored = host.accounts().password_of_session(session).await?.unwrap();
-    host.accounts().change_login(session, &stored, login).await
+    host.accounts().announcing(Announcing::NewAddresses).change_login(session, &stored, login).await
 }
 
 #[test]
@@ -119,8 +120,8 @@ fn the_password_changes_the_login_and_ends_all_other_tokens() {
         assert_eq!(code(change(&host, &own, "no address").await), Code::BadUserInput);
         assert_eq!(code(change(&host, &own, BOB).await), Code::UniqueViolation);
 
-        let notice = change(&host, &own, "New@example.com").await.unwrap().unwrap();
-        assert_eq!((&*notice.to, notice.kind), (ANN, MailKind::EmailChanged));
+        change(&host, &own, "New@example.com").await.unwrap();
+        assert_eq!(host.queued_mails().await, [format!("EMAIL_CHANGED to {ANN}")]);
         assert!(host.accepts(&own).await && !host.accepts(&other).await);
         assert!(host.sign_in(NEW).await.is_ok() && host.password(ANN).await.is_none());
 

@@ -3,7 +3,7 @@
 use super::fixture::*;
 use super::ways::visitor;
 use std::time::Duration;
-use vivarium_schema::auth::{Mail, MailKind, SignedUp, Token};
+use vivarium_schema::auth::{Mail, MailKind, Sending, SignedUp, Token};
 use vivarium_schema::control::{Accounts, Users};
 use vivarium_schema::{Code, Session};
 
@@ -18,13 +18,13 @@ const VERIFIED: &str = r#"
 
 async fn sign_up(host: &Host, password: &str) -> Mail {
     match Accounts::of(&host.main).sign_up(ANN, &hash(password), None).await.unwrap() {
-        SignedUp::Pending(mail) => mail.unwrap(),
+        SignedUp::Pending(order) => host.issue(&order).await.unwrap(),
         SignedUp::SignedIn(_) => panic!("an unverified user has no session"),
     }
 }
 
 async fn reset_token(host: &Host, login: &str) -> Option<Token> {
-    Accounts::of(&host.main).request_mail(login, MailKind::Reset).await.unwrap().map(|mail| token(&mail.token))
+    host.mail(login, MailKind::Reset).await.map(|mail| token(&mail.token))
 }
 
 #[test]
@@ -143,5 +143,42 @@ fn a_lost_mail_works_until_the_next_one_replaces_it_and_counts_against_no_limit(
             }
             assert!(!redeem(&lost[4]).await && redeem(&lost[5]).await, "{kind:?}");
         }
+    });
+}
+
+#[test]
+fn a_repeated_attempt_gets_a_token_despite_the_limits_and_the_last_five_stay_valid() {
+    run(async {
+        let host = Host::open(super::ways::ALL_METHODS).await;
+        host.enter(ANN).await;
+        let Ok(SignedUp::Pending(sign_up)) = host.accounts().sign_up("bob@example.com", &hash("x"), None).await else {
+            panic!("the sign-up is not pending")
+        };
+        let order = async |kind| host.accounts().order_mail(ANN, kind).await.unwrap();
+        for order in [order(MailKind::SignIn).await, order(MailKind::Reset).await, sign_up] {
+            let mut mails = vec![host.issue(&order).await.unwrap()];
+            assert!(host.issue(&order).await.is_none());
+            for _ in 0..5 {
+                mails.push(host.accounts().issue_mail(&order, Sending::Repeated).await.unwrap().unwrap());
+            }
+
+            let is_valid = async |mail: &Mail| match mail.kind {
+                MailKind::SignIn => host.by_link(mail).await.is_ok(),
+                MailKind::Reset => host.accounts().reset_password(token(&mail.token), &hash("new")).await.is_ok(),
+                _ => host.accounts().password_of_mail(token(&mail.token)).await.is_ok(),
+            };
+            assert!(!is_valid(&mails[0]).await && is_valid(&mails[1]).await, "{order:?}");
+        }
+    });
+}
+
+#[test]
+fn a_new_address_gets_no_token_once_the_session_that_asked_is_revoked() {
+    run(async {
+        let host = Host::open(super::ways::ALL_METHODS).await;
+        let (_, session) = host.enter(ANN).await;
+        let order = host.accounts().request_address(&session, "eve@example.com").await.unwrap();
+        host.accounts().sign_out(&session).await.unwrap();
+        assert!(host.issue(&order).await.is_none());
     });
 }

@@ -3,6 +3,7 @@
 use super::fixture::*;
 use super::ways::*;
 use vivarium_schema::auth::{FlowPurpose, MailKind, ProvedIdentity, SignedUp};
+use vivarium_schema::control::Announcing;
 use vivarium_schema::{Code, sdl};
 use vivarium_storage::Space;
 
@@ -57,7 +58,7 @@ fn a_code_signs_up_under_the_rules_and_survives_bad_data() {
     run(async {
         let host = Host::open(&ALL_METHODS.replace("name: String", "name: String!")).await;
         for address in ["ann", "a@b.c,d@e.f", "a@b.c d@e.f", "Ann <a@b.c>", "a@b.c\n", "a@b@c", "@b.c"] {
-            assert_eq!(code(host.accounts().request_mail(address, MailKind::SignIn).await), Code::BadUserInput);
+            assert_eq!(code(host.accounts().order_mail(address, MailKind::SignIn).await), Code::BadUserInput);
         }
         let mail = host.mail(" Ann@Example.com", MailKind::SignIn).await.unwrap();
         let digits = mail.code.as_ref().unwrap().expose();
@@ -86,8 +87,7 @@ fn a_mail_goes_only_to_an_address_that_the_login_can_hold() {
                     host.enter(address).await;
                     continue;
                 }
-                assert_eq!(code(host.accounts().login_for_code(address).await), Code::BadUserInput);
-                assert_eq!(code(host.accounts().request_mail(address, MailKind::SignIn).await), Code::BadUserInput);
+                assert_eq!(code(host.accounts().order_mail(address, MailKind::SignIn).await), Code::BadUserInput);
                 assert_eq!(code(host.accounts().request_address(&session, address).await), Code::BadUserInput);
             }
             host.enter("o'neil+{x}@xn--exmple-cua.com").await;
@@ -163,9 +163,10 @@ fn the_first_proof_of_an_address_evicts_whoever_held_it() {
 fn a_code_after_a_verification_keeps_the_password() {
     run(async {
         let host = Host::open(ALL_METHODS).await;
-        let SignedUp::Pending(Some(mail)) = host.accounts().sign_up(ANN, &hash("own"), None).await.unwrap() else {
+        let SignedUp::Pending(order) = host.accounts().sign_up(ANN, &hash("own"), None).await.unwrap() else {
             panic!("no mail")
         };
+        let mail = host.issue(&order).await.unwrap();
         let mailed = token(&mail.token);
         let stored = host.accounts().password_of_mail(mailed).await.unwrap().unwrap();
         host.accounts().verify_login_with_password(mailed, &stored).await.unwrap();
@@ -264,8 +265,10 @@ fn a_new_address_needs_its_proof_and_ends_all_tokens() {
     run(async {
         let host = Host::open(ALL_METHODS).await;
         let ((user, own), (_, other), (_, bob)) = (host.enter(ANN).await, host.enter(ANN).await, host.enter(BOB).await);
-        let request =
-            async |address: &str| token(&host.accounts().request_address(&own, address).await.unwrap().unwrap().token);
+        let request = async |address: &str| {
+            let order = host.accounts().request_address(&own, address).await.unwrap();
+            token(&host.issue(&order).await.unwrap().token)
+        };
         let (taken, new, third) =
             (request(BOB).await, request("new@example.com").await, request("third@example.com").await);
         let pending = host.mail(ANN, MailKind::SignIn).await.unwrap();
@@ -277,11 +280,8 @@ fn a_new_address_needs_its_proof_and_ends_all_tokens() {
         assert_eq!(code(host.accounts().change_address(&bob, new).await), Code::Unauthenticated);
 
         host.travel_to(MINUTE);
-        let notice = host.accounts().change_address(&own, new).await.unwrap().unwrap();
-        assert_eq!(
-            serde_json::json!(notice.members()),
-            serde_json::json!({ "to": ANN, "kind": "EMAIL_CHANGED", "token": "" })
-        );
+        host.accounts().announcing(Announcing::NewAddresses).change_address(&own, new).await.unwrap();
+        assert_eq!(host.queued_mails().await, [format!("EMAIL_CHANGED to {ANN}")]);
         let after = read().await["data"]["user"].take();
         assert!(after["email"] == "new@example.com" && after["verifiedAt"].is_string(), "{after}");
         assert_ne!(after["changedAt"], before["changedAt"]);
@@ -300,7 +300,7 @@ fn a_new_address_obeys_the_rules_of_the_record() {
         let checked = r#"} }, check: { email: { endsWith: "@example.com" } }) {"#;
         apply(&host.main, &ALL_METHODS.replace("} }) {", checked)).await;
         assert_eq!(code(host.accounts().request_address(&session, "ann@example.org").await), Code::Forbidden);
-        assert!(host.accounts().request_address(&session, BOB).await.unwrap().is_some());
+        host.accounts().request_address(&session, BOB).await.unwrap();
     });
 }
 

@@ -24,7 +24,7 @@ const PENDING: &str = r#"
 async fn sign_up(host: &Host, address: &str, name: &str) -> Option<Mail> {
     let data = json!({ "name": name }).to_string();
     match host.accounts().sign_up(address, &hash(name), Some(&data)).await.unwrap() {
-        SignedUp::Pending(mail) => mail,
+        SignedUp::Pending(order) => host.issue(&order).await,
         SignedUp::SignedIn(_) => panic!("an unverified user has no session"),
     }
 }
@@ -192,8 +192,8 @@ fn a_full_store_drops_its_oldest_sign_up() {
         let mut mails = Vec::new();
         for number in 0..32 {
             let answer = host.accounts().sign_up(&format!("{number}@example.com"), &hash("x"), Some(&data)).await;
-            let Ok(SignedUp::Pending(Some(mail))) = answer else { panic!("{number} has got no mail") };
-            mails.push(mail);
+            let Ok(SignedUp::Pending(order)) = answer else { panic!("{number} is not pending") };
+            mails.push(host.issue(&order).await.unwrap());
         }
         assert!(!is_valid(&host, &mails[0]).await);
         assert!(is_valid(&host, &mails[1]).await && is_valid(&host, &mails[31]).await);
@@ -296,5 +296,36 @@ fn a_lost_mail_of_a_sign_up_is_replaced_at_once_and_counts_against_no_limit() {
             lost = next;
         }
         verify(&host, &lost).await.unwrap();
+    });
+}
+
+#[test]
+fn a_pending_sign_up_follows_renames_and_drops_removed_fields() {
+    let schema = |fields: &str, types: &str| {
+        format!(
+            r#"type User @collection @account(login: "email", verified: "verifiedAt")
+              @access(to: [CREATE, READ], role: "user", where: {{ id: {{ eq: "$user.id" }} }}) {{
+              id: ID! email: Email! @unique verifiedAt: DateTime @access(to: [READ]) {fields} }} {types}"#
+        )
+    };
+    run(async {
+        let types = "enum Plan { FREE PAID } type Home { town: String plan: Plan }";
+        let host = Host::open(&schema("name: String motto: String plans: [Plan!] homes: [Home!]", types)).await;
+        let homes = json!([{ "town": "Bonn", "plan": "PAID" }]);
+        let data = json!({ "name": "Ann", "motto": "Hi", "plans": ["FREE", "PAID"], "homes": homes }).to_string();
+        let Ok(SignedUp::Pending(order)) = host.accounts().sign_up(ANN, &hash("Ann"), Some(&data)).await else {
+            panic!("the sign-up is not pending")
+        };
+        let mail = host.issue(&order).await.unwrap();
+
+        let fields = r#"fullName: String @rename(from: "name") plans: [Plan!] homes: [Home!]"#;
+        let types = r#"enum Plan { FREE PRO @rename(from: "PAID") } type Home { city: String @rename(from: "town") plan: Plan }"#;
+        apply(&host.main, &schema(fields, types)).await;
+        verify(&host, &mail).await.unwrap();
+
+        let users = ask(&host.main, "{ users { nodes { fullName plans homes { city plan } } } }").await;
+        let expected =
+            json!([{ "fullName": "Ann", "plans": ["FREE", "PRO"], "homes": [{ "city": "Bonn", "plan": "PRO" }] }]);
+        assert_eq!(users["data"]["users"]["nodes"], expected);
     });
 }

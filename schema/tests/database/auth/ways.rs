@@ -3,8 +3,11 @@
 use super::fixture::*;
 use serde_json::{Value, json};
 use std::time::Duration;
-use vivarium_schema::auth::{Entered, Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, SignedIn};
+use vivarium_schema::auth::{
+    Entered, Flow, FlowPurpose, Mail, MailKind, MailOrder, Origin, Passkey, ProvedIdentity, Sending, SignedIn,
+};
 use vivarium_schema::control::{Accounts, ProviderOutcome, Users};
+use vivarium_schema::database::JobState;
 use vivarium_schema::{GlobalId, Session, TransactionError};
 use vivarium_storage::Space;
 
@@ -52,7 +55,18 @@ impl Host {
     }
 
     pub async fn mail(&self, address: &str, kind: MailKind) -> Option<Mail> {
-        self.accounts().request_mail(address, kind).await.unwrap()
+        self.issue(&self.accounts().order_mail(address, kind).await.unwrap()).await
+    }
+
+    /// Does what the server does when an email is first due.
+    pub async fn issue(&self, order: &MailOrder) -> Option<Mail> {
+        self.accounts().issue_mail(order, Sending::First).await.unwrap()
+    }
+
+    /// The kind and the recipient of each email in the queue.
+    pub async fn queued_mails(&self) -> Vec<String> {
+        let jobs = self.main.jobs(&Session::admin(), JobState::Waiting, 100).await.unwrap();
+        jobs.into_iter().map(|job| job.detail).collect()
     }
 
     pub async fn by_code(&self, mail: &Mail) -> Result<Entered, TransactionError> {

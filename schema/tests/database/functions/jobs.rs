@@ -5,7 +5,7 @@ use crate::auth::fixture::{DAY, code};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use vivarium_schema::Code;
-use vivarium_schema::auth::{Mail, MailKind, Secret};
+use vivarium_schema::auth::{Mail, MailKind, MailOrder, Secret};
 use vivarium_schema::database::{Delivery, DestinationLimits, JobInfo, JobKind, JobState, Pause, Reply};
 use vivarium_storage::{Version, runtime};
 
@@ -255,7 +255,8 @@ fn a_restored_copy_waits_until_it_is_resumed() {
         start_jobs(db);
         copy.travel_to(2 * HOUR);
         assert_eq!(db.job_status().await.unwrap().pause, Some(Pause::Restored));
-        assert_eq!(code(db.compose_mail(&mail).await), Code::PreconditionFailed);
+        let order = MailOrder::Token { login: "ann".into(), kind: MailKind::Reset };
+        assert_eq!(code(db.queue_mail(&order).await), Code::Unavailable);
         assert_eq!(db.counters().function_calls.load(Relaxed), 0);
         assert!(db.resume_jobs(admin).await.unwrap() && !db.resume_jobs(admin).await.unwrap());
         next(db).await;
@@ -278,5 +279,23 @@ fn rows_are_sealed_where_the_database_is_encrypted() {
         assert!(await_error(db, JobState::Waiting, "refused").await.detail.contains("canary"));
         let has_canary = |chunk: Vec<u8>| chunk.windows(6).any(|window| window == b"canary");
         assert!(!host.node().store().unwrap().snapshot().export().any(|chunk| has_canary(chunk.unwrap())));
+    });
+}
+
+#[test]
+fn an_email_for_the_hook_ignores_a_pause_and_stays_with_the_original_of_a_backup() {
+    run(async {
+        let host = open().await;
+        let order = |login: &str| MailOrder::Token { login: login.into(), kind: MailKind::Reset };
+        host.main.queue_mail(&order("ann")).await.unwrap();
+        let _unanswered = host.main.next_mail().await;
+
+        let copy = host.restored(None).await;
+        start_jobs(&copy.main);
+        copy.travel_to(HOUR);
+        await_empty(&copy.main).await;
+        copy.main.queue_mail(&order("bob")).await.unwrap();
+        assert_eq!(copy.main.next_mail().await.order.recipient(), "bob");
+        assert_eq!(copy.main.job_status().await.unwrap().pause, Some(Pause::Restored));
     });
 }

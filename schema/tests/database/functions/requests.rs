@@ -251,3 +251,55 @@ fn headers_may_be_pairs() {
         }
     });
 }
+
+#[test]
+fn a_burst_slows_down_to_the_rate_of_its_service() {
+    const REQUESTS: usize = 90;
+    const PER_SECOND: usize = 25;
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, &format!("for (let n = 0; n < {REQUESTS}; n++) tx.send('out')")).await;
+
+        let mut accepted: Vec<runtime::Instant> = Vec::new();
+        let mut refusals = 0;
+        while accepted.len() < REQUESTS {
+            // Shorter than the usual first backoff.
+            let delivery = next(db).await;
+            let has_room =
+                accepted.iter().filter(|time| runtime::now() - **time < Duration::from_secs(1)).count() < PER_SECOND;
+            accepted.extend(has_room.then(runtime::now));
+            refusals += usize::from(!has_room);
+            delivery.finish(Ok(Reply::new(if has_room { 200 } else { 429 }, "")));
+        }
+        // Those that were in flight at the first pushback, and a few more.
+        assert!(refusals <= DestinationLimits::default().concurrency + 10, "{refusals} attempts were refused");
+        await_empty(db).await;
+    });
+}
+
+#[test]
+fn a_mail_servers_refusal_of_the_account_is_retried_but_not_for_ever() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out')").await;
+        for nth in 1..=13 {
+            let reply = Reply { is_about_service: true, ..Reply::smtp(535, nth.to_string()) };
+            assert_eq!(answer(db, Ok(reply)).await.is_some(), nth < 13, "{nth}");
+            host.travel_to(nth * 3 * HOUR / 2);
+        }
+    });
+}
+
+#[test]
+fn half_of_an_emoji_becomes_a_replacement_character_in_a_request_and_a_result() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { json: { text: 'a🎉'.slice(0, 2) }, query: { q: '🎉'.slice(1) } })").await;
+        let request = &next(db).await.request;
+        assert_eq!((&*request.path, request.body.as_deref()), ("?q=%EF%BF%BD", Some("{\"text\":\"a\u{FFFD}\"}")));
+        assert_eq!(result(db, "return 'a🎉'.slice(0, 2)").await, "a\u{FFFD}");
+    });
+}

@@ -258,11 +258,11 @@ impl World {
         let accounts = self.host.accounts();
         match way {
             "CODE" => {
-                let mail = accounts.request_mail(address, MailKind::SignIn).await.ok()??;
+                let mail = self.host.issue(&accounts.order_mail(address, MailKind::SignIn).await.ok()?).await?;
                 Some(accounts.sign_in_by_link(&mail.token, data).await.ok()?.session)
             }
             "PASSWORD" => {
-                let mail = accounts.request_mail(address, MailKind::Reset).await.ok()??;
+                let mail = self.host.issue(&accounts.order_mail(address, MailKind::Reset).await.ok()?).await?;
                 accounts.reset_password(token(&mail.token), &hash(owner)).await.ok()
             }
             _ => {
@@ -362,7 +362,7 @@ impl World {
     /// The owner of an address moves one of their accounts to it.
     async fn move_to(&mut self, address: &str) -> Option<()> {
         let (_, session) = self.newest_session(owner_of(address))?;
-        let mail = self.host.accounts().request_address(&session, address).await.ok()??;
+        let mail = self.host.issue(&self.host.accounts().request_address(&session, address).await.ok()?).await?;
         let holder = self.holder(address).await;
         if let Err(refusal) = self.host.accounts().change_address(&session, token(&mail.token)).await {
             assert_eq!(refusal.into_failure().code, Code::UniqueViolation);

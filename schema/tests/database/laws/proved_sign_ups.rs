@@ -173,10 +173,11 @@ impl World {
         let form = self.draw_form();
         let is_taken = self.reference.accounts().is_verified(form.address).await.unwrap();
         let answer = self.host.accounts().sign_up(form.address, &hash(&form.password), Some(&form.data)).await;
-        let Ok(SignedUp::Pending(mail)) = answer else {
+        let Ok(SignedUp::Pending(order)) = answer else {
             assert!(answer.is_err() && form.data != "{}", "a form without data was not accepted");
             return;
         };
+        let mail = self.host.issue(&order).await;
         assert!(!form.data.contains("unknown"), "the form has not got the trigger's error");
         if is_taken {
             assert!(mail.is_none_or(|mail| mail.kind == MailKind::Reset));

@@ -182,7 +182,8 @@ impl World {
 
     async fn sign_up(&mut self, address: &str) {
         let signed_up = self.host.accounts().sign_up(address, &hash("stranger"), None).await.unwrap();
-        let SignedUp::Pending(mail) = signed_up else { panic!("an unverified user has a session") };
+        let SignedUp::Pending(order) = signed_up else { panic!("an unverified user has a session") };
+        let mail = self.host.issue(&order).await;
         // The sign-up of a free address stays pending, which changes nothing that the model has.
         if let Some(owner) = self.owner(address) {
             self.post(mail, Some(owner));
@@ -242,7 +243,8 @@ impl World {
 
     async fn request_address(&mut self, address: &str) -> Option<()> {
         let (_, user, session, refusal) = self.draw_visit()?;
-        let mail = agree(self.host.accounts().request_address(&session, address).await, refusal)?;
+        let order = agree(self.host.accounts().request_address(&session, address).await, refusal)?;
+        let mail = self.host.issue(&order).await;
         self.post(mail, Some(user));
         Some(())
     }

@@ -1,4 +1,4 @@
-//! Sends the requests that the databases' outboxes hand out, and reports the replies.
+//! Sends the requests and account emails that the databases' outboxes hand out, and reports the replies.
 //!
 //! Invariant: no request waits for another. The databases bound those in flight, for each destination
 //! and for each action.
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use vivarium_schema::database::Delivery;
+use vivarium_schema::database::{Delivery, MailDelivery};
 use vivarium_storage::runtime::BoxFuture;
 
 /// A request whose action has ended has this long to leave. Its connection is then closed.
@@ -18,7 +18,8 @@ const ABANDONED_TIME_MAX: Duration = Duration::from_secs(10);
 /// Sends requests until it is dropped. That abandons those in flight, and the queue sends its own again.
 pub fn deliver(service: HttpService) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (database, mut in_flight) = (service.state().databases().main(), JoinSet::new());
+        let database = service.state().databases().main();
+        let mut in_flight = JoinSet::new();
         loop {
             tokio::select! {
                 biased;
@@ -26,9 +27,19 @@ pub fn deliver(service: HttpService) -> BoxFuture<'static, ()> {
                 delivery = database.next_delivery() => {
                     in_flight.spawn(send(service.clone(), delivery));
                 }
+                delivery = database.next_mail() => {
+                    in_flight.spawn(send_mail(service.clone(), delivery));
+                }
             }
         }
     })
+}
+
+async fn send_mail(service: HttpService, delivery: MailDelivery) {
+    let database = service.state().databases().get(&delivery.database).await;
+    if let Ok(Some(database)) = database {
+        service.services().mailer.send(&database, delivery).await;
+    }
 }
 
 async fn send(service: HttpService, mut delivery: Delivery) {

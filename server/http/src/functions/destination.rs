@@ -105,6 +105,13 @@ impl Destination {
         self.credentials.store.as_ref()
     }
 
+    pub(super) fn mail_server(&self) -> Option<&MailServer> {
+        match &self.transport {
+            Transport::Smtp(server) => Some(server),
+            Transport::Http(_) => None,
+        }
+    }
+
     /// Sends a request once. An error means that there is no complete reply; the request may have arrived.
     pub(crate) async fn send(self: Arc<Destination>, call: Call) -> Result<Reply, String> {
         let filled = call.request.with_secrets(|name| self.secret(name));

@@ -17,13 +17,13 @@ pub use deliveries::deliver;
 pub(crate) use destination::{Call, Credentials, Destination};
 pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFiles};
 pub(crate) use settings::{read_secret, read_signing_key};
-pub use test_mail::TestMail;
+pub use test_mail::{TestMail, TestOutcome};
 
 use crate::config::SettingsError;
 use arc_swap::ArcSwap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use vivarium_schema::database::{Endpoints, NamedSecret, Reply};
+use vivarium_schema::database::{Endpoints, MAIL_LANE, NamedSecret, Reply};
 use vivarium_schema::javascript::SettingKind;
 use vivarium_schema::name_pattern::{self, ByDatabase, PLACEHOLDER};
 
@@ -189,6 +189,9 @@ impl Services {
         let mut destinations = BTreeMap::new();
         for (name, settings) in &settings.destinations {
             let refused = |reason: &str| invalid(key, &format!("destinations.{name}"), reason);
+            if name == MAIL_LANE {
+                return Err(refused("this name is reserved for account emails"));
+            }
             let mut used_secrets = settings.secrets.iter().chain(&settings.webhook_secret);
             if used_secrets.any(is_per_database) || (is_pattern && settings.url.contains(PLACEHOLDER)) {
                 return Err(refused(&format!(

@@ -4,7 +4,7 @@
 
 use super::destination::{Credentials, Destination, is_reserved};
 use super::private_network::is_private;
-use super::smtp::{Login, MailServer};
+use super::smtp::{self, Login, MailServer};
 use crate::config::expand_home;
 use crate::{https, text_file};
 use ring::hmac;
@@ -173,7 +173,9 @@ impl DestinationSettings {
         let ca_file = self.ca_file.as_deref().map(expanded).transpose()?;
         if MailServer::is_named_by(&url) {
             let server = self.mail_server(&url, ca_file.as_deref())?;
-            return Ok(Destination::smtp(url, credentials, self.limits()?, server));
+            let limits =
+                DestinationLimits { concurrency: self.concurrency.unwrap_or(smtp::CONCURRENCY), ..self.limits()? };
+            return Ok(Destination::smtp(url, credentials, limits, server));
         }
         if self.user.is_some() || self.password_file.is_some() {
             return Err("user and password_file are for a mail server; HTTP has header_files".to_owned());

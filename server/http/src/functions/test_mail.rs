@@ -1,6 +1,6 @@
 //! The mail with which an operator tries a destination. It takes the way of a function's mail, but is tried only once.
 
-use super::{Call, FunctionServices};
+use super::{Call, Destination, FunctionServices};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -17,28 +17,60 @@ pub struct TestMail {
     pub destination: String,
     /// Its sender.
     pub from: String,
-    /// Its recipient.
-    pub to: String,
+    /// Its recipient. Without one, only the connection and the credentials are checked.
+    pub to: Option<String>,
+}
+
+/// What became of a test.
+pub struct TestOutcome {
+    /// Whether the destination has accepted it.
+    pub is_accepted: bool,
+    /// Its response, or why there was none.
+    pub answer: String,
 }
 
 impl FunctionServices {
     /// Sends a test mail to a destination of the database with this name.
-    ///
-    /// # Errors
-    /// A message fragment, if there is no answer.
     pub fn send_test_mail<'f>(
         &'f self,
         name: &'f str,
         database: &'f Database,
         mail: TestMail,
-    ) -> BoxFuture<'f, Result<Reply, String>> {
+    ) -> BoxFuture<'f, TestOutcome> {
         Box::pin(async move {
-            let text = format!("The database {name} can send mail through its destination {}.", mail.destination);
-            let body = json!({ "from": mail.from, "to": mail.to, "subject": "A test mail of Vivarium", "text": text });
-            let call = Call { wants_body: true, ..Call::new(database, Outgoing::post_json(&body)) };
+            let destination = self.destination(name, &mail.destination).ok();
+            let server = destination.as_deref().and_then(Destination::mail_server);
+            let attempt = async {
+                match (server, &mail.to) {
+                    (Some(server), None) => server.check(&mail.from).await,
+                    _ => self.send(name, &mail.destination, mail.call(name, database)).await,
+                }
+            };
 
-            let too_slow = |_| format!("no reply within {} s", TIME_MAX.as_secs());
-            timeout(TIME_MAX, self.send(name, &mail.destination, call)).await.map_err(too_slow)?
+            let too_slow = |_| Err(format!("no reply within {} s", TIME_MAX.as_secs()));
+            match timeout(TIME_MAX, attempt).await.unwrap_or_else(too_slow) {
+                Ok(reply) => TestOutcome { is_accepted: mail.is_accepted_by(&reply), answer: reply.describe() },
+                Err(reason) => {
+                    let advice = server.map(|server| format!(". {}", server.advice())).unwrap_or_default();
+                    TestOutcome { is_accepted: false, answer: format!("No answer: {reason}{advice}") }
+                }
+            }
         })
+    }
+}
+
+impl TestMail {
+    fn call(&self, name: &str, database: &Database) -> Call {
+        let text = format!("The database {name} can send mail through its destination {}.", self.destination);
+        let body = match &self.to {
+            Some(to) => json!({ "from": self.from, "to": to, "subject": "A test mail of Vivarium", "text": text }),
+            None => json!({}),
+        };
+        Call { wants_body: true, ..Call::new(database, Outgoing::post_json(&body)) }
+    }
+
+    /// An API that complains of an empty mail has accepted the credentials.
+    fn is_accepted_by(&self, reply: &Reply) -> bool {
+        reply.is_success() || (self.to.is_none() && !reply.is_smtp && matches!(reply.status, 400 | 422 | 429))
     }
 }

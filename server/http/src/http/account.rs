@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
-    Entered, LinkedIdentity, Mail, MailKind, Notice, NoticeKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword,
-    Token, is_bcrypt, normalize_login, wrong_password,
+    Entered, LinkedIdentity, MailKind, MailOrder, Passkey, Secret, SignedIn, SignedUp, StoredPassword, Token,
+    is_bcrypt, normalize_login, wrong_password,
 };
 use vivarium_schema::catalog::SignInMethod;
 use vivarium_schema::{ApiError, Code, Database, GlobalId, TransactionError, control};
@@ -114,7 +114,8 @@ pub(super) struct Accounts<'a> {
 
 impl Accounts<'_> {
     pub(super) fn stored(&self) -> control::Accounts<'_> {
-        control::Accounts::of(self.database)
+        let announcing = self.context.service.services().mailer.announcing(&self.caller.database_name, self.database);
+        control::Accounts::of(self.database).announcing(announcing)
     }
 
     async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, HttpError> {
@@ -123,17 +124,11 @@ impl Accounts<'_> {
         let signed_up = self.stored().sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
         match signed_up.inspect_err(|_| self.context.audit("sign-up.failed", ""))? {
             SignedUp::SignedIn(session) => Ok(self.signed_in("sign-up", &session)),
-            SignedUp::Pending(mail) => {
+            SignedUp::Pending(order) => {
                 self.context.audit("sign-up", "awaits verification");
                 // Only now is it known that the schema sends a mail for a sign-up.
-                if let Err(refusal) = self.charge(Limit::Mails) {
-                    if let Some(mail) = &mail {
-                        self.stored().note_lost_mail(mail).await?;
-                    }
-                    return Err(refusal);
-                }
-                self.name_provider(email);
-                Ok(self.send(async move { Ok(mail) }))
+                self.charge(Limit::Mails)?;
+                self.queue(&order).await
             }
         }
     }
@@ -205,15 +200,12 @@ impl Accounts<'_> {
         let (email, kind) = match form {
             MailRequest::Verify { email } => (email, MailKind::Verify),
             MailRequest::Reset { email } => (email, MailKind::Reset),
-            MailRequest::SignIn { email } => (self.stored().login_for_code(&email).await?, MailKind::SignIn),
+            MailRequest::SignIn { email } => (email, MailKind::SignIn),
         };
+        let order = self.stored().order_mail(&email, kind).await?;
         self.charge(Limit::Mails)?;
         self.context.audit("mail.requested", "");
-        if kind == MailKind::Reset {
-            self.name_provider(email.clone());
-        }
-        let database = self.database.clone();
-        Ok(self.send(async move { control::Accounts::of(&database).request_mail(&email, kind).await }))
+        self.queue(&order).await
     }
 
     async fn verify(&self, Verification { token, password }: Verification) -> Result<Response, HttpError> {
@@ -233,28 +225,27 @@ impl Accounts<'_> {
 
     async fn change_address(&self, form: NewAddress) -> Result<Response, HttpError> {
         let session = &self.caller.session;
-        let notice = match form {
+        match form {
             NewAddress::Request { email } => {
                 self.charge_account(&self.caller.principal.name)?;
                 self.charge(Limit::Mails)?;
-                let mail = self.stored().request_address(session, &email).await?;
+                let order = self.stored().request_address(session, &email).await?;
                 self.context.audit("email.requested", &self.caller.loggable_name());
-                return Ok(self.send(async move { Ok(mail) }));
+                return self.queue(&order).await;
             }
             NewAddress::WithPassword { email, password } => {
                 self.charge_account(&self.caller.principal.name)?;
                 self.charge(Limit::Mails)?;
                 let stored = self.check_password(password, self.stored().password_of_session(session).await?).await?;
-                self.stored().change_login(session, &stored, &email).await?
+                self.stored().change_login(session, &stored, &email).await?;
             }
             NewAddress::Confirm { token } => {
                 let changed = self.stored().change_address(session, self.mailed_token(&token)?).await;
-                changed.map_err(|abort| self.token_refused(abort))?
+                changed.map_err(|abort| self.token_refused(abort))?;
             }
-        };
+        }
 
         self.context.audit("email.changed", &self.caller.loggable_name());
-        self.send(async move { Ok(notice) });
         Ok(self.empty(StatusCode::OK))
     }
 
@@ -343,31 +334,12 @@ impl Accounts<'_> {
         if has_admin_key { Ok(()) } else { self.context.charge(limit) }
     }
 
-    fn send(&self, mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static) -> Response {
+    /// Responds with 202 once the email is stored.
+    async fn queue(&self, order: &MailOrder) -> Result<Response, HttpError> {
         let mailer = &self.context.service.services().mailer;
-        if let Err(reason) = mailer.send(&self.caller.database_name, self.database, mail) {
-            self.context.audit("mail.dropped", reason);
-        }
-        self.empty(StatusCode::ACCEPTED)
-    }
-
-    /// Tells the user of a login which provider they sign in with, if they have no password to reset.
-    fn name_provider(&self, login: String) {
-        let database = self.database.clone();
-        self.notify(async move { control::Accounts::of(&database).provider_notice(&login).await });
-    }
-
-    /// Tells a user that their account has a new way in, which an intruder may have added.
-    pub(super) fn announce(&self, user: GlobalId, kind: NoticeKind) {
-        let database = self.database.clone();
-        self.notify(async move { control::Accounts::of(&database).notice(user, kind).await });
-    }
-
-    fn notify(&self, notice: impl Future<Output = Result<Option<Notice>, TransactionError>> + Send + 'static) {
-        let mailer = &self.context.service.services().mailer;
-        if let Err(reason) = mailer.notify(&self.caller.database_name, self.database, notice) {
-            self.context.audit("mail.dropped", reason);
-        }
+        let queued = mailer.queue(&self.caller.database_name, self.database, order).await.map_err(HttpError::from);
+        queued.inspect_err(|refusal| self.context.audit("mail.dropped", &refusal.message))?;
+        Ok(self.empty(StatusCode::ACCEPTED))
     }
 
     pub(super) fn signed_in(&self, event: &'static str, session: &SignedIn) -> Response {

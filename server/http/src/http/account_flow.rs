@@ -12,7 +12,7 @@ use poem::Response;
 use serde_json::json;
 use serde_json::value::RawValue;
 use vivarium_schema::Code;
-use vivarium_schema::auth::{Flow, FlowPurpose, NoticeKind, Passkey, invalid_proof};
+use vivarium_schema::auth::{Flow, FlowPurpose, Passkey, invalid_proof};
 use vivarium_schema::control::ProviderOutcome;
 
 impl Accounts<'_> {
@@ -97,21 +97,12 @@ impl Accounts<'_> {
         Testimony { proved, profile, address_failure }: Testimony,
         data_json: Option<&str>,
     ) -> Result<Response, HttpError> {
-        let sends_notices = self.context.service.services().mailer.sends_notices(&self.caller.database_name);
-        let is_news = sends_notices && !self.stored().is_linked(&proved).await?;
         let outcome = self.stored().finish_provider(&self.caller.session, flow, &proved, data_json).await;
         let outcome = outcome.map_err(HttpError::from).map_err(|refusal| match address_failure {
             // The user would otherwise be told to verify an address that the provider has failed to name.
             Some(failure) if refusal.code == Code::Forbidden => HttpError::from(failure),
             _ => refusal,
         })?;
-        let (id, is_created) = match &outcome {
-            ProviderOutcome::Entered(entered) => (entered.session.user, entered.is_created),
-            ProviderOutcome::Linked(id) => (*id, false),
-        };
-        if is_news && !is_created {
-            self.announce(id, NoticeKind::IdentityAdded(proved.provider.clone()));
-        }
         let mut body = match outcome {
             ProviderOutcome::Entered(entered) => self.entered(&entered),
             ProviderOutcome::Linked(id) => {
@@ -126,7 +117,6 @@ impl Accounts<'_> {
     async fn add_passkey(&self, flow: &Flow, passkey: &Passkey) -> Result<Response, HttpError> {
         let id = self.stored().add_passkey(&self.caller.session, flow, passkey).await?;
         self.context.audit("linked", &format!("user:{id}: a passkey"));
-        self.announce(id, NoticeKind::PasskeyAdded);
         Ok(self.ok(&json!({ "user": user(id) })))
     }
 

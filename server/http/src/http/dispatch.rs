@@ -189,7 +189,7 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
             let database = service.database(&caller)?;
             let claim = database.untimed_claim().of_visitor(Allowance::of(service, &caller, database).visitor_percent);
             let response = claim.scope(pin!(account::handle(context, &caller, action, request))).await;
-            context.service.services().mailer.settle_for_tests(&caller.database_name).await;
+            context.service.services().mailer.settle_for_tests(database).await;
             response
         }
         Handler::Methods => account::methods(context, &caller).await,

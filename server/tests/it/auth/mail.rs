@@ -151,6 +151,11 @@ fn verification_without_a_hook_is_named_at_start_and_in_plans() {
     assert!(app.await_log("auth.mail_hook").contains("WARN"));
     assert!(plan(&app, &edited).contains("no new user can sign in: set auth.mail_hook"));
     assert!(!plan(&app, &schema).contains("mail_hook") && !plan(&app, SCHEMA).contains("mail_hook"));
+    for (route, body) in [("sign-up", login(ADA, PASSWORD)), ("mail", json!({ "kind": "RESET", "email": ADA }))] {
+        assert!(
+            refused(&app.post(&format!("/auth/{route}"), None, &body), 503, "UNAVAILABLE").contains("auth.mail_hook")
+        );
+    }
     assert!(!plan(&start("info").0, &edited).contains("mail_hook"));
 }
 
@@ -232,7 +237,7 @@ fn mails_that_await_a_retry_keep_no_other_mail_from_the_hook() {
     let app = outside.app();
     outside.answer("/mail", 422, &json!({}));
     // One more than may be in flight.
-    for number in 0..65 {
+    for number in 0..9 {
         let email = format!("{number}@example.com");
         app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": email }));
         until("the first attempt arrives", || (outside.mail()["to"] == email).then_some(()));
@@ -278,12 +283,18 @@ fn mails_wait_for_as_long_as_their_service_asks() {
 }
 
 #[test]
-fn a_mail_that_cannot_wait_long_enough_is_given_up_and_can_be_requested_again() {
+fn a_mail_that_the_hook_keeps_rejecting_is_given_up_and_can_be_requested_again() {
     let (app, hook) = start("info");
     app.post("/auth/sign-up", None, &login(ADA, PASSWORD));
-    hook.receive().answer("429 Quota\r\nretry-after: 3600", "");
+    for _ in 0..3 {
+        let call = hook.receive();
+        let echo = call.body.clone();
+        call.answer("422 Invalid", &echo);
+    }
     let series = r#"vivarium_account_mails_total{database="main",outcome="given_up"}"#;
     until("it is counted", || (app.get("/metrics", Some(&app.admin)).metric(series) == Some(1)).then_some(()));
+    let job = json!({ "name": "@account", "detail": format!("VERIFY to {ADA}"), "error": "The answer was HTTP 422." });
+    assert_eq!(app.administer("", "{ jobs(failed: true) { name detail error } }")["jobs"], json!([job]));
 
     app.post("/auth/mail", None, &json!({ "kind": "VERIFY", "email": ADA }));
     let verification = json!({ "token": receive(&hook, "VERIFY", 200), "password": PASSWORD });

@@ -91,8 +91,7 @@ fn a_restored_copy_sends_nothing_until_it_is_resumed() {
     app.cli(&format!("jobs retry {id}")).succeed();
     app.mutate(r#"later(name: "write")"#);
     sign_up(&app.server, ADA);
-    app.server.post("/auth/mail", None, &json!({ "email": ADA, "kind": "RESET" }));
-    app.server.await_log("a mail was not sent");
+    assert_eq!(app.server.post("/auth/mail", None, &json!({ "email": ADA, "kind": "RESET" })).status, 503);
     until("the jobs are overdue", || {
         (app.administer("{ jobStatus { lagSeconds } }")["jobStatus"]["lagSeconds"] != 0).then_some(())
     });
@@ -119,7 +118,7 @@ fn the_mail_function_takes_the_place_of_the_mail_hook_and_stores_no_token() {
     let mail: Value = serde_json::from_str(&request.body).unwrap();
     assert_eq!((request.line.as_str(), request.headers["x-key"].as_str()), ("POST /v1/mail", HEADER));
     assert_eq!([&mail["to"], &mail["kind"]], [ADA, "RESET"]);
-    assert_eq!(app.administer("{ jobs { id } }")["jobs"], json!([]));
+    assert_eq!(app.administer("{ jobs { detail } }")["jobs"], json!([{ "detail": format!("RESET to {ADA}") }]));
     request.answer("200 OK", "");
     token(&app.server.post("/auth/password", None, &json!({ "token": mail["token"], "new": "another password" })));
     assert!(hook.is_idle());

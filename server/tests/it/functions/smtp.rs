@@ -1,12 +1,13 @@
 //! Mail servers as destinations. `server/tests/mail/` has the tests with real ones.
 
 use super::mail_server::{MailServer, Security};
-use crate::app::{ADA, App, UNLIMITED, data, token};
-use crate::harness::TestDir;
+use crate::app::{ADA, App, UNLIMITED, data, refused, token};
 use crate::harness::cluster::until;
+use crate::harness::{TestDir, stored_bytes};
 use crate::instance::{Invocation, cli};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 const SCHEMA: &str = r#"
 type User @collection @account(login: "email", verified: "verifiedAt", methods: [CODE], mail: "sendMail")
@@ -30,7 +31,10 @@ export async function fetch({ options }, ctx) {
 
 /// A server whose destination `mail` has these settings.
 fn start(settings: &str) -> App {
-    let dir = TestDir::new();
+    start_in(TestDir::new(), settings)
+}
+
+fn start_in(dir: TestDir, settings: &str) -> App {
     let module = dir.write("app.js", MODULE);
     let config = format!("{UNLIMITED}[functions]\nmodule = {module:?}\n[functions.destinations.mail]\n{settings}");
     App::start_in(dir, SCHEMA, &config)
@@ -90,6 +94,9 @@ fn the_test_mail_goes_through_both_kinds_of_tls_and_never_without_the_one_that_i
         assert_eq!(header(&session, "To"), ADA);
     }
 
+    assert!(test("--destination mail").succeed().contains("has accepted the connection"));
+    assert!(tls.is_idle());
+    test("--destination stripped").fail(4, "use smtps://");
     test(&format!("--to {ADA} --destination stripped")).fail(4, "does not offer STARTTLS");
     test(&format!("--to {ADA} --destination forged")).fail(4, "certificate");
     assert!(plain.is_idle() && start_tls.is_idle());
@@ -117,8 +124,8 @@ fn the_queue_repeats_a_4xx_under_one_message_id_and_gives_up_a_5xx() {
 
     call(&app, "send", &mail(&json!({ "to": "unknown@example.com" })));
     assert_eq!(failed_job("jobs(failed: true)").1, "The answer was SMTP 550: 5.1.1 no such user");
-    let refused = std::iter::repeat_with(|| server.receive()).find(|session| session.contains("<unknown@")).unwrap();
-    assert_ne!(header(&refused, "Message-ID"), header(&first, "Message-ID"));
+    let rejected = std::iter::repeat_with(|| server.receive()).find(|session| session.contains("<unknown@")).unwrap();
+    assert_ne!(header(&rejected, "Message-ID"), header(&first, "Message-ID"));
 }
 
 #[test]
@@ -153,8 +160,8 @@ fn addresses_and_subjects_stay_text() {
         (mail(&json!({ "to": "ada@example.com, eve@example.com" })), "to must be one address"),
         (mail(&json!({ "to": "ada@example.com, Eve <eve@example.com>" })), "to must be one address"),
         (mail(&json!({ "to": "Ada <ada@example.com>, Eve <eve@example.com>" })), "to must be one address"),
-        (mail(&json!({ "to": "ada@example.com\r\nRCPT TO:<eve@example.com>" })), "to must be one address"),
-        (mail(&json!({ "from": "\"a\r\nBcc: b\" <hello@example.com>" })), "from must be one address"),
+        (mail(&json!({ "to": "ada@example.com\r\nBcc: eve@example.com" })), "to must be one address"),
+        (mail(&json!({ "from": "Shop <hello@example.com\r\nBcc: b>" })), "from must be one address"),
         (mail(&json!({ "replyTo": "" })), "replyTo must be one address"),
         (mail(&json!({ "to": "zoë@example.com" })), "SMTPUTF8"),
         (mail(&json!({ "cc": "eve@example.com" })), "only html and replyTo"),
@@ -164,6 +171,73 @@ fn addresses_and_subjects_stay_text() {
         assert!(answer.starts_with("554 Vivarium has not sent") && answer.contains(reason), "{options}: {answer}");
     }
     assert!(server.is_idle());
+}
+
+#[test]
+fn no_name_keeps_an_email_from_the_address_in_brackets() {
+    let (app, server) = start_plain();
+    let long = "a".repeat(3_000);
+    let names =
+        ["ada@example.com", "Ada @ Home", "Ann <3", "Eve <eve@example.com>", "a\"b\\", "\"", "a\r\nBcc: b", "", &long];
+    for name in names.into_iter().chain(["Zoë\u{2028}🎉", "(", "=?x?=", "\"Eve, eve@example.com\""]) {
+        let mailbox = format!("{name} <{ADA}>");
+        let members = json!({ "from": mailbox, "to": mailbox, "replyTo": mailbox });
+        assert_eq!(call(&app, "fetch", &mail(&members)), "250 2.0.0 queued as 7", "{name}");
+        let session = server.receive();
+        assert!(session.contains(&format!("MAIL FROM:<{ADA}>\r\nRCPT TO:<{ADA}>\r\nDATA\r\n")), "{session}");
+        assert!(session.is_ascii() && !session.contains("\nBcc:"), "{session}");
+        assert!(session.lines().all(|line| line.len() <= 998), "{session}");
+    }
+
+    call(&app, "fetch", &mail(&json!({ "to": "a..b@example.com", "replyTo": "zoë@example.com" })));
+    let session = server.receive();
+    assert!(session.contains("RCPT TO:<\"a..b\"@example.com>") && !session.contains("Reply-To"), "{session}");
+}
+
+#[test]
+fn every_user_of_a_burst_gets_a_code_that_works_despite_a_rate_limit_and_a_crash() {
+    const USERS: usize = 20;
+    let server = MailServer::start(Security::None);
+    server.limit_rate(4);
+    let settings = format!("url = 'smtp://{}'", server.address);
+    let app = start(&settings);
+    std::thread::scope(|scope| {
+        for number in 0..USERS {
+            let form = json!({ "kind": "SIGN_IN", "email": format!("{number}@example.com") });
+            let app = &app;
+            scope.spawn(move || assert_eq!(app.post("/auth/mail", None, &form).status, 202));
+        }
+    });
+    until("the service pushes back", || (server.refusals() > 0).then_some(()));
+    let waiting = app.administer("", "{ jobStatus { waiting } }")["jobStatus"]["waiting"].to_string();
+    let App { server: killed, dir, .. } = app;
+    killed.kill();
+    assert_ne!(waiting.trim_matches('"'), "0");
+
+    let app = start_in(dir, &settings);
+    let mut codes = BTreeMap::new();
+    while codes.len() < USERS {
+        let session = server.receive();
+        let code = session.split_once("Enter ").unwrap().1[..8].to_owned();
+        codes.entry(header(&session, "To").to_owned()).or_insert(code);
+    }
+    let stored = String::from_utf8_lossy(&stored_bytes(&app.dir.path("data"))).into_owned();
+    for (email, code) in codes {
+        assert!(!stored.contains(&format!("Enter {code}")), "a code is stored in plaintext");
+        token(&app.post("/auth/sign-in", None, &json!({ "email": email, "code": code })));
+    }
+}
+
+#[test]
+fn no_address_gets_an_email_accepted_while_the_mail_function_is_paused() {
+    let (app, server) = start_plain();
+    let request = || app.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": ADA }));
+    command(&app, "jobs pause").succeed();
+    assert!(refused(&request(), 503, "UNAVAILABLE").contains("vivarium jobs resume"));
+
+    command(&app, "jobs resume").succeed();
+    assert_eq!(request().status, 202);
+    assert_eq!(header(&server.receive(), "To"), ADA);
 }
 
 #[test]

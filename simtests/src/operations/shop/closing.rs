@@ -4,7 +4,7 @@
 use super::{CUSTOMERS, RETRY_DELAY, Shop};
 use crate::check::Violation;
 use crate::check::shop::{AUDIT, CHANGES, Queue, Sent, TEXTS, check_trigger, ensure, violation};
-use crate::destinations::{self, RETRY_AFTER, Received};
+use crate::destinations::{self, RETRY_AFTER, Received, TOO_FAST};
 use madsim::time::{Instant, sleep};
 use serde_json::Value;
 use std::time::Duration;
@@ -64,8 +64,8 @@ impl Shop {
         for job in self.insist(list).await {
             let is_spent = job.name == TEXTS && job.error.is_some();
             ensure(!is_spent, "attempts", || format!("{job:?} waits after its only attempt"))?;
-            let is_limited =
-                self.has_right_clocks && job.error.as_ref().is_some_and(|error| error.contains("HTTP 429"));
+            let is_over_quota = |error: &String| error.contains("HTTP 429") && !error.contains(TOO_FAST);
+            let is_limited = self.has_right_clocks && job.error.as_ref().is_some_and(is_over_quota);
             // Half, since the clocks of two leaders differ.
             let waits = job.due_micros - job.created_micros >= RETRY_AFTER.as_micros() as i64 / 2;
             ensure(!is_limited || waits, "retry-after", || format!("{job:?} does not wait for {RETRY_AFTER:?}"))?;

@@ -1,38 +1,39 @@
-//! Hands mails and notices to the schema's mail function or to the application's hook, which have them sent.
+//! Queues account emails, and hands those that are due to the schema's mail function or to the application's hook.
 //!
-//! Invariant: delivery runs in the background, so neither a response nor its timing shows whether a mail was sent. Only a
-//! temporary server waits for it.
+//! Invariant: a request only queues its email, so neither its response nor its timing shows whether one is sent. Only a
+//! temporary server waits for that.
 
-mod errand;
-mod queue;
-mod retries;
+mod attempt;
+mod draft;
 
 use super::AuthServices;
 use super::rate_limiter::{Rate, RateLimiter};
 use crate::config::Settings;
 use crate::functions::{Credentials, Destination, FunctionServices, read_signing_key};
 use crate::https;
-use errand::{Errand, Message};
-use queue::{QueueKind, Queues};
+use attempt::Attempt;
+use draft::Drafts;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
-use vivarium_schema::auth::{Mail, Notice};
-use vivarium_schema::database::DestinationLimits;
-use vivarium_schema::{Database, TransactionError};
+use std::time::Duration;
+use vivarium_schema::auth::MailOrder;
+use vivarium_schema::control::Announcing;
+use vivarium_schema::database::{DestinationLimits, MailDelivery};
+use vivarium_schema::{ApiError, Code, Database, TransactionError};
 
 /// For each attempt at the mail hook.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// A temporary server responds after this time, although a test has not answered the request of an email.
+const SETTLE_TIME_MAX: Duration = Duration::from_secs(30);
 const NO_HOOK: &str = "no auth.mail_hook is configured, and the schema has no @account(mail:)";
 
 /// The ways in which the databases send mail.
 pub struct Mailer {
     auth: Arc<AuthServices>,
     functions: Arc<FunctionServices>,
-    queues: Arc<Queues>,
-    limiter: Arc<RateLimiter>,
+    drafts: Drafts,
+    limiter: RateLimiter,
     /// `rate_limits.mails_per_day`.
     rate: Rate,
     prints: bool,
@@ -43,8 +44,8 @@ impl Mailer {
         Mailer {
             auth,
             functions,
-            queues: Arc::default(),
-            limiter: Arc::default(),
+            drafts: Drafts::default(),
+            limiter: RateLimiter::default(),
             rate: Rate::per_day(settings.rate_limits.mails_per_day),
             prints: false,
         }
@@ -60,72 +61,59 @@ impl Mailer {
         self.prints
     }
 
-    /// Whether a database has `mail_notices`.
-    pub fn sends_notices(&self, name: &str) -> bool {
-        !self.auth.of(name).omits_notices
-    }
-
-    /// Awaits `mail` in the background and delivers it, if there is one. Failures are logged.
-    ///
-    /// # Errors
-    /// The reason why delivery was not started.
-    pub fn send(
-        &self,
-        name: &str,
-        database: &Database,
-        mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static,
-    ) -> Result<(), &'static str> {
-        let errand = self.errand(name, database, QueueKind::Mails)?;
-        tokio::spawn(errand.run(async move { mail.await.map(|mail| mail.map(Message::Mail)) }));
-        Ok(())
-    }
-
-    /// As [`Mailer::send`], for a notice. It does nothing unless the database has `mail_notices`.
-    ///
-    /// # Errors
-    /// The same.
-    pub fn notify(
-        &self,
-        name: &str,
-        database: &Database,
-        notice: impl Future<Output = Result<Option<Notice>, TransactionError>> + Send + 'static,
-    ) -> Result<(), &'static str> {
-        if self.sends_notices(name) {
-            let errand = self.errand(name, database, QueueKind::Notices)?;
-            tokio::spawn(errand.run(async move { notice.await.map(|notice| notice.map(Message::Notice)) }));
+    /// Which changes of a database's accounts get a notice.
+    pub(crate) fn announcing(&self, name: &str, database: &Database) -> Announcing {
+        if self.obstacle(name, database).is_some() {
+            Announcing::Nothing
+        } else if self.auth.of(name).omits_notices {
+            Announcing::NewAddresses
+        } else {
+            Announcing::Everything
         }
-        Ok(())
     }
 
-    /// On a temporary server, waits until each mail of a database has had its first attempt. A test can then rely on
+    /// Stores an email in the queue of its database.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` if this node has no way to send it; as [`Database::queue_mail`].
+    pub(crate) async fn queue(
+        &self,
+        name: &str,
+        database: &Database,
+        order: &MailOrder,
+    ) -> Result<(), TransactionError> {
+        if let Some(reason) = self.obstacle(name, database) {
+            return Err(ApiError::new(Code::Unavailable, format!("This server cannot send email: {reason}.")).into());
+        }
+        if order.is_deliverable() { database.queue_mail(order).await } else { Ok(()) }
+    }
+
+    /// Makes one attempt at an email of `database`.
+    pub(crate) async fn send(&self, database: &Database, delivery: MailDelivery) {
+        let name = &delivery.database.clone();
+        Attempt { mailer: self, database, name }.run(delivery).await;
+    }
+
+    /// On a temporary server, waits until each email of a database has had its first attempt. A test can then rely on
     /// having received it.
-    pub async fn settle_for_tests(&self, name: &str) {
-        while self.functions.is_for_tests() && self.queues.has_first_attempts(name) {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+    pub async fn settle_for_tests(&self, database: &Database) {
+        let settled = async {
+            while self.functions.is_for_tests() && database.has_untried_mail().await.unwrap_or(false) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        let _ = tokio::time::timeout(SETTLE_TIME_MAX, settled).await;
     }
 
-    fn errand(&self, name: &str, database: &Database, queue: QueueKind) -> Result<Errand, &'static str> {
-        if !self.auth.has_mail_hook(name) && !self.prints && !self.functions.has_destinations(name) {
-            return Err(if database.has_mail_function() { "no destination is configured" } else { NO_HOOK });
+    /// Why this node cannot send the emails of a database.
+    fn obstacle(&self, name: &str, database: &Database) -> Option<&'static str> {
+        if self.prints {
+            None
+        } else if database.has_mail_function() {
+            (!self.functions.has_destinations(name)).then_some("no destination is configured for @account(mail:)")
+        } else {
+            (!self.auth.has_mail_hook(name)).then_some(NO_HOOK)
         }
-        let Some(place) = self.queues.enter(name, queue) else {
-            database.counters().mails_given_up.fetch_add(1, Relaxed);
-            return Err("too many deliveries are in progress");
-        };
-        Ok(Errand {
-            database_name: name.to_owned(),
-            database: database.clone(),
-            auth: Arc::clone(&self.auth),
-            functions: Arc::clone(&self.functions),
-            limiter: Arc::clone(&self.limiter),
-            rate: self.rate,
-            prints: self.prints,
-            queues: Arc::clone(&self.queues),
-            place,
-            is_retrying: false,
-            began: Instant::now(),
-        })
     }
 }
 

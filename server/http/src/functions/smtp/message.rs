@@ -7,7 +7,7 @@ use email_encoding::headers::rfc2047;
 use email_encoding::headers::writer::EmailWriter;
 use lettre::address::Envelope;
 use lettre::message::header::{HeaderName, HeaderValue};
-use lettre::message::{Mailbox, MultiPart, SinglePart};
+use lettre::message::{Mailbox, Mailboxes, MultiPart, SinglePart};
 use lettre::{Address, Message};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
@@ -20,6 +20,8 @@ use vivarium_schema::hex;
 const HEADERS: [&str; 4] = ["content-type", "idempotency-key", "traceparent", "tracestate"];
 /// A line has at most 998 bytes, and only an encoded word can be split.
 const WORD_BYTES_MAX: usize = 900;
+/// A longer name is cut, so that its header fits into a line.
+const NAME_CHARS_MAX: usize = 200;
 const SHAPE: &str = "its json must have the strings from, to, subject and text, and beside them only html and replyTo";
 
 /// The `json` of a request.
@@ -34,12 +36,23 @@ struct Fields {
     reply_to: Option<String>,
 }
 
+/// Whether a server takes addresses that are not ASCII before their `@`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Addresses {
+    Ascii,
+    International,
+}
+
 /// The error is a message fragment.
-pub(super) fn compose(call: &Call, body: &[u8]) -> Result<Message, String> {
+pub(super) fn compose(call: &Call, body: &[u8], addresses: Addresses) -> Result<Message, String> {
     check_options(&call.request)?;
     let fields: Fields = serde_json::from_slice(body).map_err(|_| SHAPE)?;
     let from = mailbox("from", &fields.from)?;
     let to = mailbox("to", &fields.to)?;
+    let is_supported = |mailbox: &Mailbox| addresses == Addresses::International || mailbox.email.user().is_ascii();
+    if !is_supported(&from) || !is_supported(&to) {
+        return Err("an address is not ASCII, and the server does not offer SMTPUTF8".to_owned());
+    }
     let envelope = Envelope::new(Some(from.email.clone()), vec![to.email.clone()]).expect("it has a recipient");
 
     // A digest, because a key may have characters that an id cannot have.
@@ -53,8 +66,9 @@ pub(super) fn compose(call: &Call, body: &[u8]) -> Result<Message, String> {
         .from(from)
         .to(to)
         .raw_header(subject(fields.subject));
-    if let Some(reply_to) = &fields.reply_to {
-        builder = builder.reply_to(mailbox("replyTo", reply_to)?);
+    // An email without it is better than none.
+    if let Some(reply_to) = fields.reply_to.map(|given| mailbox("replyTo", &given)).transpose()?.filter(is_supported) {
+        builder = builder.reply_to(reply_to);
     }
 
     let message = match fields.html {
@@ -72,29 +86,36 @@ fn check_options(request: &Outgoing) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// One address, with or without a name. Its domain is in ASCII, which every server takes.
-fn mailbox(field: &str, given: &str) -> Result<Mailbox, String> {
+/// One address, with or without a name. The name may be any text, unless that makes the whole a list of addresses.
+pub(super) fn mailbox(field: &str, given: &str) -> Result<Mailbox, String> {
     let invalid = || format!("{field} must be one address, such as ada@example.com or Ada <ada@example.com>");
-    if given.contains(char::is_control) {
+    if given.parse::<Mailboxes>().is_ok_and(|list| list.iter().count() > 1) {
         return Err(invalid());
     }
 
-    let mut mailbox: Mailbox = given.parse().ok().or_else(|| with_unquoted_name(given)).ok_or_else(invalid)?;
-    if !mailbox.email.domain().is_ascii() {
-        let domain = Host::parse(mailbox.email.domain()).map_err(|_| invalid())?;
-        mailbox.email = Address::new(mailbox.email.user(), domain.to_string()).map_err(|_| invalid())?;
-    }
-    Ok(mailbox)
+    let given = given.trim();
+    let (name, email) = given.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')).unwrap_or(("", given));
+    let name = Some(display_name(name)).filter(|name| !name.is_empty());
+    Ok(Mailbox::new(name, address(email.trim()).ok_or_else(invalid)?))
 }
 
-/// Reads a name that the standard wants in quotes, as in `Acme, Inc. <hello@example.com>`. A name that could hold another
-/// address is refused.
-fn with_unquoted_name(given: &str) -> Option<Mailbox> {
-    let (name, address) = given.trim().strip_suffix('>')?.split_once('<')?;
-    if name.contains(['@', '>', '"', '\\']) {
-        return None;
-    }
-    format!("\"{}\" <{address}>", name.trim()).parse().ok()
+/// Its domain is in ASCII, which every server takes.
+fn address(given: &str) -> Option<Address> {
+    let (user, domain) = given.rsplit_once('@')?;
+    let domain = if domain.is_ascii() { domain.to_owned() } else { Host::parse(domain).ok()?.to_string() };
+    Address::new(user, &domain).ok().or_else(|| {
+        // The standard wants quotes around a name with misplaced dots, such as `a..b`.
+        Address::new(user.replace('.', ""), &domain).ok()?;
+        Address::new(format!("\"{user}\""), &domain).ok()
+    })
+}
+
+/// A name on one line, without the quotes that it may have.
+fn display_name(given: &str) -> String {
+    let line = given.trim().replace(char::is_control, " ");
+    let quoted = format!("{line} <a@example.com>").parse::<Mailbox>().ok().filter(|_| line.starts_with('"'));
+    let name = quoted.map_or(line, |quoted| quoted.name.unwrap_or_default());
+    String::from_iter(name.chars().take(NAME_CHARS_MAX)).trim().to_owned()
 }
 
 /// lettre encodes only the words that are not printable ASCII. A reader would decode one that looks encoded, and

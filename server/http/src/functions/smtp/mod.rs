@@ -9,15 +9,20 @@
 //! Invariant: neither a password nor a message leaves this machine without TLS.
 
 mod message;
+mod refusal;
 
 use super::Call;
 use super::private_network::is_private;
 use crate::https;
-use lettre::Message;
 use lettre::transport::smtp::Error;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters};
-use lettre::transport::smtp::extension::{ClientId, Extension};
+use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
+use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
+use lettre::transport::smtp::response::{Response, Severity};
+use lettre::{Address, Message};
+use message::Addresses;
+use refusal::Step;
 use std::error::Error as _;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -27,6 +32,8 @@ use tokio::time::timeout;
 use ureq::http::Uri;
 use vivarium_schema::database::Reply;
 
+/// Services limit the connections of an account, some to three or ten.
+pub(super) const CONCURRENCY: usize = 4;
 /// An address that does not answer within this time gives way to the next one of its host.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
 /// The server has the message by then, so nothing depends on its reply to `QUIT`.
@@ -98,38 +105,58 @@ impl MailServer {
 
     /// Sends the mail in `body` once. An error means that there is no reply; the mail may have arrived.
     pub(super) async fn send(&self, call: &Call, body: &[u8]) -> Result<Reply, String> {
-        let attempt = match message::compose(call, body) {
-            Ok(message) => self.hand_over(&message).await,
-            Err(reason) => Err(Failure::unsent(&reason)),
+        self.hand_over(call, body).await.or_else(Failure::into_outcome)
+    }
+
+    /// Goes through the steps of an attempt up to naming the sender, and sends nothing. The error is as for a mail.
+    pub(super) async fn check(&self, from: &str) -> Result<Reply, String> {
+        let attempt = async {
+            let from = message::mailbox("from", from).map_err(|reason| Failure::unsent(&reason))?.email;
+            let mut connection = self.open_session(&from).await?;
+            let response = connection.command(Mail::new(Some(from), Vec::new())).await;
+            quit(connection);
+            Ok::<Reply, Failure>(reply_of(&response?))
         };
-        match attempt {
-            Ok(reply) => Ok(reply),
-            Err(Failure::Refused(reply)) => Ok(*reply),
-            Err(Failure::NoAnswer(reason)) => Err(reason),
+        attempt.await.or_else(Failure::into_outcome)
+    }
+
+    /// What to try if there is no reply.
+    pub(super) fn advice(&self) -> &'static str {
+        match self.security {
+            Security::Tls(_) => {
+                "If the port expects STARTTLS, use smtp:// in place of smtps://. Some hosting providers block port 465: \
+                 try smtp:// with port 587."
+            }
+            Security::StartTls(_) | Security::Loopback => {
+                "If the port expects TLS from the start, as 465 does, use smtps:// in place of smtp://."
+            }
         }
     }
 
-    async fn hand_over(&self, message: &Message) -> Result<Reply, Failure> {
-        let envelope = message.envelope();
-        // Relays may refuse a client that calls itself localhost, and this machine may have no public name.
-        let domain = envelope.from().map(|sender| ClientId::Domain(sender.domain().to_owned()));
-        let mut connection = self.connect(&domain.unwrap_or_default()).await?;
+    async fn hand_over(&self, call: &Call, body: &[u8]) -> Result<Reply, Failure> {
+        let compose = |addresses| message::compose(call, body, addresses).map_err(|reason| Failure::unsent(&reason));
+        let mut message = compose(Addresses::International)?;
+        let mut connection = self.open_session(message.envelope().from().expect("it has a sender")).await?;
 
+        if has_international_address(&message) && !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
+            message = compose(Addresses::Ascii)?;
+        }
+        let reply = transfer(&mut connection, &message).await;
+        quit(connection);
+        reply
+    }
+
+    /// Connects and authenticates.
+    async fn open_session(&self, sender: &Address) -> Result<AsyncSmtpConnection, Failure> {
+        // Relays may refuse a client that calls itself localhost, and this machine may have no public name.
+        let mut connection = self.connect(&ClientId::Domain(sender.domain().to_owned())).await?;
         if let Some(credentials) = &self.credentials {
             if connection.server_info().get_auth_mechanism(DEFAULT_MECHANISMS).is_none() {
                 return Err(Failure::no_answer("the server offers neither AUTH PLAIN nor AUTH LOGIN"));
             }
             connection.auth(DEFAULT_MECHANISMS, credentials).await?;
         }
-
-        let is_ascii = envelope.to().iter().chain(envelope.from()).all(|address| address.user().is_ascii());
-        if !is_ascii && !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
-            return Err(Failure::unsent("an address is not ASCII, and the server does not offer SMTPUTF8"));
-        }
-        let response = connection.send(envelope, &message.formatted()).await?;
-
-        tokio::spawn(async move { timeout(QUIT_TIME_MAX, connection.quit()).await });
-        Ok(Reply::smtp(response.code().into(), Vec::from_iter(response.message()).join(" ")))
+        Ok(connection)
     }
 
     async fn connect(&self, client: &ClientId) -> Result<AsyncSmtpConnection, Failure> {
@@ -175,16 +202,59 @@ impl Failure {
     fn no_answer(reason: &str) -> Failure {
         Failure::NoAnswer(reason.to_owned())
     }
+
+    fn at(step: Step, error: &Error) -> Failure {
+        let text = error.source().map_or_else(|| error.to_string(), ToString::to_string);
+        let Some(code) = error.status().map(u16::from) else { return Failure::NoAnswer(text) };
+        let is_about_service = refusal::is_about_service(step, code, &text);
+        Failure::Refused(Box::new(Reply { is_about_service, ..Reply::smtp(code, text) }))
+    }
+
+    fn into_outcome(self) -> Result<Reply, String> {
+        match self {
+            Failure::Refused(reply) => Ok(*reply),
+            Failure::NoAnswer(reason) => Err(reason),
+        }
+    }
 }
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
-        let text = error.source().map_or_else(|| error.to_string(), ToString::to_string);
-        match error.status() {
-            Some(code) => Failure::Refused(Box::new(Reply::smtp(code.into(), text))),
-            None => Failure::NoAnswer(text),
-        }
+        Failure::at(Step::Session, &error)
     }
+}
+
+/// lettre's `send` does not report which command has failed.
+async fn transfer(connection: &mut AsyncSmtpConnection, message: &Message) -> Result<Reply, Failure> {
+    let envelope = message.envelope();
+    let text = message.formatted();
+    let mut parameters = Vec::from_iter(has_international_address(message).then_some(MailParameter::SmtpUtfEight));
+    parameters.extend((!text.is_ascii()).then_some(MailParameter::Body(MailBodyParameter::EightBitMime)));
+    connection.command(Mail::new(envelope.from().cloned(), parameters)).await?;
+
+    let recipient = Rcpt::new(envelope.to()[0].clone(), Vec::new());
+    connection.command(recipient).await.map_err(|error| Failure::at(Step::Recipient, &error))?;
+
+    let expect = |severity: Severity, response: Result<Response, Error>| match response {
+        Ok(response) if response.code().severity == severity => Ok(response),
+        Ok(response) => Err(Failure::NoAnswer(format!("the reply {} is for another command", response.code()))),
+        Err(error) => Err(Failure::at(Step::Message, &error)),
+    };
+    expect(Severity::PositiveIntermediate, connection.command(Data).await)?;
+    Ok(reply_of(&expect(Severity::PositiveCompletion, connection.message(&text).await)?))
+}
+
+/// Only an address is not encoded in a header.
+fn has_international_address(message: &Message) -> bool {
+    !message.headers().to_string().is_ascii()
+}
+
+fn reply_of(response: &Response) -> Reply {
+    Reply::smtp(response.code().into(), Vec::from_iter(response.message()).join(" "))
+}
+
+fn quit(mut connection: AsyncSmtpConnection) {
+    tokio::spawn(async move { timeout(QUIT_TIME_MAX, connection.quit()).await });
 }
 
 /// Trusts the certificate authorities in `ca_file`, or else those of the system.
