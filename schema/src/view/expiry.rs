@@ -2,6 +2,7 @@
 //!
 //! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
 
+use super::index::IndexRef;
 use super::{Fork, UNCOMMITTED, View};
 use crate::TransactionError;
 use crate::catalog::{Collection, FieldKind, OnDelete, foreign_keys};
@@ -9,7 +10,7 @@ use crate::field_path::referenced_ids;
 use crate::horizon::{DeletedRecord, Expiring, Horizons, hold};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Space, key};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentId, FieldId, Space, key};
 
 type RecordId = (CollectionId, DocumentId);
 
@@ -103,6 +104,48 @@ impl<'a> View<'a> {
             }
         }
         Ok(false)
+    }
+
+    /// Whether the keys of an index have a reference that reads as null while its record is hidden. Reads nothing.
+    pub(crate) fn may_hide_keys(&self, index: IndexRef) -> bool {
+        self.hideable_references(index).next().is_some()
+    }
+
+    /// Those of the records whose key in a unique index refers to a hidden record, and therefore identifies nothing.
+    pub(crate) async fn with_hidden_keys(
+        &mut self,
+        index: IndexRef,
+        ids: &[DocumentId],
+    ) -> Result<BTreeSet<DocumentId>, TransactionError> {
+        let mut holders = BTreeSet::new();
+        for (path, target) in Vec::from_iter(self.hideable_references(index)) {
+            if ids.is_empty() || self.backlog(target).await?.is_none() {
+                continue;
+            }
+
+            let stored = self.cells(index.target, ids).await?;
+            let mut references = Vec::new();
+            for (id, cell) in self.upgraded(index.target, stored)? {
+                let referenced = referenced_ids(Document::trusted(&cell.value), path);
+                references.extend(referenced.into_iter().map(|referenced| (id, referenced)));
+            }
+            let hidden = self.expired(target, &Vec::from_iter(references.iter().map(|(_, id)| *id))).await?;
+            holders.extend(references.iter().filter(|(_, referenced)| hidden.contains(referenced)).map(|(id, _)| *id));
+        }
+        Ok(holders)
+    }
+
+    /// The path and the target of each `SET_NULL` reference in an index that a horizon can affect.
+    fn hideable_references(&self, index: IndexRef) -> impl Iterator<Item = (&'a [FieldId], CollectionId)> {
+        let catalog = self.catalog;
+        let collection = catalog.collection(index.target);
+        let elements = collection.and_then(|it| it.index(index.id)).into_iter().flat_map(|it| &it.elements);
+        elements.filter_map(move |element| match collection?.field_at(catalog, &element.path)?.kind {
+            FieldKind::ToOne { target, on_delete: OnDelete::SetNull, .. } if self.may_hide_expired(target) => {
+                Some((&element.path[..], target))
+            }
+            _ => None,
+        })
     }
 
     /// Drops the expired documents.

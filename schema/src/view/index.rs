@@ -79,6 +79,11 @@ impl View<'_> {
             let passing = self.passing(index.target, &ids).await?;
             found.iter_mut().for_each(|id| *id = id.filter(|id| passing.contains(id)));
         }
+        if self.may_hide_keys(index) {
+            let ids: Vec<DocumentId> = found.iter().flatten().copied().collect();
+            let keyless = Box::pin(self.with_hidden_keys(index, &ids)).await?;
+            found.iter_mut().for_each(|id| *id = id.filter(|id| !keyless.contains(id)));
+        }
         Ok(found)
     }
 

@@ -97,7 +97,11 @@ impl WorkingSet<'_> {
             let message = if may_expire {
                 format!("An expired {} has this key and is not deleted yet: try again later.", collection.name)
             } else {
-                format!("A deleted {} has this key until its cascade has ended: try again later.", collection.name)
+                format!(
+                    "A deleted {} keeps its id and its unique values until its cascade has ended. Commit that delete by \
+                     itself, and try again later.",
+                    collection.name
+                )
             };
             ApiError::new(Code::UniqueViolation, message)
         };

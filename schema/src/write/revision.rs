@@ -477,12 +477,13 @@ fn same(before: Document<'_>, after: Document<'_>, path: &[FieldId]) -> bool {
 
 /// Translates storage's size and depth errors for the client.
 fn document_limit_error(collection: &Collection, error: Error, path: &InputPath<'_>) -> TransactionError {
+    let subject = crate::catalog::capitalize(&violation::a(&collection.name));
     let message = match error {
         Error::DocumentTooLong { limit } => {
-            format!("{} takes at most {limit} bytes: keep large values elsewhere.", violation::a(&collection.name))
+            format!("{subject} takes at most {limit} bytes: keep large values elsewhere.")
         }
         Error::ValueTooDeep { limit } => {
-            format!("{} nests lists and objects at most {limit} deep.", violation::a(&collection.name))
+            format!("{subject} nests lists and objects at most {limit} deep.")
         }
         other => return other.into(),
     };

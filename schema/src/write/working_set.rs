@@ -13,7 +13,7 @@ use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::view::relation_prefix;
-use crate::view::{EntryKey, LinkIndexes, Policy, Record, View};
+use crate::view::{EntryKey, IndexRef, LinkIndexes, Policy, Record, View};
 use crate::{ApiError, PathItem, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{Runtime, mutant, sometimes};
@@ -47,6 +47,8 @@ pub(super) struct WorkingSet<'a> {
     visible: BTreeSet<(CollectionId, DocumentId)>,
     /// The loaded targets that are stored, but expired.
     expired: BTreeSet<(CollectionId, DocumentId)>,
+    /// The loaded unique keys that refer to a hidden record, and so identify none.
+    hidden_keys: BTreeSet<Key>,
     /// The expired records whose unique keys were taken: see [`WorkingSet::evict_superseded`].
     pub(super) superseded: BTreeSet<(CollectionId, DocumentId)>,
     /// The bytes of the files that it may write, by their digests.
@@ -86,6 +88,7 @@ impl<'a> WorkingSet<'a> {
             permits: BTreeMap::new(),
             visible: BTreeSet::new(),
             expired: BTreeSet::new(),
+            hidden_keys: BTreeSet::new(),
             superseded: BTreeSet::new(),
             offered: BTreeMap::new(),
             documents: BTreeMap::new(),
@@ -168,6 +171,7 @@ impl<'a> WorkingSet<'a> {
         let mut documents = Vec::new();
         let mut entries = Vec::new();
         let mut guarded = Vec::new();
+        let mut hideable = Vec::new();
         for target in targets {
             guarded.extend(self.view.hides(target.collection).then_some(target));
             match &target.record {
@@ -175,11 +179,24 @@ impl<'a> WorkingSet<'a> {
                 other => {
                     let entry = |key: &Key| EntryKey { key: key.clone(), target: target.collection };
                     entries.extend(other.entries().iter().map(entry));
+                    let index = other.index().map(|id| IndexRef::new(id, target.collection));
+                    hideable.extend(index.filter(|index| self.view.may_hide_keys(*index)).map(|index| (index, target)));
                 }
             }
         }
         self.load(documents).await?;
         self.load_entries(entries).await?;
+        for (index, target) in hideable {
+            let ids = Vec::from_iter(target.record.entries().iter().find_map(|key| self.entry(key)));
+            let is_hidden = !Box::pin(self.view.with_hidden_keys(index, &ids)).await?.is_empty();
+            for key in target.record.entries() {
+                if is_hidden {
+                    self.hidden_keys.insert(key.clone());
+                } else {
+                    self.hidden_keys.remove(key);
+                }
+            }
+        }
         for target in guarded {
             let found = self.resolve(target).filter(|id| !self.deferred.is_placeholder(target.collection, *id));
             let Some(id) = found else { continue };
@@ -237,7 +254,9 @@ impl<'a> WorkingSet<'a> {
             RecordKey::Id(id) => (self.exists(target.collection, *id)
                 || self.deferred.is_placeholder(target.collection, *id))
             .then_some(*id),
-            other => other.entries().iter().find_map(|key| self.entry(key)),
+            other => {
+                other.entries().iter().filter(|key| !self.hidden_keys.contains(*key)).find_map(|key| self.entry(key))
+            }
         }
     }
 

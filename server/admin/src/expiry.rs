@@ -14,6 +14,10 @@ pub struct Expiry {
     clocks_disagree: bool,
     /// Whether expired data is hidden but not deleted yet.
     has_backlog: bool,
+    /// The collections in which that data has expired or was deleted.
+    backlog_collections: Vec<String>,
+    /// Whether a restore keeps expired data until the jobs are resumed.
+    on_hold: bool,
     /// How many records and entries this node has deleted since it started.
     deleted: BigInt,
 }
@@ -44,6 +48,8 @@ impl ExpiryQuery {
                 .map(|jump| ClockJump { from_micros: micros(jump.from), to_micros: micros(jump.to) }),
             clocks_disagree: agreed_time.is_none(),
             has_backlog: status.has_backlog,
+            backlog_collections: status.backlog_collections,
+            on_hold: status.is_on_hold,
             deleted: status.deleted.into(),
         })
     }

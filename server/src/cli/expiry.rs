@@ -7,10 +7,11 @@ use crate::terminal::{CliError, output};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 
-const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } clocksDisagree hasBacklog deleted } }";
-const BACKLOG: &str = "Deletion is behind. Expired data and large cascades are already hidden.\n\
-    After a restore, it waits up to a day for `vivarium jobs resume`.\n\
-    If it stays behind otherwise, search the leader's log for `stays hidden` and `a background task keeps failing`.";
+const STATUS: &str =
+    "{ expiry { clockJump { fromMicros toMicros } clocksDisagree hasBacklog backlogCollections onHold deleted } }";
+const ON_HOLD: &str = "This database was restored, so deletion waits up to a day for `vivarium jobs resume`.";
+const STUCK: &str =
+    "If it stays behind, search the leader's log for `stays hidden` and `a background task keeps failing`.";
 
 /// Inspect and resume the deletion of expired data.
 #[derive(Subcommand)]
@@ -33,6 +34,8 @@ struct Status {
     clock_jump: Option<ClockJump>,
     clocks_disagree: bool,
     has_backlog: bool,
+    backlog_collections: Vec<String>,
+    on_hold: bool,
     deleted: String,
 }
 
@@ -81,7 +84,12 @@ impl Status {
                 instant(&jump.from_micros),
                 instant(&jump.to_micros)
             ),
-            None if self.has_backlog => BACKLOG.to_owned(),
+            None if self.has_backlog => {
+                let collections = self.backlog_collections.join(", ");
+                let place = if collections.is_empty() { collections } else { format!(" in {collections}") };
+                let advice = if self.on_hold { ON_HOLD } else { STUCK };
+                format!("Deletion is behind{place}. Expired data and large cascades are already hidden.\n{advice}")
+            }
             None => "Deletion is up to date.".to_owned(),
         };
         format!("{state}\nDeleted by this node since its start: {}", self.deleted)

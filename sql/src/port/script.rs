@@ -7,6 +7,7 @@ use super::startup::{SignedIn, Startup};
 use super::wire::{Departure, SessionError, Wire};
 use super::{Guard, Port, panicked};
 use crate::session::{ScriptLimits, Session};
+use crate::tables::{Enum, Tables};
 use serde::Serialize;
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::tokenizer::{Token, Tokenizer};
@@ -93,9 +94,13 @@ impl Port {
         let startup = Startup { user, database: database_name, settings: Vec::new() };
         let (began, backend) = (runtime::now(), self.register(None));
         let mut wire = Wire::detached(has_left, &self.options);
+        let mut tables = None;
         let ran = catch_unwind(AssertUnwindSafe(|| {
-            Session::new(self, &backend, guard.clone(), SignedIn { database, session, is_admin, startup }, &mut wire)?
-                .run_script(&text, ScriptLimits { rows_max, is_read_only })
+            let signed_in = SignedIn { database, session, is_admin, startup };
+            let mut session = Session::new(self, &backend, guard.clone(), signed_in, &mut wire)?;
+            let ran = session.run_script(&text, ScriptLimits { rows_max, is_read_only });
+            tables = session.last_tables();
+            ran
         }));
         self.backends().remove(&backend.id);
         let elapsed_micros = u64::try_from((runtime::now() - began).as_micros()).unwrap_or(u64::MAX);
@@ -113,7 +118,8 @@ impl Port {
             guard.failed(error.code);
             wire.output.report(Severity::Error, error);
         }
-        let mut answer = ScriptAnswer::read(Fields(wire.output.bytes())).expect("the session writes valid messages");
+        let mut answer = ScriptAnswer::read(Fields(wire.output.bytes()), tables.as_deref())
+            .expect("the session writes valid messages");
         if let Some(error) = answer.error.as_mut().filter(|_| failure.is_some()) {
             (error.statement, error.position) = (None, syntax_position(&error.message));
         }
@@ -123,13 +129,13 @@ impl Port {
 }
 
 impl ScriptAnswer {
-    fn read(mut output: Fields<'_>) -> Result<ScriptAnswer> {
+    fn read(mut output: Fields<'_>, tables: Option<&Tables>) -> Result<ScriptAnswer> {
         let (mut answer, mut current) = (ScriptAnswer::default(), Completed::default());
         while !output.0.is_empty() {
             let (tag, length) = (output.byte()?, output.int()?.cast_unsigned() as usize);
             let mut body = Fields(output.bytes(length - 4)?);
             match tag {
-                b'T' => current.columns = Some(columns(body)?),
+                b'T' => current.columns = Some(columns(body, tables)?),
                 b'D' => current.rows.push(row(body)?),
                 b's' => current.truncated = true,
                 b'C' => answer.results.push(Completed { tag: body.text()?.to_owned(), ..std::mem::take(&mut current) }),
@@ -153,13 +159,19 @@ impl ScriptAnswer {
     }
 }
 
-fn columns(mut body: Fields<'_>) -> Result<Vec<Column>> {
+fn columns(mut body: Fields<'_>, tables: Option<&Tables>) -> Result<Vec<Column>> {
     let mut columns = Vec::new();
     for _ in 0..body.count()? {
         let (name, _origin) = (body.text()?.to_owned(), body.bytes(6)?);
         let (oid, _length, modifier, _format) = (body.int()?, body.count()?, body.int()?, body.count()?);
-        let ty = Type::from_oid(oid.cast_unsigned()).unwrap_or(Type::Unknown);
-        columns.push(Column { name, ty: ty.with_modifier(modifier) });
+        let oid = oid.cast_unsigned();
+        let enum_name = |each: &Enum| {
+            let brackets = if oid == each.array_oid() { "[]" } else { "" };
+            [each.oid(), each.array_oid()].contains(&oid).then(|| format!("{}{brackets}", each.name))
+        };
+        let ty = tables.and_then(|tables| tables.enums.iter().find_map(enum_name));
+        let ty = ty.unwrap_or_else(|| Type::from_oid(oid).unwrap_or(Type::Unknown).with_modifier(modifier));
+        columns.push(Column { name, ty });
     }
     Ok(columns)
 }

@@ -96,6 +96,11 @@ impl SchemaCache {
 }
 
 impl LastSchema {
+    /// Its tables, while the cache has them.
+    pub fn tables(&self) -> Option<Arc<Tables>> {
+        Some(self.0.as_ref()?.1.upgrade()?.tables.clone())
+    }
+
     /// As [`SchemaCache::of`], without its lock while the catalog and the setting stay the same.
     pub fn follow(&mut self, cache: &SchemaCache, transaction: &Interactive, setting: Arc<SearchPath>) -> Arc<Schema> {
         let last = self.0.as_ref().and_then(|(path, schema)| Some((path, schema.upgrade()?)));

@@ -235,16 +235,20 @@ impl TableSource {
 
     /// Lists of embedded values, whose references are null if the record is hidden from the caller.
     fn embedded_lists(&self, field: &Field, lists: &[ValueRef<'_>]) -> Result<Vec<Value>> {
-        let convert = |is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool| -> Result<Vec<Value>> {
+        let convert = |is_visible: &mut dyn FnMut(&Field, CollectionId, DocumentId) -> bool| -> Result<Vec<Value>> {
             lists.iter().map(|list| embedded_list(&self.schema.catalog, field, *list, is_visible)).collect()
         };
         let mut targets: BTreeMap<CollectionId, BTreeSet<DocumentId>> = BTreeMap::new();
-        let without_targets = convert(&mut |target, id| {
+        let without_targets = convert(&mut |_, target, id| {
             targets.entry(target).or_default().insert(id);
             false
         })?;
         let mut visible = BTreeSet::new();
         for (target, ids) in targets {
+            if !self.with(|open| Ok(open.hides(target)))? {
+                visible.extend(ids.into_iter().map(|id| (target, id)));
+                continue;
+            }
             for ids in Vec::from_iter(ids.into_iter().map(Some)).chunks(TARGETS_AT_ONCE) {
                 visible.extend(self.records(target, ids)?.iter().flatten().map(|record| (target, record.id)));
             }
@@ -252,7 +256,7 @@ impl TableSource {
         if visible.is_empty() {
             Ok(without_targets)
         } else {
-            convert(&mut |target, id| visible.contains(&(target, id)))
+            convert(&mut |_, target, id| visible.contains(&(target, id)))
         }
     }
 

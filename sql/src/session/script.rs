@@ -7,7 +7,9 @@ use super::transaction::Block;
 use super::{Session, SessionStep};
 use crate::port::message::{Formats, utf8};
 use crate::port::wire::SessionError;
+use crate::tables::Tables;
 use sqlparser::ast;
+use std::sync::Arc;
 use vivarium_sql_engine::{Error, SqlState, parse};
 use vivarium_storage::runtime::mutant;
 
@@ -33,7 +35,7 @@ impl ScriptLimits {
 
 impl Session<'_> {
     /// Runs a text. The output has the error of a statement; an error that is returned concerns the whole text.
-    pub fn run_script(mut self, text: &str, limits: ScriptLimits) -> Result<(), SessionError> {
+    pub fn run_script(&mut self, text: &str, limits: ScriptLimits) -> Result<(), SessionError> {
         self.begin_turn();
         let trees = self.context.reserve_trees(text)?;
         let statements = parse(utf8(text.as_bytes())?)?;
@@ -58,6 +60,11 @@ impl Session<'_> {
             return Err(error.with_hint("Send BEGIN and COMMIT in one text.").into());
         }
         Ok(())
+    }
+
+    /// The tables that the last statement has seen.
+    pub(crate) fn last_tables(&self) -> Option<Arc<Tables>> {
+        crate::port::lock(&self.context.schema).tables()
     }
 
     /// Adds the rows that fit the limits, and a `PortalSuspended` if there are more. Returns how many.

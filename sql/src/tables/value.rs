@@ -7,7 +7,7 @@ use super::names::literal;
 use super::{Column, Content, Filled};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::{
-    Check, ColumnType, DECIMAL_DIGITS_MAX, Default, Field, FieldKind, Precision, Scalar, TypeId,
+    Check, ColumnType, DECIMAL_DIGITS_MAX, Default, Field, FieldKind, OnDelete, Precision, Scalar, TypeId,
 };
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::point::Point;
@@ -36,7 +36,9 @@ impl Column {
             (Content::Id(_), _) => Err(self.mistyped()),
             (Content::Value(field), stored) => {
                 let value = match (field.kind, self.sql.ty.element(), stored) {
-                    (FieldKind::Embedded(_), ..) => embedded_list(catalog, field, stored, &mut |_, _| false)?,
+                    (FieldKind::Embedded(_), ..) => {
+                        embedded_list(catalog, field, stored, &mut |member, _, _| !member.restrictions.nullable)?
+                    }
                     (_, Some(ty), ValueRef::List(items)) => {
                         let items = items.iter().map(|item| self.element_to_sql(catalog, ty, item));
                         Value::array(items.collect::<Result<Vec<_>>>()?)
@@ -404,12 +406,13 @@ fn json_value(ty: Type, json: Json) -> Result<Value> {
     if ty == Type::Json { Ok(json.to_string().into()) } else { Value::jsonb(json) }
 }
 
-/// A list of embedded values as `jsonb`. `is_visible` decides about the targets of references that rules may hide.
+/// A list of embedded values as `jsonb`. `is_visible` decides about the targets of references that rules or an expiry
+/// may hide.
 pub(crate) fn embedded_list(
     catalog: &Catalog,
     field: &Field,
     stored: ValueRef<'_>,
-    is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool,
+    is_visible: &mut dyn FnMut(&Field, CollectionId, DocumentId) -> bool,
 ) -> Result<Value> {
     if stored.is_null() { Ok(Value::Null) } else { Value::jsonb(field_json(catalog, field, stored, is_visible)) }
 }
@@ -419,7 +422,7 @@ fn field_json(
     catalog: &Catalog,
     field: &Field,
     stored: ValueRef<'_>,
-    is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool,
+    is_visible: &mut dyn FnMut(&Field, CollectionId, DocumentId) -> bool,
 ) -> Json {
     match (field.kind, stored) {
         (FieldKind::Scalar(Scalar::Json), _) => stored_json(Scalar::Json, stored),
@@ -435,8 +438,9 @@ fn field_json(
             };
             members.map(json).collect()
         }
-        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
-            let is_shown = !field.restrictions.nullable || is_visible(target, document);
+        (FieldKind::ToOne { target, on_delete, .. }, ValueRef::Uuid(document)) => {
+            let may_be_hidden = field.restrictions.nullable || on_delete == OnDelete::SetNull;
+            let is_shown = !may_be_hidden || is_visible(field, target, document);
             is_shown.then(|| GlobalId { collection: target, document }.to_string()).into()
         }
         _ => Json::Null,

@@ -15,6 +15,7 @@ mod sweeper;
 
 use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind, counted};
+use super::jobs::Control;
 use crate::auth::Scope;
 use crate::commit::begin;
 use crate::horizon::Horizons;
@@ -41,12 +42,16 @@ const PAUSE_MIN: Duration = Duration::from_millis(10);
 const FIRST_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The state of expiry in one database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiryStatus {
     /// Set while deletion waits for [`Database::confirm_clock`].
     pub clock_jump: Option<ClockJump>,
     /// Whether expired data, or a large cascade, is hidden but not deleted yet.
     pub has_backlog: bool,
+    /// The collections whose records have expired or were deleted, without those that they cascade to.
+    pub backlog_collections: Vec<String>,
+    /// Whether a restore keeps the expired data until its jobs are resumed.
+    pub is_on_hold: bool,
     /// The expired records and entries that this node has deleted since it started, without most cascades.
     pub deleted: u64,
 }
@@ -67,13 +72,23 @@ impl Database {
         Box::pin(async move {
             let mut transaction = begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             transaction.read_only();
-            let has_backlog = !Horizons::read(&mut transaction, self.id()).await?.is_empty();
+            let horizons = Horizons::read(&mut transaction, self.id()).await?;
+            let now = self.node().runtime().now_micros().cast_signed();
+            let is_on_hold = Control::expiry_hold_end(self.node(), self.id(), &mut transaction, now)?.is_some();
             let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
             let schema = self.compiled_schema(&mut transaction).await?;
             Sweeper::default()
                 .read_heads(&mut View::new(self.node(), self.id(), &schema.catalog, &mut transaction))
                 .await?;
-            Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.lasting.expired.load(Ordering::Relaxed) })
+
+            let behind = schema.catalog.collections.iter().filter(|collection| horizons.concerns(collection.id));
+            Ok(ExpiryStatus {
+                clock_jump,
+                has_backlog: !horizons.is_empty(),
+                backlog_collections: behind.map(|collection| collection.name.clone()).collect(),
+                is_on_hold,
+                deleted: self.inner.lasting.expired.load(Ordering::Relaxed),
+            })
         })
     }
 

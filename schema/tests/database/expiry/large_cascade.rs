@@ -304,3 +304,26 @@ fn nothing_in_the_schema_may_refuse_its_rest() {
         assert!(refusal(&watched).contains("a @largeCascade can"), "{}", refusal(&watched));
     }
 }
+
+#[tokio::test]
+async fn a_key_that_refers_to_the_deleted_record_identifies_nothing_before_and_after_its_removal() {
+    let schema = format!(
+        "{CHAT} type Banner @collection {{ id: ID! text: String room: Room @unique @relation(onDelete: SET_NULL) }}"
+    );
+    let Host { main: db, .. } = &Host::open(&schema).await;
+    fill(db, 1_001).await;
+    write(db, &format!("createBanner(data: {{ {} }})", connect("room", "gone"))).await;
+    let id = values(&ask(db, &Session::admin(), r#"{ room(by: { name: "gone" }) { id } }"#).await);
+    let read = format!("{{ banner(by: {{ room: {id:?} }}) {{ __typename }} }}");
+    let update =
+        format!(r#"mutation {{ updateBanner(by: {{ room: {id:?} }}, data: {{ text: "a" }}) {{ __typename }} }}"#);
+    assert_eq!(values(&ask(db, &Session::admin(), &read).await), "Banner");
+
+    write(db, r#"deleteRoom(by: { name: "gone" })"#).await;
+    assert_eq!(db.expiry_status().await.unwrap().backlog_collections, ["Room"]);
+    for _ in ["hidden", "removed"] {
+        assert_eq!(ask(db, &Session::admin(), &read).await["data"], json!({ "banner": null }));
+        assert_error(&ask(db, &Session::admin(), &update).await, "NOT_FOUND", "");
+        finish(db).await;
+    }
+}

@@ -1,8 +1,8 @@
 //! The routes that run SQL, infer a schema and explain access, and the list of buckets.
 
-use crate::app::{ADA, App, UNLIMITED, query, refused, sign_up};
+use crate::app::{ADA, App, UNLIMITED, data, query, refused, sign_up};
 use crate::harness::cluster::until;
-use crate::harness::{Reply, Server, TestDir, request};
+use crate::harness::{Reply, Server, TestDir, request, vivarium};
 use crate::instance::column;
 use serde_json::{Value, json};
 use std::io::Write;
@@ -209,4 +209,41 @@ fn the_planted_bugs_are_detected() {
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("administration::routes::{test}"));
     }
+}
+
+#[test]
+fn sql_names_the_types_of_enums_and_knows_time_zones_that_the_system_does_not_have() {
+    let dir = TestDir::new();
+    std::fs::create_dir_all(dir.path("zones")).unwrap();
+    // Not empty, because a library could then fall back to its own rules.
+    std::fs::write(dir.path("zones/UTC"), b"TZif").unwrap();
+    let mut program = vivarium();
+    program.env("TZDIR", dir.path("zones")).args(["serve", "--listen", "127.0.0.1:0", "--data", &dir.text("data")]);
+    let server = Server::launch(program, None).unwrap();
+    let run = |sql: &str| server.post("/admin/sql", None, &json!({ "sql": sql })).json()["results"][0].take();
+
+    run("CREATE TYPE mood AS ENUM ('good'); CREATE TABLE t (one mood, many mood[])");
+    assert_eq!(column(&run("SELECT one, many FROM t")["columns"], "type"), ["mood", "mood[]"]);
+    let converted = run("SELECT timestamptz '2027-01-08 12:00Z' AT TIME ZONE 'US/Eastern'");
+    assert_eq!(converted["rows"], json!([["2027-01-08 07:00:00"]]));
+}
+
+#[test]
+fn sql_shows_no_reference_to_a_hidden_record_in_an_embedded_list() {
+    let schema = r#"type Offer @collection @largeCascade { id: ID! name: String! @unique }
+        type Line { offer: Offer @relation(onDelete: SET_NULL) }
+        type Cart @collection { id: ID! lines: [Line!] }
+        type Use @collection { id: ID! offer: Offer! @relation(onDelete: CASCADE) }"#;
+    let app = App::start_in(TestDir::new(), schema, "");
+    let ask = |operation: &str| data(&app.post("/graphql", Some(&app.admin), &query(operation)));
+    let id = &ask(r#"mutation { createOffer(data: { name: "a" }) { offer { id } } }"#)["createOffer"]["offer"]["id"];
+    let uses = format!("{{ offer: {{ connect: {{ id: {id} }} }} }}").repeat(1_000);
+    ask(&format!("mutation {{ createUses(data: [{uses}]) {{ __typename }} }}"));
+    ask(&format!("mutation {{ createCart(data: {{ lines: [{{ offer: {id} }}] }}) {{ __typename }} }}"));
+
+    // Within its own transaction, the record is certain to be only hidden.
+    let sql = "BEGIN; SELECT lines FROM carts; DELETE FROM offers; SELECT lines FROM carts; ROLLBACK";
+    let results = app.post("/admin/sql", Some(&app.admin), &json!({ "sql": sql })).json()["results"].take();
+    assert_eq!(results[1]["rows"], json!([[format!(r#"[{{"offer": {id}}}]"#)]]));
+    assert_eq!(results[3]["rows"], json!([[r#"[{"offer": null}]"#]]));
 }
