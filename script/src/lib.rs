@@ -22,6 +22,10 @@ pub use instance::{Instance, Step};
 pub use module::Module;
 pub use thrown::Thrown;
 
+/// Begins an argument that is a list of records for a migration. The export is called with each in turn, and its `tx`
+/// has no effect outside the transaction. No JSON text begins like this.
+pub const EACH_RECORD: &str = "each";
+
 /// The owner of an engine. Its methods run on the engine's thread, and only [`Host::may_continue`] may wait.
 ///
 /// After a refusal the engine fails in some way, which code may observe. So the host must remember that it has refused,

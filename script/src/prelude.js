@@ -59,7 +59,21 @@ export function start(run, argument) {
   outcome = undefined;
   owed.clear();
   sequel = undefined;
-  finish(run, parse(argument));
+  // EACH_RECORD in lib.rs.
+  if (argument.startsWith("each")) finish((records) => migrate(run, /** @type {unknown[]} */ (records)), parse(argument.slice(4)));
+  else finish(run, parse(argument));
+}
+
+/** @param {(argument: unknown, tx: unknown) => unknown} run @param {unknown[]} records */
+async function migrate(run, records) {
+  const limited = {};
+  for (const name of Object.keys(tx)) {
+    const reject = () => {
+      throw new Error(`a migration has no tx.${name}: it can use tx.admin, tx.now, tx.token and tx.fail`);
+    };
+    Object.defineProperty(limited, name, { get: ["admin", "now", "token", "fail"].includes(name) ? () => tx[name] : reject });
+  }
+  for (const record of records) await run(record, limited);
 }
 
 /** @param {string} text */

@@ -15,6 +15,7 @@ mod import;
 mod ip_family;
 mod local_servers;
 mod logging;
+mod migration_folder;
 mod module_file;
 mod module_watch;
 mod probe;

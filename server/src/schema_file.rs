@@ -1,5 +1,6 @@
 //! A schema that is applied when the server starts, with its module, and again when their files change.
 
+use crate::migration_folder::{self, MigrationFolder};
 use crate::module_file::{ModuleFile, render_errors};
 use crate::module_watch::{ModuleWatch, Stamp, stamp};
 use crate::terminal::diagnostic::Source;
@@ -11,9 +12,10 @@ use vivarium_admin::SetupWarnings;
 use vivarium_consensus::Error as NodeError;
 use vivarium_http::config::Settings;
 use vivarium_schema::Database;
+use vivarium_schema::catalog::split_migration_name;
 use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
 use vivarium_schema::plan::SourceChecker;
-use vivarium_schema::sdl::SchemaError;
+use vivarium_schema::sdl::{SchemaError, waypoint};
 
 /// The polling interval of `--dev`. A change takes two polls to apply.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -30,6 +32,8 @@ pub struct SchemaFile {
     pub sdl: String,
     /// The module of its functions. Without one, the applied module stays.
     pub module: Option<ModuleFile>,
+    /// They run only at the start, so that a save cannot run half of a function.
+    pub migrations: MigrationFolder,
     /// Applied only to a database without a schema, so that the user's later changes are kept.
     pub only_first: bool,
     /// Schema coordinates at which it may break clients or lose data.
@@ -96,11 +100,12 @@ impl SchemaPaths {
     /// # Errors
     /// When one is unreadable.
     pub fn read(&self) -> Result<SchemaFile, CliError> {
-        let schema = self.read_sdl()?;
+        let mut schema = self.read_sdl()?;
+        schema.migrations = MigrationFolder::beside(&self.schema, &schema.sdl)?;
         Ok(SchemaFile { module: self.module_path().map(|path| self.read_module(&path)).transpose()?, ..schema })
     }
 
-    /// As [`SchemaPaths::read`], with the module from `watch`.
+    /// As [`SchemaPaths::read`], with the module from `watch`, and without migrations.
     fn read_again(&self, watch: &mut ModuleWatch) -> Result<SchemaFile, String> {
         let schema = self.read_sdl().map_err(|failure| failure.message)?;
         let module = self.module_path().map(|path| watch.read(&path, || self.read_module(&path)));
@@ -122,6 +127,7 @@ impl SchemaPaths {
             name: path.display().to_string(),
             sdl,
             module: None,
+            migrations: MigrationFolder::default(),
             only_first: false,
             accept: self.accept.clone(),
             is_project: self.is_project,
@@ -196,7 +202,7 @@ impl SchemaFile {
     async fn write_back(&self, database: &Database) -> Result<Option<String>, StartError> {
         let schema = database.schema().await;
         let (applied, version) = schema.map_err(|error| StartError::of(error, |error| self.refused(error)))?;
-        if version == 0 {
+        if version == 0 || waypoint::is_intermediate(&applied) {
             return Ok(None);
         }
         tokio::task::block_in_place(|| schema_sync::write_back(&applied)).map_err(StartError::Fatal)
@@ -204,12 +210,24 @@ impl SchemaFile {
 
     async fn try_apply(&self, database: &Database, options: ApplyOptions) -> Result<(), database::Error> {
         let functions = self.module.as_ref().map(ModuleFile::module);
-        let options =
-            ApplyOptions { accept: self.accept.clone(), accepts_lossless: self.is_project, functions, ..options };
+        let pending = database.pending_migrations(self.migrations.names()).await?;
+        let migrations = tokio::task::block_in_place(|| self.migrations.sources(&pending));
+        let migrations = migrations.map_err(|failure| database::Error::Refused(failure.message))?;
+        let options = ApplyOptions {
+            accept: self.accept.clone(),
+            accepts_lossless: self.is_project,
+            functions,
+            migrations,
+            ..options
+        };
         let applied = if self.is_project {
+            let (before, _) = database.schema().await?;
             let applying = schema_sync::Applying::begin(&self.sdl);
             let applied = database.apply_schema(&self.sdl, options).await?;
             tokio::task::block_in_place(|| applying.commit());
+            if let Ok(folder) = MigrationFolder::beside(Path::new(&self.name), &self.sdl) {
+                folder.warn_of_lost_renames(&before, &self.sdl);
+            }
             applied
         } else {
             database.apply_schema(&self.sdl, options).await?
@@ -220,6 +238,8 @@ impl SchemaFile {
         for change in applied.changes.iter().filter(listed) {
             if self.is_project && change.safety == Safety::Breaking {
                 output::print_info(&format!("Applied, and breaking: {change}"));
+            } else if self.is_project && change.safety == Safety::Migrate {
+                output::print_info(&format!("Ran the migration {}.", change.coordinate));
             } else {
                 tracing::info!(at = change.coordinate, what = change.description, "schema change");
             }
@@ -254,6 +274,9 @@ impl SchemaFile {
 
     async fn failure(&self, database: &Database, error: database::Error) -> StartError {
         let error = match error {
+            database::Error::Breaking(open) if self.is_project && open.iter().any(is_of_migration) => {
+                return StartError::Fatal(self.refused_migrations(&open));
+            }
             database::Error::Breaking(losses) if self.is_project => {
                 let functions = self.module.as_ref().map(ModuleFile::module);
                 match database.diff_schema(&self.sdl, functions.as_ref()).await {
@@ -265,9 +288,22 @@ impl SchemaFile {
                 self.write_declarations();
                 error
             }
+            database::Error::Refused(reason) if self.is_project && self.has_run_migrations(database).await => {
+                database::Error::Refused(format!(
+                    "{reason}\nIf existing records need other values, run `{} schema migration NAME`",
+                    project::command()
+                ))
+            }
             error => error,
         };
         StartError::of(error, |error| self.refused(error))
+    }
+
+    /// Whether the database has run all migrations of the schema, so that a refusal is not about one of them.
+    async fn has_run_migrations(&self, database: &Database) -> bool {
+        let mut names = self.migrations.names();
+        names.extend(waypoint::migrated_to(&self.sdl));
+        database.pending_migrations(names).await.is_ok_and(|pending| pending.is_empty())
     }
 
     /// Writes the types of a module that is refused, so that its author has those of a function that is still missing.
@@ -300,6 +336,31 @@ impl SchemaFile {
         CliError::new(Exit::Refused, message)
     }
 
+    /// The database and the project disagree about migrations.
+    fn refused_migrations(&self, open: &[Change]) -> CliError {
+        let printable = Vec::from_iter(open.iter().map(changes::Change::from));
+        let vivarium = project::command();
+        let mut message = format!(
+            "{}: {}\nTo accept this at the next start: {vivarium} dev {}\n",
+            self.name,
+            changes::refusal(&printable, "does not have the migrations that the database has run"),
+            changes::accept_options(&self.accept, &printable),
+        );
+        let copies = open.iter().map(|change| migration_folder::data_before(&change.coordinate));
+        for copy in copies.filter(|copy| copy.exists()) {
+            let data = project::data();
+            message += &format!(
+                "To go back to the data from before it ran: rm -r {0} && mv {1} {0}\n",
+                data.display(),
+                copy.display()
+            );
+        }
+        CliError::new(
+            Exit::Refused,
+            format!("{message}To delete the development data and seed it again: {vivarium} dev --reset"),
+        )
+    }
+
     fn render(&self, errors: &[SchemaError]) -> String {
         let diagnostics = Vec::from_iter(errors.iter().map(diagnostic::Diagnostic::from));
         render_errors(Source { file: &self.name, text: &self.sdl }, self.module.as_ref(), &diagnostics)
@@ -318,9 +379,14 @@ impl SchemaFile {
     }
 }
 
+fn is_of_migration(change: &Change) -> bool {
+    split_migration_name(&change.coordinate).is_some()
+}
+
 /// Reapplies the files whenever they differ from `seen`, the last applied ones. Errors are reported and the old schema
 /// stays. After a refusal each save tries again, because the data may have been corrected.
 pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database, warnings: SetupWarnings) {
+    seen.migrations = MigrationFolder::default();
     // The previous poll's texts: a file must be stable for two polls, in case it is still being written.
     let mut found = None;
     let mut listed = None;

@@ -7,6 +7,7 @@ import { type Client, connect } from './client.js';
 import type { Options } from './session.js';
 import { loopbackFetch } from './test-fetch.js';
 import { Jobs } from './test-jobs.js';
+import { applyProject } from './test-migrations.js';
 import { type Handler, type Mail, Outside, type SentRequest } from './test-outside.js';
 import { AdminError, type Endpoint, endpoint, now, until } from './test-platform.js';
 import { type ServerOptions, TestServer } from './test-server.js';
@@ -14,6 +15,8 @@ import { type ServerOptions, TestServer } from './test-server.js';
 export interface TestOptions extends ServerOptions {
   /** Further options of `connect`. It is called for each client that the app hands out. */
   client?: (() => Partial<Options>) | undefined;
+  /** The name of a migration. The database starts with that migration's schema, and without the seed and the functions. */
+  before?: string | undefined;
 }
 
 /** The item of `localStorage` with which a page starts signed in. */
@@ -53,10 +56,13 @@ export interface TestApp extends AsyncDisposable {
   runJobs(options?: { within?: string | undefined }): Promise<void>;
   /** Runs the export of a `@schedule` once. No schedule runs by itself. */
   runSchedule(name: string): Promise<void>;
+  /** After `before`: runs that migration and all later ones, and applies the schema. It throws the error of a failed one. */
+  migrate(): Promise<void>;
   /** Waits for the jobs that are due, as `runJobs` does, and deletes the database. */
   close(): Promise<void>;
 }
 
+const CREATE = 'mutation ($name: String!) { createDatabase(name: $name) { name } }';
 const COPY = 'mutation ($name: String!) { copyDatabase(name: $name, from: { database: "main" }) { name } }';
 const COPY_STATE = 'query ($name: String!) { databaseCopy(name: $name) { copy { state failure } } }';
 const OPEN = 'mutation ($name: String!) { openDatabase(name: $name) { name } }';
@@ -71,7 +77,12 @@ export async function testDatabase(options: TestOptions = {}): Promise<TestApp> 
   const server = await TestServer.acquire(options);
   try {
     const name = `test-${randomUUID()}`;
-    await copySeeded(server, name);
+    if (options.before === undefined) {
+      await copySeeded(server, name);
+    } else {
+      await server.admin(CREATE, { name });
+      await applyProject(server, name, options, options.before);
+    }
     const app = new App(server, name, options);
     await app.resumeJobs();
     return app;
@@ -97,6 +108,7 @@ class App implements TestApp {
   readonly key: string;
   readonly #server: TestServer;
   readonly #name: string;
+  readonly #options: TestOptions;
   readonly #clientOptions: () => Partial<Options>;
   readonly #admin: Endpoint;
   readonly #outside = new Outside();
@@ -105,13 +117,14 @@ class App implements TestApp {
   readonly #users = new Map<string, { id: Promise<string>; data: string }>();
   #closing: Promise<void> | undefined;
 
-  constructor(server: TestServer, name: string, { client = () => ({}) }: TestOptions) {
+  constructor(server: TestServer, name: string, options: TestOptions) {
     this.url = `${server.description.url}/db/${name}`;
     this.key = server.description.key;
     this.#server = server;
     this.#name = name;
+    this.#options = options;
     // A simulated DOM breaks Node's WebSocket too.
-    this.#clientOptions = () => ({ fetch: loopbackFetch, WebSocket: null, ...client() });
+    this.#clientOptions = () => ({ fetch: loopbackFetch, WebSocket: null, ...options.client?.() });
     this.#admin = endpoint(`${this.url}/admin/graphql`, this.key);
     this.#jobs = new Jobs(this.#admin, this.#outside);
     server.listener.outsides.set(name, this.#outside);
@@ -184,6 +197,10 @@ class App implements TestApp {
 
   runSchedule(name: string): Promise<void> {
     return this.#jobs.runSchedule(name);
+  }
+
+  migrate(): Promise<void> {
+    return applyProject(this.#server, this.#name, this.#options);
   }
 
   close(): Promise<void> {

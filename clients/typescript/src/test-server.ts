@@ -37,7 +37,7 @@ export interface Description {
   folder: string;
 }
 
-const SCHEMA = 'vivarium/schema.graphql';
+export const SCHEMA = 'vivarium/schema.graphql';
 const BINARIES = ['vivarium/cli/binary', 'node_modules/.bin/vivarium'];
 /** Of the server's log, for the error of a failed start. */
 const LOG_CHARS_MAX = 20_000;
@@ -137,7 +137,7 @@ interface Started {
   description: Description;
 }
 
-function findRoot(): string {
+export function findRoot(): string {
   for (let folder = process.cwd(); ; folder = dirname(folder)) {
     if (existsSync(join(folder, SCHEMA))) return folder;
     if (folder === dirname(folder)) {
@@ -146,7 +146,7 @@ function findRoot(): string {
   }
 }
 
-function commandOf(root: string, { schema, functions, config, env, secrets, binary }: ServerOptions): Command {
+export function commandOf(root: string, { schema, functions, config, env, secrets, binary }: ServerOptions): Command {
   const own = BINARIES.map(path => join(root, path)).find(path => existsSync(path));
   const files = Object.entries({ schema, functions, config }).filter(([, path]) => path !== undefined);
   const assignments = (option: string, values: Record<string, string> = {}) =>

@@ -227,6 +227,13 @@ export const DIRECTIVES: Directive[] = [
     info: 'The comment on a constraint in SQL.',
     args: ['constraint', 'text'],
   },
+  {
+    name: 'migrated',
+    on: ['schema'],
+    given: '(to: "")',
+    info: 'The last data migration that this schema needs.',
+    args: ['to'],
+  },
   { name: 'strict', on: ['schema'], info: 'Refuses likely mistakes, such as a list without a size.', args: [] },
   {
     name: 'sqlSchema',

@@ -84,8 +84,8 @@ pub use sandbox::{RuleMatch, Sandbox, Writer};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaOwner,
-    SchemaVersion, apply, resume,
+    Applied, ApplyOptions, Change, MigrationSource, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep,
+    SchemaOwner, SchemaVersion, apply, resume,
 };
 pub use state::counters::Counters;
 pub use state::index_usage::IndexUse;

@@ -26,6 +26,7 @@ mod keys;
 mod leftovers;
 mod mail;
 mod member_audit;
+mod migrations;
 mod module;
 mod mutation;
 mod page;

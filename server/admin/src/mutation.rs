@@ -8,6 +8,7 @@ use super::collections::Size;
 use super::context::database_of;
 use super::error::unexpected;
 use super::keys::{self, FirstKey};
+use super::migrations::MigrationInput;
 use super::module::ModuleInput;
 use super::setup_warnings::SetupWarnings;
 use async_graphql::{Context, Enum, Object, SimpleObject, Union};
@@ -36,13 +37,25 @@ impl CoreMutation {
         #[graphql(desc = "The module of its functions. Without it the applied one stays.")] functions: Option<
             ModuleInput,
         >,
+        #[graphql(desc = "All data migrations of the project, in order. The pending ones run first.")]
+        migrations: Option<Vec<MigrationInput>>,
     ) -> async_graphql::Result<ApplySchemaResult> {
         let database = database_of(context)?;
         let actor = context.data::<Caller>()?.principal.name.clone();
         let functions = functions.map(|module| module.admit(context)).transpose()?;
         let module = functions.clone();
-        let options =
-            ApplyOptions { dry_run, force, accept, expected_version, actor, functions, ..ApplyOptions::default() };
+        let migrations = migrations.into_iter().flatten().map(|migration| migration.admit(context));
+        let migrations = migrations.collect::<async_graphql::Result<_>>()?;
+        let options = ApplyOptions {
+            dry_run,
+            force,
+            accept,
+            expected_version,
+            actor,
+            functions,
+            migrations,
+            ..ApplyOptions::default()
+        };
         match database.apply_schema(&sdl, options).await {
             Ok(mut applied) => {
                 let first_key = keys::create_first(context).await?;
@@ -192,6 +205,8 @@ pub enum Safety {
     Access,
     /// Existing documents are read and entries written.
     NeedsBackfill,
+    /// The functions of a data migration run.
+    Migrate,
     /// Clients break, or data is lost or must be changed first.
     Breaking,
     /// Nothing changes: the description only warns of something.
@@ -278,6 +293,7 @@ impl From<database::Change> for Change {
                 database::Safety::Safe => Safety::Safe,
                 database::Safety::Access => Safety::Access,
                 database::Safety::NeedsBackfill => Safety::NeedsBackfill,
+                database::Safety::Migrate => Safety::Migrate,
                 database::Safety::Breaking => Safety::Breaking,
             },
         }

@@ -19,7 +19,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "__schema" | "__type" | "caller") => Privilege::Operator,
         ("Query", "status" | "cluster" | "shards" | "backup") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
-        | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
+        | ("Query", "pendingMigrations" | "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
         | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview" | "copies")
         | ("Mutation", "cancelOperation" | "endSqlSession" | "purgeRemovedFields" | "detachRecord")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")

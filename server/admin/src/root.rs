@@ -35,6 +35,7 @@ pub struct Query(
     encryption::EncryptionQuery,
     crate::jobs::JobQuery,
     crate::module::ModuleQuery,
+    crate::migrations::MigrationQuery,
     crate::backup::BackupQuery,
     crate::copies::CopyQuery,
 );

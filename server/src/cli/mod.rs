@@ -38,6 +38,7 @@ mod restore_database;
 mod restore_erasures;
 mod schema;
 mod schema_check;
+mod schema_migration;
 mod schema_progress;
 mod schema_purge;
 mod schema_types;

@@ -1,9 +1,10 @@
-//! `vivarium schema`: print, diff, apply, purge, history, indexes, types, check, infer and convert.
+//! `vivarium schema`: print, diff, apply, migration, purge, history, indexes, types, check, infer and convert.
 
 use super::each_database::{self, Format, Report, Targets};
 use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
+use crate::migration_folder::MigrationFolder;
 use crate::module_file::{ModuleFile, render_errors};
 use crate::project;
 use crate::terminal::changes::{self, Change, table};
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use vivarium_schema::counted;
+use vivarium_schema::database::MigrationSource;
 
 /// Inspect and change the schema of a database.
 #[derive(Subcommand)]
@@ -23,8 +25,10 @@ pub enum Schema {
     Print(Print),
     /// Show what applying a schema file would change
     Diff(Diff),
-    /// Apply a schema file
+    /// Apply a schema file, after the pending data migrations beside it
     Apply(Apply),
+    /// Create a data migration for the edit in vivarium/schema.graphql
+    Migration(super::schema_migration::NewMigration),
     /// Delete the stored values of fields that were removed from the schema
     Purge(super::schema_purge::Purge),
     /// List the schemas applied so far, newest first
@@ -100,6 +104,9 @@ pub struct Apply {
     /// Fail unless the schema is at this version
     #[arg(long, value_name = "VERSION")]
     expected_version: Option<u32>,
+    /// Apply the schema that this migration starts from, without functions. testDatabase() uses it
+    #[arg(long, hide = true, value_name = "MIGRATION")]
+    before: Option<String>,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -136,6 +143,7 @@ impl Schema {
             Schema::Print(print) => print.run(),
             Schema::Diff(diff) => diff.run(),
             Schema::Apply(apply) => apply.run(),
+            Schema::Migration(migration) => migration.run(),
             Schema::Purge(purge) => purge.run(),
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
@@ -273,6 +281,7 @@ struct Files {
     module: Option<ModuleFile>,
     /// The module is the blank one of a folder that has none.
     is_module_absent: bool,
+    migrations: MigrationFolder,
 }
 
 /// What a database has made of a schema.
@@ -315,9 +324,12 @@ impl Files {
         if schema.is_dir() {
             return Files::of_folder(schema, module);
         }
+        let sdl = read(schema)?;
+        let is_input = schema == Path::new("-");
         Ok(Files {
             name: schema.display().to_string(),
-            sdl: read(schema)?,
+            migrations: if is_input { MigrationFolder::default() } else { MigrationFolder::beside(schema, &sdl)? },
+            sdl,
             module: module.map(ModuleFile::read).transpose()?,
             is_module_absent: false,
         })
@@ -345,14 +357,51 @@ impl Files {
         }
         Ok(variables)
     }
+
+    /// The migrations that a database has yet to run.
+    fn pending(&self, client: &Client) -> Result<Vec<String>, CliError> {
+        let names = self.migrations.names();
+        if names.is_empty() {
+            return Ok(names);
+        }
+        client
+            .admin_field("query ($names: [String!]!) { pendingMigrations(names: $names) }", &json!({ "names": names }))
+    }
+
+    /// [`APPLY`] with these files. A server of an earlier release does not take migrations, so it names them only if
+    /// there are any.
+    fn apply_request(&self, client: &Client, variables: Value) -> Result<(String, Value), CliError> {
+        let mut variables = self.add_to(client, variables)?;
+        let sources = self.migrations.sources(&self.pending(client)?)?;
+        if sources.is_empty() {
+            return Ok((APPLY.to_owned(), variables));
+        }
+
+        let input = |MigrationSource { name, digest, sdl, module }| {
+            let module = module.map(|module| json!({ "name": module.name, "text": module.text }));
+            json!({ "name": name, "digest": digest, "sdl": sdl, "module": module })
+        };
+        variables["migrations"] = sources.into_iter().map(input).collect();
+        let operation = APPLY.replace("($sdl:", "($migrations: [MigrationInput!], $sdl:");
+        Ok((operation.replace("applySchema(", "applySchema(migrations: $migrations, "), variables))
+    }
+
+    /// The plan of a schema with migrations is that of a dry run.
+    fn plan(&self, client: &Client) -> Result<ChangeResult, CliError> {
+        if self.pending(client)?.is_empty() {
+            return Ok(client.admin::<DiffResponse>(DIFF, &self.add_to(client, json!({}))?)?.result);
+        }
+        let options = json!({ "dryRun": true, "force": false, "accept": [] });
+        let (operation, variables) = self.apply_request(client, options)?;
+        Ok(client.admin::<ApplyResponse>(&operation, &variables)?.result)
+    }
 }
 
 impl Diff {
     fn run(self) -> Result<(), CliError> {
         let (files, client) = (Files::read(&self.file, self.functions.as_deref())?, self.server.client()?);
-        let diffed: DiffResponse = client.admin(DIFF, &files.add_to(&client, json!({}))?)?;
-        let changes = match diffed.result {
-            ChangeResult::SchemaDiff { changes } => changes,
+        let changes = match files.plan(&client)? {
+            ChangeResult::SchemaDiff { changes } | ChangeResult::AppliedSchema { changes, .. } => changes,
             other => return Err(refusal(other, &files, &[])),
         };
         if self.json {
@@ -372,7 +421,12 @@ impl Diff {
 
 impl Apply {
     fn run(self) -> Result<(), CliError> {
-        let (files, client) = (Files::read(&self.file, self.functions.as_deref())?, self.targets.server.client()?);
+        let mut files = Files::read(&self.file, self.functions.as_deref())?;
+        if let Some(name) = &self.before {
+            files.sdl = files.migrations.rewind_to(name)?;
+            files.module = None;
+        }
+        let client = self.targets.server.client()?;
         super::key::mentioning_first_key(&client, || {
             let Some(pattern) = &self.targets.databases else { return self.print(&self.send(&client, &files)?) };
             let format = if self.json { Format::JsonLines } else { Format::Text };
@@ -387,10 +441,9 @@ impl Apply {
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
+        let (operation, variables) = files.apply_request(client, variables)?;
         // A node that is not upgraded yet does not have this field, and only a forced change needs it.
-        let operation =
-            if self.force { APPLY.replace("backfilled", "backfilled lostValues") } else { APPLY.to_owned() };
-        let variables = files.add_to(client, variables)?;
+        let operation = if self.force { operation.replace("backfilled", "backfilled lostValues") } else { operation };
         let ask = move |client: &Client| client.change::<ApplyResponse>(&operation, &variables, LOST_RESPONSE_ADVICE);
         match schema_progress::follow(client, ask, || client.silent(LOST_RESPONSE_ADVICE))?.result {
             ChangeResult::AppliedSchema { version, changes, backfilled, lost_values } => {

@@ -19,6 +19,7 @@ enum Safety {
     Safe,
     Access,
     NeedsBackfill,
+    Migrate,
     Breaking,
     Warning,
 }
@@ -29,6 +30,7 @@ impl Safety {
             Safety::Safe => "safe",
             Safety::Access => "access",
             Safety::NeedsBackfill => "backfill",
+            Safety::Migrate => "migrate",
             Safety::Breaking => "BREAKING",
             Safety::Warning => "warning",
         }
@@ -42,6 +44,7 @@ impl From<&database::Change> for Change {
             database::Safety::Safe => Safety::Safe,
             database::Safety::Access => Safety::Access,
             database::Safety::NeedsBackfill => Safety::NeedsBackfill,
+            database::Safety::Migrate => Safety::Migrate,
             database::Safety::Breaking => Safety::Breaking,
         };
         Change { coordinate: change.coordinate.clone(), description: change.description.clone(), safety }

@@ -22,7 +22,7 @@ pub fn role_catalog(whole: &Catalog, roles: &Roles) -> Catalog {
     catalog.collections.iter_mut().for_each(|collection| restrictor.restrict(collection));
     let mut abstract_types = std::mem::take(&mut catalog.abstract_types);
     abstract_types.retain_mut(|abstract_type| restrictor.restrict_abstract_type(abstract_type, &catalog));
-    Catalog { abstract_types, ..catalog }
+    Catalog { abstract_types, ..catalog }.without_additions()
 }
 
 struct Restrictor<'a> {

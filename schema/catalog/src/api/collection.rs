@@ -63,8 +63,9 @@ pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Vec<Definition
 }
 
 /// An enum and its filters.
-pub(super) fn enumeration(each: &EnumType) -> Vec<Definition> {
-    let values = each.values.iter().map(|value| Member {
+pub(super) fn enumeration(catalog: &Catalog, each: &EnumType) -> Vec<Definition> {
+    let offered = each.values.iter().filter(|value| catalog.offers_value(each.id, value.number));
+    let values = offered.map(|value| Member {
         description: value.description.clone(),
         deprecated: value.deprecated.clone(),
         ..Member::new(&value.name, "")

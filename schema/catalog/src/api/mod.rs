@@ -34,7 +34,9 @@ pub(crate) use changed_part::changed_part;
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
 pub use literal::{literal, literal_for_tokens};
-pub use typescript::{Problem, broken_operations, gql_tada, parse_document, typescript, unknown_member};
+pub use typescript::{
+    Problem, broken_operations, gql_tada, migration_typescript, parse_document, typescript, unknown_member,
+};
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -231,7 +233,7 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
         }
     }
     for each in &catalog.enums {
-        definitions.extend(collection::enumeration(each));
+        definitions.extend(collection::enumeration(catalog, each));
     }
     definitions.extend(filter::definitions());
     definitions.extend(spatial::filters(catalog));

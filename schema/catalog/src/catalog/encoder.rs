@@ -105,6 +105,7 @@ pub(super) fn without_tables(catalog: &Catalog) -> Catalog {
         upload_type: catalog.upload_type.clone(),
         conversions: catalog.conversions.clone(),
         pending: catalog.pending.clone(),
+        migrations: catalog.migrations.clone(),
         ..*catalog
     }
 }

@@ -22,6 +22,7 @@ mod lifetime;
 pub mod limits;
 mod logic;
 mod lookup;
+mod migrations;
 mod names;
 mod natural_key;
 mod schedule;
@@ -53,6 +54,8 @@ pub use key_columns::{KeyColumn, KeyLayout, yields_to_narrower};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
 pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunction, Trigger};
+pub use migrations::{ActiveMigration, Additions, DoneMigration, MigrationRun, Migrations};
+pub use migrations::{check_migration_names, split_migration_name};
 pub use names::{RANDOM_KEY, is_create_input};
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
@@ -115,6 +118,10 @@ pub struct Catalog {
     /// The generation of the data key that its blind indexes use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_generation: Option<Generation>,
+    /// The data migrations that it has run, and those that are running. An archived catalog has another member that is
+    /// called `migrations`.
+    #[serde(rename = "data_migrations", default, skip_serializing_if = "Migrations::is_empty")]
+    pub migrations: Migrations,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -135,7 +142,7 @@ pub struct Catalog {
 vivarium_storage::thread_safe! {
     Catalog: version, sdl, collections, embedded, enums, abstract_types, account, buckets, logic, sql_schemas,
     unowned_sequences, upload_type, key_generation, next_collection, next_type, next_index, conversions, pending,
-    is_strict, is_restricted,
+    is_strict, is_restricted, migrations,
 }
 
 /// A type with `@collection`: its records are stored on their own.

@@ -31,8 +31,13 @@ structs! {
     Catalog {
         version, sdl, collections, embedded, enums, abstract_types, account, buckets, logic, sql_schemas,
         unowned_sequences, upload_type, key_generation, next_collection, next_type, next_index, conversions, pending,
-        is_strict, is_restricted
+        is_strict, is_restricted, migrations
     }
+    Migrations { done, run }
+    DoneMigration { name, digest }
+    MigrationRun { is_offline, holds_jobs, additions, active, is_scanning }
+    ActiveMigration { name, module, collections }
+    Additions { objects, enums, fields, values, indexes }
     Collection {
         id, name, singular, plural, description, operations, read_only_id, fields, derived, indexes, index_mappings,
         checks, rules, history, ttl, has_large_cascade, sealed, synonyms, table, next_field

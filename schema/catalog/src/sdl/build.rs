@@ -84,6 +84,7 @@ pub(super) fn catalog(
         conversions: builder.conversions(),
         is_strict: shapes.is_strict,
         upload_type: shapes.file_names.as_ref().map(|names| names.upload.clone()),
+        migrations: previous.map(|previous| previous.migrations.carried_to(sdl)).unwrap_or_default(),
         key_generation: previous.and_then(|previous| previous.key_generation),
         ..Catalog::default()
     };

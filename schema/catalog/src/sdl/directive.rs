@@ -266,6 +266,7 @@ const RULES: &[Rule] = &[
         ],
     ),
     now("strict", &[Location::Schema], &[]),
+    now("migrated", &[Location::Schema], &[("to", ArgumentType::Text, true)]),
     now("largeCascade", &[Location::Object], &[]),
     now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),
     now("ttl", &[Location::Object], &[("field", ArgumentType::Text, true), ("after", ArgumentType::Text, false)]),

@@ -56,6 +56,8 @@ mod spatial;
 mod sql_schema;
 mod table;
 mod unpaired;
+pub mod waypoint;
+mod widen;
 
 pub use annotation::is_annotated;
 pub use caller_value::{editable_text, escape_warnings, escaped, unescaped};

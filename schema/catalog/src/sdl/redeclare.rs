@@ -303,7 +303,7 @@ fn definition<'d>(definitions: &'d [Definition], name: &str) -> Option<&'d Node<
     definitions.iter().filter_map(Definition::as_object_type_definition).find(|each| each.name == name)
 }
 
-fn renamed(ty: &Type, name: Name) -> Type {
+pub(super) fn renamed(ty: &Type, name: Name) -> Type {
     match ty {
         Type::Named(_) => Type::Named(name),
         Type::NonNullNamed(_) => Type::NonNullNamed(name),
@@ -313,7 +313,7 @@ fn renamed(ty: &Type, name: Name) -> Type {
 }
 
 /// Replaces all rules by one that admits nobody but admins.
-fn close(directives: &mut DirectiveList) {
+pub(super) fn close(directives: &mut DirectiveList) {
     directives.0.retain(|each| each.name != "access");
     let read = Value::List(vec![Node::new(Value::Enum(name!("READ")))]);
     let arguments = vec![argument(name!("to"), read), argument(name!("role"), Value::from("admin"))];
@@ -321,7 +321,7 @@ fn close(directives: &mut DirectiveList) {
 }
 
 /// Names the other side of a relation in the way that needs no change of that side.
-fn pair_with(directives: &mut DirectiveList, other: &str) {
+pub(super) fn pair_with(directives: &mut DirectiveList, other: &str) {
     let mut arguments = directives.get("relation").map(|each| each.arguments.clone()).unwrap_or_default();
     arguments.retain(|each| each.name != "inverse" && each.name != "field");
     arguments.insert(0, argument(name!("field"), Value::from(other)));

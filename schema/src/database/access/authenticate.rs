@@ -22,7 +22,7 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
     /// impersonation; `FORBIDDEN` for a key of one purpose, which runs no operation, and for a caller that a closed copy
-    /// does not serve; `NOT_FOUND` in a dropped database; transaction errors.
+    /// does not serve; `UNAVAILABLE` during an offline migration; `NOT_FOUND` in a dropped database; transaction errors.
     pub async fn authenticate(
         &self,
         session: &Session,
@@ -54,6 +54,9 @@ impl Database {
             let message = "This database is a closed copy, which serves only admins and its own API keys. A cluster \
                            admin can open it with `vivarium database open NAME`.";
             return Err(TransactionError::from(ApiError::new(Code::Forbidden, message)).into());
+        }
+        if catalog.migrations.is_offline() && !enters_offline(session, &identity) {
+            catalog.migrations.check_online().map_err(TransactionError::from)?;
         }
         Ok(identity)
     }
@@ -144,4 +147,12 @@ fn enters_closed_copy(session: &Session, identity: &Identity) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether a database serves a caller during an offline migration. A web page may be an admin only because a waypoint
+/// has no rules.
+fn enters_offline(session: &Session, identity: &Identity) -> bool {
+    let is_page =
+        matches!(session.claim, Claim::Anonymous(Origin::ForeignPage) | Claim::Development(Origin::ForeignPage));
+    !is_page && (identity.is_admin() || identity.principal.is_single_purpose())
 }

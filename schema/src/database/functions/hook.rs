@@ -161,6 +161,7 @@ async fn attempt_hook<'a>(
     deadline: Instant,
 ) -> Result<HookResponse, TransactionError> {
     let (database, catalog) = (attempt.database, attempt.catalog.clone());
+    catalog.migrations.check_online()?;
     let hook = catalog.logic.hooks.iter().find(|hook| hook.name == request.name);
     let hook = hook.ok_or_else(|| ApiError::new(Code::NotFound, "There is no hook of this name."))?;
     let method = if request.method.is_empty() { "POST" } else { &request.method };

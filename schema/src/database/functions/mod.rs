@@ -19,6 +19,7 @@ mod later;
 mod log;
 mod mail;
 mod meter;
+mod migration;
 mod module;
 mod operation;
 pub(crate) mod outgoing;
@@ -60,6 +61,7 @@ pub use hook::{HookRequest, HookResponse};
 pub(super) use log::Log;
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
+pub(super) use migration::MigrationFunction;
 pub use module::ModuleSource;
 pub use outgoing::Outgoing;
 pub use payload::Attachment;
@@ -90,9 +92,9 @@ pub(super) struct Engines {
 /// A node's state for the functions of one database.
 #[derive(Default)]
 pub(super) struct Functions {
-    /// The module that was used last, with its digest.
-    compiled: Mutex<Option<(String, vivarium_script::Module)>>,
-    current: Mutex<Option<pool::Current>>,
+    /// The schema's module and those of active migrations, with their digests.
+    compiled: Mutex<Vec<(String, vivarium_script::Module)>>,
+    current: Mutex<Vec<pool::Current>>,
     /// By destination, each with the number of its permits.
     slots: Mutex<BTreeMap<String, (usize, Arc<Semaphore>)>>,
 }

@@ -105,7 +105,7 @@ impl Database {
         deadline: Instant,
     ) -> Result<vivarium_script::Module, TransactionError> {
         let known =
-            || lock(&self.inner.functions.compiled).as_ref().filter(|it| it.0 == module.digest).map(|it| it.1.clone());
+            || lock(&self.inner.functions.compiled).iter().find(|it| it.0 == module.digest).map(|it| it.1.clone());
         if let Some(compiled) = known() {
             return Ok(compiled);
         }
@@ -115,11 +115,14 @@ impl Database {
         let compiled = engine.step(move |host| {
             // The calls that arrive together after a change of the module take turns here.
             let cache = &database.inner.functions.compiled;
-            if let Some((_, compiled)) = lock(cache).as_ref().filter(|it| it.0 == module.digest) {
+            if let Some((_, compiled)) = lock(cache).iter().find(|it| it.0 == module.digest) {
                 return Ok(compiled.clone());
             }
             let compiled = vivarium_script::Module::compile(&module.name, &module.text, host)?;
-            *lock(cache) = Some((module.digest, compiled.clone()));
+            let catalog = database.inner.compiled_schema.load().catalog.clone();
+            let mut cache = lock(cache);
+            cache.retain(|it| it.0 != module.digest && catalog.has_module(&it.0));
+            cache.push((module.digest, compiled.clone()));
             Ok(compiled)
         });
         let broken = |thrown: Thrown| {

@@ -57,7 +57,7 @@ pub(super) struct Program {
     pub(super) loads: Semaphore,
 }
 
-/// The program that a database has called last, for as long as that has engines.
+/// A program that a database has called, for as long as that has engines.
 pub(super) struct Current {
     program: Arc<Program>,
     _trimming: Task,
@@ -206,17 +206,19 @@ impl Database {
         self.inner.shared.engines.pool.running.bytes()
     }
 
-    /// The program of a compiled module. The engines of the one before go when its last call has ended.
+    /// The program of a compiled module. The engines of a replaced one go when its last call has ended.
     pub(super) fn program(&self, digest: &str, module: Module) -> Arc<Program> {
         let mut current = lock(&self.inner.functions.current);
-        if let Some(Current { program, .. }) = current.as_ref().filter(|current| current.program.digest == digest) {
+        if let Some(Current { program, .. }) = current.iter().find(|current| current.program.digest == digest) {
             return program.clone();
         }
         let pool = self.inner.shared.engines.pool.clone();
         let number = pool.numbers.fetch_add(1, Relaxed);
         let loads = Semaphore::new(runtime::isolated_cores().min(Semaphore::MAX_PERMITS));
         let program = Arc::new(Program { pool, number, digest: digest.to_owned(), module, loads });
-        *current = Some(Current { program: program.clone(), _trimming: self.repeat(Trimming) });
+        let catalog = self.inner.compiled_schema.load().catalog.clone();
+        current.retain(|each| catalog.has_module(&each.program.digest));
+        current.push(Current { program: program.clone(), _trimming: self.repeat(Trimming) });
         program
     }
 }
@@ -237,12 +239,12 @@ impl BackgroundTask for Trimming {
             }
             let catalog = database.inner.compiled_schema.load().catalog.clone();
             let is_over = |Current { program, .. }: &mut Current| {
-                let is_replaced = catalog.logic.module.as_ref().is_none_or(|module| module.digest != program.digest);
+                let is_replaced = !catalog.has_module(&program.digest);
                 let is_called = Arc::strong_count(program) > 1;
                 is_replaced || !(is_called || lock(&pool.kept).iter().any(|kept| kept.program == program.number))
             };
             // This ends the task too.
-            let ended = lock(&database.inner.functions.current).take_if(is_over);
+            let ended = Vec::from_iter(lock(&database.inner.functions.current).extract_if(.., is_over));
             drop(ended);
             Ok(Next::After(TRIM_INTERVAL))
         })

@@ -42,7 +42,7 @@ impl Control {
     }
 
     /// As [`Control::pause`], for a database that may be closed.
-    pub(super) fn pause_of(
+    pub(in crate::database) fn pause_of(
         (node, database): (&Node, DatabaseId),
         transaction: &mut Transaction,
     ) -> Result<Option<Pause>> {

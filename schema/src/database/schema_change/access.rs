@@ -1,6 +1,6 @@
 //! Access control in a schema change: requires a live database, and writes audit entries.
 
-use super::{Error, diff, sealing};
+use super::{Error, diff, migrations, sealing};
 use crate::auth::{self, audit};
 use crate::database::jobs;
 use crate::database::registry::Registration;
@@ -15,6 +15,7 @@ pub(super) async fn check_applicable(
     target: &Catalog,
 ) -> Result<(), Error> {
     Registration::new(database).check_live(transaction).map_err(refused)?;
+    migrations::require_level(node, transaction, target).await.map_err(refused)?;
     sealing::prepare((node, database), transaction, target).await.map_err(refused)
 }
 
@@ -48,6 +49,7 @@ pub(super) fn activate(
 ) -> vivarium_consensus::Result<()> {
     auth::session_cutoff::update(transaction, database, (previous, target), node.runtime().now_micros());
     jobs::activate((node, database), transaction, (&previous.logic, &target.logic))?;
+    migrations::follow_jobs((node, database), transaction, previous, target)?;
     for (coordinate, sentence) in diff::access::changes(previous, target) {
         let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
         let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };

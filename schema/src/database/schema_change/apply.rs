@@ -7,6 +7,7 @@ use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::diff::Difference;
 use super::held::HeldCommit;
+use super::migrations::{self, Step};
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
@@ -37,7 +38,7 @@ type Place<'a> = (&'a Node, DatabaseId, &'a ProgressReport);
 /// What the next catalog is made of.
 #[derive(Clone, Copy)]
 enum Goal<'a> {
-    Text(&'a str, &'a ModuleChange),
+    Text(&'a str, &'a ModuleChange, Option<&'a Step>),
     /// The text of a transaction's DDL, and its writes.
     WithWrites(&'a str, &'a HeldCommit),
     /// Today's text, with plain records where no field is encrypted.
@@ -76,7 +77,20 @@ pub(super) fn apply_within<'f>(
 ) -> BoxFuture<'f, Result<Applied, Error>> {
     Box::pin(async move {
         let module = ModuleChange::check(options.functions.as_ref(), limits).await?;
-        let applied = reach((node, database, report), Goal::Text(sdl, &module), &options).await?;
+        apply_text((node, database, report), sdl, &module, None, options).await
+    })
+}
+
+/// As [`apply`], with a module that has been checked, and perhaps a new state of migrations.
+pub(super) fn apply_text<'f>(
+    (node, database, report): Place<'f>,
+    sdl: &'f str,
+    module: &'f ModuleChange,
+    step: Option<&'f Step>,
+    options: ApplyOptions,
+) -> BoxFuture<'f, Result<Applied, Error>> {
+    Box::pin(async move {
+        let applied = reach((node, database, report), Goal::Text(sdl, module, step), &options).await?;
         if options.dry_run || !node.has_keyring(database) {
             return Ok(applied);
         }
@@ -162,10 +176,13 @@ impl<'a> Goal<'a> {
         let exemption = if options.ddl_steps.is_some() { Exemption::Inherited } else { options.exemption };
         let declare = |sdl| sdl::declare_exempt(sdl, stored, exemption);
         match (self, &options.dropped) {
-            (Goal::Text(sdl, module), Some(dropped)) => {
+            (Goal::Text(sdl, module, _), Some(dropped)) => {
                 module.apply(sdl::redeclare::declare_again(sdl, previous, dropped), previous)
             }
-            (Goal::Text(sdl, module), None) => module.apply(declare(sdl), previous),
+            (Goal::Text(sdl, module, None), None) => module.apply(declare(sdl), previous),
+            (Goal::Text(sdl, module, Some(step)), None) => {
+                Ok(step.record(previous, module.apply(declare(sdl), previous)?))
+            }
             (Goal::WithWrites(sdl, _), _) => ModuleChange::Keep.apply(declare(sdl), previous),
             (Goal::Unseal, _) if sealing::has_needless_seal(previous) => sdl::resealed(previous, in_use),
             (Goal::Reseal(newer), _) if previous.is_sealed() && newer > in_use => sdl::resealed(previous, newer),
@@ -209,11 +226,16 @@ async fn try_apply(
         refuse_outdated(&mut transaction, database, &previous, &stage.target).await?;
     }
     differences.extend(diff::stranded_jobs((node, database), &previous, &stage.target).await?);
-    let changes = diff::describe(node, database, &previous, &stage.target, &differences, None).await?;
+    let mut changes = diff::describe(node, database, &previous, &stage.target, &differences, None).await?;
     let mut gated = changes.clone();
     if options.accepts_lossless {
         let lossy = diff::lossy_coordinates(node, database, &previous, &stage.target, &differences).await?;
         gated.retain(|change| lossy.contains(&change.coordinate));
+    }
+    if let Goal::Text(_, _, None) = goal {
+        let forgotten = migrations::forgotten(&previous, &stage.target);
+        gated.extend_from_slice(&forgotten);
+        changes.extend(forgotten);
     }
     gate::check(&gated, (&previous, &last), options)?;
     if !options.dry_run {
@@ -277,6 +299,9 @@ fn first_stage<'o>(
     // After an unknown outcome, this call's own commit may have advanced the version.
     if let (Some(expected), None) = (gone, unconfirmed) {
         return Err(Error::VersionMismatch { expected, found });
+    }
+    if matches!(goal, Goal::Text(_, _, Some(step)) if step.from != previous.migrations) {
+        return Err(Error::VersionMismatch { expected: options.expected_version.unwrap_or(found), found });
     }
     let later = options.ddl_steps.as_deref().unwrap_or_default();
     if gone.is_some() && later.last() == Some(&previous.sdl) {

@@ -217,6 +217,11 @@ pub(super) async fn resume_point(
     Ok(Some((resume_point, cell.version)))
 }
 
+/// Whether a transaction has stored or deleted the resume point.
+pub(super) fn writes_resume_point(transaction: &Transaction, database: DatabaseId) -> bool {
+    transaction.written(Space::Meta).contains(&resume_point_key(database))
+}
+
 pub(super) fn put_resume_point(transaction: &mut Transaction, database: DatabaseId, resume_point: &ResumePoint) {
     let bytes = postcard::to_vec(resume_point).expect("a place is numbers and bytes");
     transaction.put(Space::Meta, resume_point_key(database), bytes);

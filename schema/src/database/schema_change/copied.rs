@@ -1,6 +1,6 @@
 //! The schema of a copy of a database: the catalog that its source served, under a data key of its own.
 
-use super::{Archived, access, catalog_store, sealing, transition};
+use super::{Archived, access, catalog_store, migrations, sealing, transition};
 use crate::database::jobs::{Control, Pause};
 use crate::database::member_keys::require_on_members;
 use crate::database::retention::not_retained;
@@ -66,6 +66,7 @@ pub(crate) async fn seal(
     source: Option<DatabaseId>,
     catalog: &Catalog,
 ) -> Result<(), TransactionError> {
+    migrations::require_level(node, transaction, catalog).await?;
     let first = node.master_keys().fingerprints().first().copied();
     let master = |database| transaction.keyring(database).map(|it| it.and_then(|it| it.stored().required_master()));
     let own = master(copy)?;
@@ -103,6 +104,14 @@ pub(crate) async fn install(
     if catalog.version == 0 {
         return Ok(());
     }
+
+    // The copy has no position for a scan, and decides about its own queue.
+    let mut catalog = catalog.clone();
+    if let Some(run) = &mut catalog.migrations.run {
+        run.switch_off();
+        run.holds_jobs = false;
+    }
+    let catalog = &catalog;
     access::activate((node, copy), transaction, (&Catalog::default(), catalog), actor)?;
     catalog_store::put_catalog(transaction, copy, catalog).await?;
     catalog_store::put_history(transaction, copy, catalog, node.runtime().now_micros())

@@ -30,6 +30,8 @@
 //! its change goes online. `stage` divides DDL that needs several backfills, and `compatibility` has the older protocol
 //! for clusters with members of feature level 0.
 //!
+//! `migrations` leads through several changes, and runs the functions of data migrations between them.
+//!
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod access;
@@ -48,6 +50,7 @@ mod held;
 mod kept_values;
 mod keys;
 mod migrated;
+mod migrations;
 mod module_change;
 mod owner;
 mod pairs;
@@ -84,10 +87,12 @@ use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId};
 
 pub(super) use dual_write::{dual_write, written_records};
+pub(super) use migrations::migrate_writes;
 
 pub use apply::apply;
 pub use buffered::{SchemaEdit, SchemaRefusal};
 pub use held::HeldWrites;
+pub use migrations::MigrationSource;
 pub use owner::SchemaOwner;
 pub use progress::{Progress, ProgressReport, RunningChange, SchemaChangeStep};
 pub use runner::resume;
@@ -101,6 +106,8 @@ pub enum Safety {
     Access,
     /// Existing documents must be read and entries written.
     NeedsBackfill,
+    /// The functions of a data migration run.
+    Migrate,
     /// Clients break, or data is lost or must be changed first.
     Breaking,
 }
@@ -176,6 +183,8 @@ pub struct ApplyOptions {
     pub dropped: Option<Box<Catalog>>,
     /// The JavaScript module. By default the applied one stays; a blank text removes it.
     pub functions: Option<ModuleSource>,
+    /// The project's data migrations, in order. The pending ones run first.
+    pub migrations: Vec<MigrationSource>,
     /// For DDL: the texts that follow the SDL in the same change, if it needs several. Its breaking changes count as
     /// accepted, except the loss of a rule or of encryption, and those of the module's operations.
     pub ddl_steps: Option<Vec<String>>,
@@ -267,6 +276,9 @@ impl Database {
             let guard = self.inner.active_changes.begin().await;
             if !options.dry_run {
                 self.ask_schema_owner_now(sdl).await?;
+            }
+            if migrations::are_involved(sdl, &options) {
+                return migrations::apply_head(self, guard.report(), sdl, options).await;
             }
             apply::apply_within((self.node(), self.id(), guard.report()), sdl, options, self.limits()).await
         })

@@ -31,10 +31,13 @@ pub(crate) struct CompiledSchema {
     pub(in crate::database) implicit_reads: OnceLock<ImplicitReads>,
     /// Only for the catalog that the database serves, not for a past or an uncommitted one.
     pub(in crate::database) vectors: Option<VectorCache>,
+    /// The schemas under which the active migrations run. Made for the first call.
+    of_migrations: OnceLock<Vec<Arc<CompiledSchema>>>,
 }
 
 vivarium_storage::thread_safe! {
     CompiledSchema: version, catalog, is_locked, admin_api, role_apis, callers, past, implicit_reads, vectors,
+    of_migrations,
 }
 
 impl CompiledSchema {
@@ -54,7 +57,18 @@ impl CompiledSchema {
             past: PastSchemas::default(),
             implicit_reads: OnceLock::new(),
             vectors: None,
+            of_migrations: OnceLock::new(),
         }
+    }
+
+    /// The schema of the active migration at this position.
+    pub(in crate::database) fn of_migration(&self, at: usize, limits: &Limits) -> Arc<CompiledSchema> {
+        let all = self.of_migrations.get_or_init(|| {
+            let modules = self.catalog.migrations.active().iter().map(|active| active.module.clone());
+            let catalogs = modules.map(|module| self.catalog.for_migration(Some(module)));
+            catalogs.map(|catalog| Arc::new(CompiledSchema::new(self.version, catalog, limits))).collect()
+        });
+        all[at].clone()
     }
 
     /// The APIs of sets of roles that are cached, in no order.

@@ -1,4 +1,4 @@
-//! The steps before every commit of a user's data: triggers, the dual write, the reserve and the quota.
+//! The steps before every commit of a user's data: triggers, migrations, the dual write, the reserve and the quota.
 
 use super::Attempt;
 use crate::commit::{Attempts, OpenTransaction, Retry, submit};
@@ -93,6 +93,9 @@ fn before_commit<'f>(
     Box::pin(async move {
         if let Some((mut execution, reported)) = checks.triggers {
             execution.fire_triggers(transaction, reported).await?;
+        }
+        if !checks.catalog.migrations.active().is_empty() {
+            schema_change::migrate_writes(database, transaction, checks.catalog).await?;
         }
         match schema_change::dual_write(database, transaction, checks.catalog).await {
             Err(TransactionError::Failed(failure)) => {

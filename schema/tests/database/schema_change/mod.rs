@@ -11,6 +11,7 @@ mod held_writes;
 mod holder;
 mod legacy;
 mod losses;
+mod migrations;
 mod online;
 mod relations;
 mod renames;

@@ -130,6 +130,7 @@ fn place_in_help(option: Arg) -> Arg {
 
 fn shop_schema() -> SchemaFile {
     SchemaFile {
+        migrations: crate::migration_folder::MigrationFolder::default(),
         name: "the shop's schema".to_owned(),
         sdl: format!("{COLLECTIONS}\n{HISTORY}\n{FUNCTIONS}"),
         module: Some(ModuleFile::built_in("app.js", MODULE)),

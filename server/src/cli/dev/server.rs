@@ -24,6 +24,9 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
     if is_reset {
         state.begin_reset()?;
     }
+    if let Some(schema) = &schema {
+        state.keep_before_migration(&schema.sdl)?;
+    }
     let seed = if state::is_seeded() { None } else { Seed::find()? };
     if seed.is_some() {
         state.begin_seed()?;

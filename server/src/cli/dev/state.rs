@@ -5,11 +5,13 @@
 //! reset: the old data is only set aside until the server serves.
 
 use crate::terminal::{CliError, Exit};
-use crate::{local_servers, project};
+use crate::{local_servers, migration_folder, project, schema_sync};
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use vivarium_schema::catalog::split_migration_name;
+use vivarium_schema::sdl::waypoint;
 
 /// This file marks the folder as ours, and is its lock.
 const IGNORE: &str = ".gitignore";
@@ -154,6 +156,36 @@ impl State {
             fs::rename(path(COPYING), path(BEFORE_SEED))
         };
         begin().map_err(failure)
+    }
+
+    /// Keeps a copy of the data folder, which must be closed, if it has yet to run the last migration of the schema
+    /// `head`. It replaces the copy of any other migration.
+    ///
+    /// # Errors
+    /// When the folder cannot be written.
+    pub fn keep_before_migration(&self, head: &str) -> Result<(), CliError> {
+        let Some(name) = waypoint::migrated_to(head).filter(|name| split_migration_name(name).is_some()) else {
+            return Ok(());
+        };
+        let applied = fs::read_to_string(schema_sync::applied_copy()).map(|text| waypoint::migrated_to(&text));
+        let copy = migration_folder::data_before(&name);
+        // After a failed run, the copy is the only one without its writes.
+        if copy.exists() || !applied.is_ok_and(|applied| applied.as_ref() < Some(&name)) {
+            return Ok(());
+        }
+
+        let keep = || {
+            for entry in path("").read_dir()? {
+                let name = entry?.file_name().to_string_lossy().into_owned();
+                if name.strip_prefix("before-").and_then(split_migration_name).is_some() {
+                    remove(&path(&name))?;
+                }
+            }
+            remove(&path(COPYING))?;
+            copy_folder(&project::data(), &path(COPYING))?;
+            fs::rename(path(COPYING), &copy)
+        };
+        keep().map_err(failure)
     }
 
     /// Undoes a seed and a reset that were begun and not committed. The data folder must be closed.

@@ -14,6 +14,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "schema { version }",
             "schemaHistory { version }",
             "diffSchema(sdl: '') { __typename }",
+            "pendingMigrations(names: [])",
             "schemaProgress { step }",
             "api { version }",
             "collections { name }",

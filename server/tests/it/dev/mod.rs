@@ -5,6 +5,7 @@ mod command;
 mod files;
 mod init;
 mod literals;
+mod migrations;
 mod one_truth;
 mod seeds;
 mod temporary;

@@ -2,6 +2,7 @@
 //! For an app, the setup of gql.tada.
 
 mod exports;
+mod migration;
 mod operations;
 mod tada;
 
@@ -10,6 +11,7 @@ use crate::catalog::Scalar;
 use crate::sdl::SchemaError;
 use std::collections::BTreeMap;
 
+pub use migration::migration_typescript;
 pub use operations::{Problem, broken_operations, parse_document, unknown_member};
 pub use tada::gql_tada;
 

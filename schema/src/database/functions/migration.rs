@@ -1,0 +1,155 @@
+//! Calls the functions of a data migration on records, inside the transaction of a batch or of a client's write.
+//!
+//! Invariant: writes of a function pass only if a second call on the same records changes nothing.
+
+use super::JSON_BYTES_MAX;
+use super::call::Invocation;
+use super::changes::write_field;
+use super::tx::Purpose;
+use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::database::Database;
+use crate::database::request::execution::Execution;
+use crate::database::state::compiled_schema::CompiledSchema;
+use crate::view::{Record, View};
+use crate::{GlobalId, TransactionError, scalar};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_consensus::Transaction;
+use vivarium_script::EACH_RECORD;
+use vivarium_storage::runtime::{BoxFuture, Instant};
+use vivarium_storage::{CollectionId, DocumentId, Key, Space, key};
+
+/// The records of one call, unless they are large. A call costs as much as the migration of one record.
+const CALL_RECORDS: usize = 1_024;
+
+const NOT_REPEATABLE: &str = "it is not repeatable: a second call changes the data again. Return early if the record is \
+                              migrated already. To change a value in place, fill a new field, and @rename that over the \
+                              old one in schema.graphql.";
+
+/// The export of an active migration for one collection.
+pub(in crate::database) struct MigrationFunction<'a> {
+    execution: Execution<'a>,
+    collection: CollectionId,
+}
+
+/// The records, links and key-value pairs that a transaction has written so far.
+#[derive(PartialEq)]
+struct Writes(Vec<(Key, Option<Vec<u8>>)>);
+
+impl<'a> MigrationFunction<'a> {
+    /// `migration` is a position among the active migrations of `schema`. Its errors do not say why it has failed.
+    pub(in crate::database) fn new(
+        database: &'a Database,
+        schema: &CompiledSchema,
+        migration: usize,
+        collection: CollectionId,
+        deadline: Instant,
+    ) -> MigrationFunction<'a> {
+        let own: Arc<CompiledSchema> = schema.of_migration(migration, database.limits());
+        MigrationFunction { execution: Execution::anonymous(database, own, deadline), collection }
+    }
+
+    /// Lets its errors have their reason and their stack, which may quote any record.
+    pub(in crate::database) fn with_diagnostics(mut self) -> MigrationFunction<'a> {
+        self.execution.has_diagnostics = true;
+        self
+    }
+
+    /// Migrates those of the records that exist.
+    ///
+    /// # Errors
+    /// The failure of the function. The transaction then has a part of its writes.
+    pub(in crate::database) fn migrate<'f>(
+        &'f mut self,
+        transaction: &'f mut Transaction,
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            let catalog = self.execution.caller.schema.catalog.clone();
+            let collection = catalog.collection(self.collection).expect("a catalog resolves its migrations");
+            let before = Writes::of(transaction, &catalog).await?;
+            self.call_on(transaction, &catalog, collection, ids).await?;
+            let migrated = Writes::of(transaction, &catalog).await?;
+            if migrated == before {
+                return Ok(());
+            }
+
+            self.call_on(transaction, &catalog, collection, ids).await?;
+            if Writes::of(transaction, &catalog).await? != migrated {
+                return Err(self.execution.failed(&collection.name, NOT_REPEATABLE.to_owned(), Vec::new()).into());
+            }
+            Ok(())
+        })
+    }
+
+    async fn call_on(
+        &mut self,
+        transaction: &mut Transaction,
+        catalog: &Catalog,
+        collection: &Collection,
+        mut ids: &[DocumentId],
+    ) -> Result<(), TransactionError> {
+        let database = self.execution.database;
+        while !ids.is_empty() {
+            let mut view = View::new(database.node(), database.id(), catalog, transaction);
+            let records = view.records(collection.id, &ids[..ids.len().min(CALL_RECORDS)]).await?;
+            let (argument, count) = first_argument(catalog, collection, &records);
+            ids = &ids[count..];
+            if records[..count].iter().all(Option::is_none) {
+                continue;
+            }
+
+            self.execution.meter().allow_changes(count, argument.len());
+            let invocation = Invocation { export: &collection.name, argument, purpose: Purpose::Write };
+            // Its `tx` cannot queue anything, so there are no jobs to store.
+            self.execution.call(transaction, invocation).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Writes {
+    async fn of(transaction: &mut Transaction, catalog: &Catalog) -> Result<Writes, TransactionError> {
+        let fields = catalog.collections.iter().flat_map(|collection| &collection.fields);
+        let links = BTreeSet::from_iter(fields.filter_map(|field| match field.kind {
+            FieldKind::ManyToMany { links, .. } => Some(links),
+            _ => None,
+        }));
+
+        let mut writes = Vec::new();
+        for space in [Space::Document, Space::Index, Space::KeyValue] {
+            let mut keys = transaction.written(space);
+            // All other index entries follow from the records.
+            keys.retain(|key| space != Space::Index || key::index_id(key).is_ok_and(|index| links.contains(&index)));
+            if !keys.is_empty() {
+                let cells = transaction.get_many(space, &keys).await?;
+                writes.extend(keys.into_iter().zip(cells).map(|(key, cell)| (key, cell.map(|it| it.value.to_vec()))));
+            }
+        }
+        Ok(Writes(writes))
+    }
+}
+
+/// The argument with the first records, at least one, and their number.
+fn first_argument(catalog: &Catalog, collection: &Collection, records: &[Option<Record>]) -> (String, usize) {
+    let mut out = format!("{EACH_RECORD}[").into_bytes();
+    let mut count = 0;
+    for record in records {
+        if out.len() > JSON_BYTES_MAX / 4 {
+            break;
+        }
+        count += 1;
+        let Some(record) = record else { continue };
+        out.extend((out.last() != Some(&b'[')).then_some(b','));
+        out.extend(format!(r#"{{"id":"{}""#, GlobalId { collection: collection.id, document: record.id }).bytes());
+        for field in collection.fields.iter().filter(|field| field.is_shown_by_default()) {
+            out.push(b',');
+            scalar::write_string(&field.name, &mut out);
+            out.push(b':');
+            write_field(catalog, field, record.document().field(field.id), &mut out);
+        }
+        out.push(b'}');
+    }
+    out.push(b']');
+    (String::from_utf8(out).expect("JSON is text"), count)
+}
