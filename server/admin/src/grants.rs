@@ -37,6 +37,8 @@ pub struct Grant {
     filter: Option<String>,
     /// The condition on written records.
     check: Option<String>,
+    /// Why the role cannot use this grant; null if it can.
+    obstacle: Option<String>,
 }
 
 /// What a rule can allow.
@@ -78,7 +80,7 @@ impl GrantQuery {
 
 impl From<access::Grant> for Grant {
     fn from(grant: access::Grant) -> Grant {
-        let access::Grant { role, collection, field, operation, filter, check } = grant;
-        Grant { role, collection, field, operation: operation.into(), filter, check }
+        let access::Grant { role, collection, field, operation, filter, check, obstacle } = grant;
+        Grant { role, collection, field, operation: operation.into(), filter, check, obstacle }
     }
 }

@@ -1,9 +1,12 @@
 //! The rules of a catalog as a flat table, for people to read.
 
-use super::principal::PUBLIC;
+use super::obstacle::RuleOperation;
+use super::principal::{ADMIN, PUBLIC, USER};
+use super::roles::Roles;
 use crate::Input;
 use crate::api::literal;
 use crate::catalog::{AccessOperation, Catalog, Rule};
+use std::collections::BTreeMap;
 
 /// One operation that one rule grants to one role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,15 +23,29 @@ pub struct Grant {
     pub filter: Option<String>,
     /// The rule's `check`, as GraphQL, if the operation has one.
     pub check: Option<String>,
+    /// Why the role cannot use it, as a clause. Only [`grants`] sets it.
+    pub obstacle: Option<String>,
 }
 
 /// A grant for each rule, role and operation.
 pub fn grants(catalog: &Catalog) -> Vec<Grant> {
+    let anybody = Roles::all(catalog);
+    let mut callers = BTreeMap::new();
     let mut grants = Vec::new();
-    for collection in &catalog.collections {
-        grants.extend(Grant::of(&collection.name, None, &collection.rules));
-        for field in &collection.fields {
-            grants.extend(Grant::of(&collection.name, Some(&field.name), &field.rules));
+    for granted in catalog.collections.iter().flat_map(RuleOperation::all_of) {
+        let field = granted.field.map(|field| field.name.as_str());
+        let rule = Rule { operations: vec![granted.operation], ..granted.rule.clone() };
+        for mut grant in Grant::of(&granted.collection.name, field, &[rule]) {
+            let own = callers.entry(grant.role.clone()).or_insert_with(|| roles_with(catalog, &grant.role));
+            grant.obstacle = match granted.obstacle(catalog, &anybody) {
+                _ if grant.role == ADMIN => None,
+                Some(obstacle) => Some(obstacle.cause),
+                None if granted.rule.roles.is_empty() => None,
+                None => {
+                    granted.obstacle(catalog, own).map(|it| format!("{}, unless the caller has another role", it.cause))
+                }
+            };
+            grants.push(grant);
         }
     }
     for each in &catalog.buckets {
@@ -53,9 +70,16 @@ impl Grant {
                     operation,
                     filter: text(&rule.filter),
                     check: text(&rule.check).filter(|_| operation.has_check()),
+                    obstacle: None,
                 }));
             }
         }
         grants
     }
+}
+
+/// The roles of a visitor, or of a user who has one more.
+fn roles_with(catalog: &Catalog, role: &str) -> Roles {
+    let held = [PUBLIC, role, if role == PUBLIC { PUBLIC } else { USER }];
+    Roles::new(catalog, held.map(str::to_owned).into())
 }

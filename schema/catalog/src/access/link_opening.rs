@@ -40,8 +40,7 @@ pub fn link_openings(catalog: &Catalog) -> BTreeSet<LinkOpening> {
     if !catalog.rules().any(|rule| rule.operations.contains(&Link)) {
         return openings;
     }
-    let named = catalog.rules().flat_map(|rule| &rule.roles).filter(|role| *role != ADMIN);
-    let anybody = Roles::new(catalog, named.cloned().collect());
+    let anybody = Roles::all(catalog);
     for collection in &catalog.collections {
         for field in &collection.fields {
             openings.extend(of_field(catalog, &anybody, collection, field));

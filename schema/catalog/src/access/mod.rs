@@ -3,6 +3,7 @@
 
 mod grant;
 mod link_opening;
+mod obstacle;
 mod parameter;
 mod principal;
 mod reads;
@@ -12,6 +13,7 @@ mod warning;
 
 pub use grant::{Grant, grants};
 pub use link_opening::{LinkOpening, link_openings};
+pub use obstacle::{Obstacle, RuleOperation};
 pub use parameter::{Arguments, Parameter, USER_ID, field_input, parameters, substitute};
 pub use principal::{ADMIN, BACKUP, Claims, FORWARD, MONITOR, PUBLIC, Principal, USER};
 pub use reads::{FieldTests, RuleReads};

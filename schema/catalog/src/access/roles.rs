@@ -62,6 +62,11 @@ impl Roles {
         Roles(held)
     }
 
+    /// The roles of a caller that holds every role but `admin`.
+    pub fn all(catalog: &Catalog) -> Roles {
+        Roles(catalog.rules().flat_map(|rule| &rule.roles).filter(|role| *role != ADMIN).cloned().collect())
+    }
+
     /// Whether a rule is for one of these roles.
     pub fn applies(&self, rule: &Rule) -> bool {
         rule.roles.is_empty() || rule.roles.iter().any(|role| self.0.contains(role))

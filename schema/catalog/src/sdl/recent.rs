@@ -3,6 +3,7 @@
 //! Invariant: they change no catalog. A stored text therefore keeps its meaning, and its errors are only logged. They
 //! reject the next text that a person writes, but no edit that we make ourselves, unless that edit causes the error.
 
+use super::access::unusable;
 use super::ids::Ids;
 use super::report::{self, Report};
 use super::shape::Shapes;
@@ -93,6 +94,7 @@ pub(super) fn check(
     repeated_records::check(catalog, shapes, ids, report);
     link_rule::check(catalog, shapes, report);
     login_rule::check(catalog, shapes, report);
+    unusable::check(catalog, shapes, previous, report);
     check_pending_sign_ups(shapes, report);
 }
 
@@ -104,6 +106,7 @@ fn may_break_a_rule(catalog: &Catalog) -> bool {
         || repeated_records::is_in(catalog)
         || link_rule::is_on_a_type(catalog)
         || login_rule::exposed_login(catalog).is_some()
+        || !unusable::all(catalog).is_empty()
         || catalog.sdl.contains(PENDING_SIGN_UPS)
 }
 

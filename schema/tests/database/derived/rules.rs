@@ -48,7 +48,7 @@ fn rights_are_inherited_down_a_tree() {
           lineage: [Folder!]! @computed(expr: "reach(parent, 0)")
         }
         type Doc @collection
-          @access(to: [READ, CREATE, UPDATE], where: { folder: { lineage: { some: { _is: "shared" } } } }) {
+          @access(to: [READ, UPDATE], where: { folder: { lineage: { some: { _is: "shared" } } } }) {
           id: ID! name: String! @unique folder: Folder!
         }"#,
     );

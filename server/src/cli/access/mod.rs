@@ -44,6 +44,7 @@ struct Grant {
     #[serde(rename = "where")]
     filter: Option<String>,
     check: Option<String>,
+    obstacle: Option<String>,
 }
 
 impl Access {
@@ -55,7 +56,7 @@ impl Access {
         if let Some(Command::Probe(probe)) = self.command {
             return probe.run();
         }
-        let query = "{ grants { role collection field operation where check } }";
+        let query = "{ grants { role collection field operation where check obstacle } }";
         let mut grants: Vec<Grant> = self.server.client()?.admin_field(query, &json!({}))?;
         grants.retain(|grant| self.roles.is_empty() || grant.role == PUBLIC || self.roles.contains(&grant.role));
         if self.json {
@@ -76,13 +77,17 @@ impl Access {
 /// One row for all operations that share a target, role and condition.
 fn render(grants: &[Grant]) -> String {
     let mut rows: BTreeMap<[String; 3], Vec<&str>> = BTreeMap::new();
-    for Grant { role, collection, field, operation, filter, check } in grants {
+    for Grant { role, collection, field, operation, filter, check, obstacle } in grants {
         let target = field.as_ref().map_or_else(|| collection.clone(), |field| format!("{collection}.{field}"));
         let condition = match (filter, check) {
             (None, None) => "always".to_owned(),
             (None, Some(check)) => format!("check {check}"),
             (Some(filter), Some(check)) if filter != check => format!("where {filter} check {check}"),
             (Some(filter), _) => format!("where {filter}"),
+        };
+        let condition = match obstacle {
+            Some(obstacle) => format!("no effect: {obstacle}; otherwise {condition}"),
+            None => condition,
         };
         rows.entry([target, role.clone(), condition]).or_default().push(operation);
     }

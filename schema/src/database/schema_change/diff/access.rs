@@ -1,7 +1,7 @@
 //! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
 use super::{Differ, Safety, account, logic};
-use crate::access::{Grant, PUBLIC, link_openings};
+use crate::access::{Grant, PUBLIC, grants, link_openings};
 use crate::catalog::{Catalog, Owner, Rule};
 
 impl Differ<'_> {
@@ -51,8 +51,35 @@ fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
             );
         }
     }
+    changes.extend(effect_changes(previous, next));
     changes.extend(logic::access_changes(previous, next));
     changes.extend(buckets("Closes", previous, next).chain(buckets("Opens", next, previous)));
+    changes
+}
+
+/// The grants that have lost their effect or are new and have none, and those that have regained it.
+fn effect_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
+    let before = grants(previous);
+    let mut changes = Vec::new();
+    for grant in grants(next) {
+        let Grant { role, collection, field, operation, obstacle, .. } = &grant;
+        let is_same = |old: &&Grant| {
+            (&old.collection, &old.field, &old.role, &old.operation) == (collection, field, role, operation)
+                && (&old.filter, &old.check) == (&grant.filter, &grant.check)
+        };
+        let old = before.iter().find(is_same).and_then(|old| old.obstacle.as_ref());
+        let effect = match obstacle {
+            _ if old == obstacle.as_ref() => continue,
+            Some(obstacle) => format!("has no effect: {obstacle}"),
+            None => "now takes effect".to_owned(),
+        };
+
+        let coordinate = field.as_ref().map_or_else(|| collection.clone(), |field| format!("{collection}.{field}"));
+        let change = (coordinate, format!("The grant of {} to {role} {effect}.", operation.name()));
+        if !changes.contains(&change) {
+            changes.push(change);
+        }
+    }
     changes
 }
 

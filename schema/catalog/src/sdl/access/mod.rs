@@ -1,5 +1,7 @@
 //! `@access`, and defaults that depend on the caller: parses them, and checks them against the finished catalog.
 
+pub(super) mod unusable;
+
 use super::default::{self, caller_default};
 use super::directive::{DirectiveUse, Directives};
 use super::ids::Ids;
