@@ -260,12 +260,13 @@ impl MutationAttempt<'_> {
 
     /// The target of a write, after checking its preconditions.
     async fn target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Record, TransactionError> {
-        let not_found = || {
+        let Some(record) = self.find_target(collection, bound).await? else {
             let message = format!("There is no {} with this key.", collection.name);
             let failure = ApiError::new(Code::NotFound, message).with("type", collection.name.as_str());
-            TransactionError::from(failure.with("key", bound.key.clone()).with("inputPath", vec!["by"]))
+            let failure = failure.with("key", bound.key.clone()).with("inputPath", vec!["by"]);
+            let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
+            return Err(Box::pin(self.view.explain_not_found(failure, collection, key)).await.into());
         };
-        let record = self.find_target(collection, bound).await?.ok_or_else(not_found)?;
         let failed = |message: &str, name: &str, version: Version| {
             let mut current = Vec::new();
             if version != UNCOMMITTED {

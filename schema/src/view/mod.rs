@@ -50,6 +50,7 @@ mod vector_refresh;
 mod vector_scan;
 mod verdict;
 mod visibility;
+mod why;
 pub(crate) mod write;
 
 use crate::catalog::{Catalog, Collection, Index};
@@ -86,6 +87,8 @@ pub(crate) use vector_bounds::{Extent, VectorBounds};
 pub(crate) use vector_cache::VectorCache;
 pub(crate) use vector_candidates::VectorCandidates;
 pub(crate) use verdict::Verdict;
+pub(crate) use why::{Audience, WHY};
+pub use why::{Decision, Explanation, FailedCondition, RuleReport, RuleState, log_explanations};
 pub(crate) use write::{EntryKey, LinkIndexes, link_key};
 
 /// The version of records that the view's own transaction wrote.

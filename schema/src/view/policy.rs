@@ -3,7 +3,7 @@
 //! Invariant: a rule that cannot be compiled with these values is skipped, and so allows nothing.
 
 use super::outline::{Outline, Outlines};
-use super::{Sharing, StandIn};
+use super::{Audience, Sharing, StandIn};
 use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
@@ -26,6 +26,8 @@ pub struct Policy {
     pub(super) serial: Serial,
     /// Refusals name the rule that failed.
     pub(crate) diagnostics: bool,
+    /// Who learns why a write is rejected, with the values of hidden records.
+    pub(crate) audience: Option<Audience>,
     /// The id of a caller that is signing up. It may set its login regardless of that field's rules.
     pub(crate) signs_up: Option<DocumentId>,
     /// Whether the caller has proved a new address. The fields that this sets are exempt from their own rules.
@@ -91,6 +93,7 @@ impl Policy {
             arguments: arguments.into(),
             serial: Serial::default(),
             diagnostics: false,
+            audience: None,
             signs_up: None,
             changes_login: false,
             cache_bytes: None,

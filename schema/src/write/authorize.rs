@@ -4,11 +4,12 @@
 
 use super::revision::Revision;
 use super::working_set::WorkingSet;
+use crate::access::RuleOperation;
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::view::{BoundCondition, BoundRule, LinkIndexes, Record};
-use crate::{Code, Input, TransactionError};
+use crate::{Code, GlobalId, Input, TransactionError};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
@@ -336,6 +337,10 @@ impl<'a> WorkingSet<'a> {
         if field.is_some_and(|field| self.catalog.is_protected_login(collection, field)) {
             message += " Leave the login out, and change it with /auth/email.";
         }
+        let mut explanation = Vec::new();
+        if self.view.has_audience() {
+            explanation = Box::pin(self.explain(permit, record, field, &failed)).await;
+        }
         if policy.diagnostics {
             if failed.is_empty() {
                 let operation = permit.operation.name();
@@ -348,7 +353,45 @@ impl<'a> WorkingSet<'a> {
                 message += &format!(" Rule {} of {owner}: {argument} fails at {members}.", rule.number);
             }
         }
-        Ok(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()).into())
+        let failure = path.fail(Code::Forbidden, message).with("type", collection.name.as_str());
+        Ok(self.view.explained(failure, explanation).into())
+    }
+
+    /// The lines for the rules that have failed, and for those that do not apply to the caller.
+    async fn explain(
+        &mut self,
+        permit: &Permit<'_>,
+        record: Option<&Record>,
+        field: Option<&Field>,
+        failed: &[FailedCondition<'_>],
+    ) -> Vec<String> {
+        let collection = self.collection(permit.collection);
+        let id = GlobalId { collection: collection.id, document: permit.id };
+        let target = if permit.operation == AccessOperation::Create { String::new() } else { format!(" {id}") };
+        let is_check = failed.iter().any(|each| each.argument == "check");
+        let stage = if is_check { ", for the values after the write" } else { "" };
+        let mut lines =
+            vec![format!("{} of {}{target}: denied{stage}", permit.operation.name(), coordinate(collection, field))];
+
+        let Some(mut explainer) = self.view.explainer() else { return lines };
+        let mut rules = Vec::from_iter(RuleOperation::all_of(collection));
+        rules.retain(|each| {
+            each.operation == permit.operation
+                || permit.operation == AccessOperation::Link && each.operation == AccessOperation::Update
+        });
+        rules.dedup_by_key(|each| (each.field.map(|field| field.id), each.index));
+        for granted in rules {
+            let owner = granted.field.map(|field| field.id);
+            let is_failed = failed.iter().any(|each| (each.rule.field, each.rule.number) == (owner, granted.index + 1));
+            let condition = granted.rule.check.as_ref().filter(|_| is_check).or(granted.rule.filter.as_ref());
+            let report = match condition.zip(record) {
+                Some((condition, record)) if is_failed => Some(explainer.failure(granted, condition, record).await),
+                _ if owner == field.map(|field| field.id) => explainer.inapplicable(granted),
+                _ => None,
+            };
+            lines.extend(report.iter().flat_map(|report| report.lines()));
+        }
+        lines
     }
 
     /// The top-level members of a condition that a record does not satisfy.

@@ -268,6 +268,9 @@ impl<'a> WorkingSet<'a> {
             None => {
                 let failure = InputPath::Root(&target.path)
                     .blame(violation::not_found(collection, violation::input_json(&target.key)));
+                let stored =
+                    self.resolve(target).map(|document| crate::GlobalId { collection: collection.id, document });
+                let failure = self.view.explain_reference(failure, stored);
                 let verbs = ["connect", "disconnect", "set", "update", "delete", "by", super::upsert::MEMBER];
                 let field = target.path.iter().rev().find_map(|item| match item {
                     PathItem::Name(name) if !verbs.contains(&name.as_str()) => Some(name.as_str()),

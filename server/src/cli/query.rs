@@ -61,13 +61,19 @@ struct Location {
 }
 
 impl Response {
-    /// Each error with its location.
+    /// Each error with its location, and with its explanation under `--as`.
     pub(super) fn error_lines(&self) -> Vec<String> {
         let line = |error: &ResponseError| match error.locations.first() {
             Some(place) => format!("{} (line {}, column {})", error.message, place.line, place.column),
             None => error.message.clone(),
         };
-        self.errors.iter().map(line).collect()
+        let mut lines = Vec::new();
+        for error in &self.errors {
+            let why = error.extensions["why"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            lines.push(line(error));
+            lines.extend(why.map(str::to_owned));
+        }
+        lines
     }
 
     /// A line for each distinct error code, which names its page in the manual.

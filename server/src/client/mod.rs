@@ -1,5 +1,6 @@
 //! The HTTP client of the command line. Every failure carries an exit code.
 
+mod access;
 mod backup;
 mod credential;
 mod kept_alive;

@@ -33,7 +33,12 @@ impl Client {
         self.step("/admin/restore/database", step, "The step may have taken effect.")
     }
 
-    fn step<T: DeserializeOwned>(&self, path: &str, step: &impl Serialize, advice: &str) -> Result<T, CliError> {
+    pub(super) fn step<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        step: &impl Serialize,
+        advice: &str,
+    ) -> Result<T, CliError> {
         let body = serde_json::to_vec(step).expect("a step has a JSON form");
         let answer = self.send(path, &body, None, None).map_err(|error| self.lost(&error, advice))?;
         // Some refusals have the status 200 too.

@@ -2,14 +2,18 @@
 //!
 //! Invariant: it evaluates the filters of the caller's own policy, so it agrees with what the caller can do.
 
-use crate::access::PUBLIC;
+use super::authorize::Authorization;
+use crate::access::{PUBLIC, USER};
 use crate::api::literal;
-use crate::catalog::{AccessOperation, Rule};
+use crate::auth::account::Account;
+use crate::auth::user::User;
+use crate::catalog::{AccessOperation, Collection, Field, Rule};
 use crate::database::Database;
 use crate::view::{BoundRule, View};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError, did_you_mean};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DocumentId};
 
@@ -21,6 +25,8 @@ const RECORDS_MAX: usize = 1_000;
 pub struct AccessReport {
     /// No rule applies to the caller, which may do everything.
     admin: bool,
+    /// Why the caller has no access, whatever the rules say.
+    lockout: Option<&'static str>,
     rules: Vec<ListedRule>,
     records: Vec<RecordAccess>,
 }
@@ -71,17 +77,58 @@ impl Database {
             };
             let bound = caller.policy().map(|policy| policy.of(declared.id).rules.as_slice()).unwrap_or_default();
             let own = Vec::from_iter(parsed.iter().filter(|id| id.collection == declared.id).map(|id| id.document));
+            let lockout = self.lockout(&caller, &mut transaction).await?;
+            let mut usable = vec![AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete];
+            usable.retain(|operation| lockout.is_none() && unoffered(&caller, declared, *operation).is_none());
+
             let matched = matching_rules(caller.view(self, &mut transaction), declared.id, bound, &own).await?;
             let record = |id: &GlobalId| {
-                RecordAccess::new(*id, matched.get(&id.document).filter(|_| id.collection == declared.id))
+                RecordAccess::new(*id, matched.get(&id.document).filter(|_| id.collection == declared.id), &usable)
             };
             Ok(AccessReport {
                 admin: caller.policy().is_none(),
+                lockout,
                 rules: (1..).zip(&declared.rules).map(|(number, rule)| ListedRule::new(number, rule, bound)).collect(),
                 records: parsed.iter().map(record).collect(),
             })
         })
     }
+
+    /// Why the real caller, which an admin views the database as, is rejected before any rule applies.
+    pub(super) async fn lockout(
+        &self,
+        caller: &Authorization,
+        transaction: &mut Transaction,
+    ) -> Result<Option<&'static str>, TransactionError> {
+        // Any other role may be that of an API key of the copy.
+        let needs_open_database = caller.principal.is_public() || caller.principal.roles.contains(USER);
+        if caller.policy().is_some() && needs_open_database && self.inner.registration.is_closed(transaction)? {
+            return Ok(Some("This database is a closed copy, which serves only admins and its own API keys."));
+        }
+
+        let Some(id) = caller.user() else { return Ok(None) };
+        let Some(user) = User::read(transaction, self.id(), id).await? else { return Ok(None) };
+        Ok(Account::of(transaction, user)?.state.blocked.then_some("The user is blocked."))
+    }
+}
+
+/// Why the caller's API has no update or delete of a collection, as a clause. `None` if it has.
+pub(super) fn unoffered(caller: &Authorization, collection: &Collection, operation: AccessOperation) -> Option<String> {
+    let is_declared = match operation {
+        AccessOperation::Update => collection.operations.update,
+        AccessOperation::Delete => collection.operations.delete,
+        _ => true,
+    };
+    if !is_declared {
+        return Some(format!("@collection(operations:) of {} omits {}", collection.name, operation.name()));
+    }
+
+    let offered = caller.api.catalog.collection(collection.id)?;
+    if operation != AccessOperation::Update || offered.fields.iter().any(Field::is_updated) {
+        return None;
+    }
+    let closed = collection.fields.iter().filter(|field| field.is_written()).map(|field| field.name.as_str());
+    Some(format!("the caller may update no field (closed: {})", Vec::from_iter(closed).join(", ")))
 }
 
 impl ListedRule {
@@ -97,11 +144,11 @@ impl ListedRule {
 }
 
 impl RecordAccess {
-    /// `matched` is `None` if there is no such record.
-    fn new(id: GlobalId, matched: Option<&Vec<&BoundRule>>) -> RecordAccess {
+    /// `matched` is `None` if there is no such record. No rule allows an operation that is not `usable`.
+    fn new(id: GlobalId, matched: Option<&Vec<&BoundRule>>, usable: &[AccessOperation]) -> RecordAccess {
         let allowing = |operation: AccessOperation| -> Vec<usize> {
             let rules = matched.into_iter().flatten().filter(|rule| rule.operations.contains(&operation));
-            rules.map(|rule| rule.number).collect()
+            rules.filter(|_| usable.contains(&operation)).map(|rule| rule.number).collect()
         };
         let read = allowing(AccessOperation::Read);
         let is_hidden = read.is_empty() && !mutant("access-report-writes-hidden-records");

@@ -10,7 +10,7 @@ use crate::database::state::compiled_schema::CompiledSchema;
 use crate::migrate::Upgrades;
 use crate::plan::variables::UserIdText;
 use crate::query::Signature;
-use crate::view::{Policy, Record, Sharing, View};
+use crate::view::{Audience, Policy, Record, Sharing, View};
 use crate::{Catalog, GlobalId, Session, TransactionError, auth};
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::json;
@@ -157,6 +157,7 @@ impl Database {
             (Arc::ptr_eq(&cached.principal, &principal) || cached.principal == principal)
                 && cached.user_version == user_version
                 && cached.policy.diagnostics == session.diagnostics
+                && cached.policy.audience == Audience::of(session)
         };
         // A horizon changes the values of `$user` without a write of the user's record.
         let has_backlog = self.may_have_hidden_references(&schema.catalog, &principal, transaction).await?;
@@ -167,6 +168,7 @@ impl Database {
         let user = Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
         let adjust = |policy: &mut Policy| {
             policy.diagnostics = session.diagnostics;
+            policy.audience = Audience::of(session);
             policy.cache_bytes = Some(schema.callers.added_bytes.clone());
         };
         let (api, restriction) = self.restrict(&schema, principal.clone(), user.as_ref(), adjust);

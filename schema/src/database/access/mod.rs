@@ -3,3 +3,4 @@
 pub(super) mod access_report;
 mod authenticate;
 pub(crate) mod authorize;
+mod explanation;

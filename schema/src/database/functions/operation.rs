@@ -56,7 +56,9 @@ impl FailedOperation {
 
     pub(super) fn errors(&self) -> Value {
         let error = |failure: &ApiError| {
-            let extra = failure.extra.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
+            // The code could store the hidden values of an explanation where users read them.
+            let extra = failure.extra.iter().filter(|(name, _)| *name != crate::view::WHY);
+            let extra = extra.map(|(name, value)| ((*name).to_owned(), value.clone()));
             let extensions = Map::from_iter([("code".to_owned(), json!(failure.code))].into_iter().chain(extra));
             json!({ "message": failure.message, "path": failure.path, "extensions": extensions })
         };

@@ -14,4 +14,6 @@ mod requests;
 mod role_api;
 mod schema_change;
 mod teams;
+mod unusable;
+mod why;
 mod writes;

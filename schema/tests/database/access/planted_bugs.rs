@@ -36,5 +36,6 @@ killed_by! {
     diagnostics_shown_to_everyone: "requests::plans_warnings_and_timings_need_diagnostics",
     role_api_lists_hidden_collections: "role_api::closed_names_appear_in_no_schema_and_no_hint",
     plan_cache_shared_by_roles: "requests::a_cached_plan_serves_only_the_roles_it_was_made_for",
+    why_is_sent_to_users: "why::only_an_admin_who_views_as_the_caller_gets_the_values",
     missing_rule_value_grants_access: "callers::a_missing_value_makes_the_whole_rule_false",
 }

@@ -4,3 +4,4 @@ mod caller;
 mod coverage;
 mod oracle;
 mod twins;
+mod why;

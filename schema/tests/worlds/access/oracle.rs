@@ -1,6 +1,7 @@
 //! A caller's queries are answered as if hidden data did not exist, and its mutations do exactly what the rules allow.
 
 use super::coverage::Coverage;
+use super::why;
 use crate::generate::filter::Generator;
 use crate::generate::restricted::Restricted;
 use crate::model::policy::is_void;
@@ -35,6 +36,7 @@ fn callers_read_and_write_what_the_model_allows() {
                 for _ in 0..CALLERS {
                     round.draw_caller();
                     round.check_api().await;
+                    why::check(&round, &mut coverage).await;
                     read(&mut round, &mut coverage).await;
                     write(&mut round, &mut coverage).await;
                 }
@@ -48,6 +50,9 @@ fn callers_read_and_write_what_the_model_allows() {
         coverage.assert_percent("rules with a missing value", "rules", 2..=35);
         coverage.assert_percent("answers that rules changed", "queries", 15..=90);
         coverage.assert_percent("invalid queries", "queries", 1..=10);
+        coverage.assert_percent("allowed", "decisions", 10..=70);
+        coverage.assert_percent("failed conditions", "decisions", 20..=300);
+        coverage.assert_percent("compared values", "failed conditions", 15..=100);
         coverage.assert_percent("committed", "mutations", 25..=80);
         coverage.assert_percent("FORBIDDEN", "mutations", 10..=60);
         coverage.assert_percent("NOT_FOUND", "mutations", 2..=40);

@@ -8,5 +8,5 @@ mod mutation;
 mod nested_write;
 pub mod policy;
 pub mod query;
-mod record;
+pub mod record;
 pub mod world;

@@ -1,6 +1,7 @@
 //! `vivarium access`: what the schema's rules allow each role.
 
 mod probe;
+mod why;
 
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, output, table};
@@ -10,7 +11,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use vivarium_schema::access::PUBLIC;
 
-/// Show what each role may do with each collection, or try to break the rules.
+/// Show what each role may do with each collection, explain one decision, or try to break the rules.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Access {
@@ -28,6 +29,10 @@ pub struct Access {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Explain why a user or a role may or may not read, update and delete a record
+    ///
+    /// It prints each rule with its line, and the condition that fails with the record's values.
+    Why(why::Why),
     /// Find what one user can see, gain and write of another's records; needs no server
     ///
     /// It builds records for two users in a temporary database, and tries the writes of one against those of the other.
@@ -53,9 +58,12 @@ impl Access {
     /// # Errors
     /// When the server is unreachable or refuses.
     pub fn run(self) -> Result<(), CliError> {
-        if let Some(Command::Probe(probe)) = self.command {
-            return probe.run();
+        match self.command {
+            Some(Command::Why(why)) => return why.run(),
+            Some(Command::Probe(probe)) => return probe.run(),
+            None => {}
         }
+
         let query = "{ grants { role collection field operation where check obstacle } }";
         let mut grants: Vec<Grant> = self.server.client()?.admin_field(query, &json!({}))?;
         grants.retain(|grant| self.roles.is_empty() || grant.role == PUBLIC || self.roles.contains(&grant.role));

@@ -32,6 +32,7 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
         state.begin_seed()?;
     }
     vivarium_schema::database::log_response_warnings();
+    vivarium_schema::view::log_explanations();
     let roles = BTreeSet::from_iter(dev.types_as.iter().cloned());
 
     let wants_free_port = settings.listen.port() == 0;

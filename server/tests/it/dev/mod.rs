@@ -9,6 +9,7 @@ mod migrations;
 mod one_truth;
 mod seeds;
 mod temporary;
+mod why;
 
 use crate::harness::{Server, TestDir, pause, vivarium};
 use serde_json::{Value, json};
