@@ -1,6 +1,7 @@
 //! The writes that Bob tries in a scene: those of his API, without the ones that need a record which he cannot read, or
 //! which no rule lets him update or delete.
 
+use super::alternatives::Alternatives;
 use super::findings::Findings;
 use super::model::{Choice, Model, referred};
 use super::rights::Rights;
@@ -72,9 +73,18 @@ impl<'c> Candidates<'_, 'c> {
 
     /// Every combination of the required references and of what rules read, alone and with each other link to Ann.
     fn creates(&self, collection: &'c Collection, offered: &Collection, findings: &mut Findings<'_>) -> Vec<Data<'c>> {
+        let is_created = |field: &Field| offered.field(field.id).is_some_and(Field::is_created);
+        let tied = self.scene.alternatives.get(&collection.id);
         let mut combinations = vec![Data::new()];
+        if let Some(tied) = tied {
+            combinations = self.alternatives(tied, is_created);
+            for data in &mut combinations {
+                data.retain(|(field, given)| field.relation().is_none() || *given != Given::Value(Json::Null));
+            }
+        }
+
         let mut extras = Vec::new();
-        for field in collection.fields.iter().filter(|field| offered.field(field.id).is_some_and(Field::is_created)) {
+        for field in collection.fields.iter().filter(|it| is_created(it) && !tied.is_some_and(|tied| tied.ties(it))) {
             let mut values = self.values(collection, field);
             values.retain(|given| field.relation().is_none() || *given != Given::Value(Json::Null));
             let is_required = referred(field).is_some() && field.must_be_given();
@@ -107,6 +117,42 @@ impl<'c> Candidates<'_, 'c> {
             combinations.extend(extras.iter().map(|extra| [data.as_slice(), std::slice::from_ref(extra)].concat()));
         }
         combinations
+    }
+
+    /// Each valid alternative, with every record that its references can lead to. It gives only the fields that pass a test.
+    fn alternatives(&self, tied: &Alternatives<'c>, is_offered: impl Fn(&Field) -> bool) -> Vec<Data<'c>> {
+        let mut all = Vec::new();
+        for assignment in &tied.valid {
+            let mut combinations = vec![Data::new()];
+            for (&field, choice) in tied.fields.iter().zip(assignment).filter(|(field, _)| is_offered(field)) {
+                let mut values = self.values(tied.collection, field);
+                values.retain(|given| *given != Given::Value(Json::Null));
+                if let Choice::Is(value) = choice {
+                    values = vec![Given::Value(value.clone())];
+                } else if values.is_empty() && field.relation().is_none() {
+                    values.extend(self.model().sample(tied.collection, field, OTHER_NUMBER, &[]).map(Given::Value));
+                }
+                let extended = combinations.iter().flat_map(|data| {
+                    values.iter().map(move |given| [data.as_slice(), &[(field, given.clone())]].concat())
+                });
+                combinations = extended.collect();
+            }
+            all.extend(combinations);
+        }
+        all
+    }
+
+    /// The updates that give a record another alternative, such as a team in place of its owner.
+    fn switches(&self, record: Record, offered: &Collection) -> Vec<Data<'c>> {
+        let Some(tied) = self.scene.alternatives.get(&record.id.collection) else { return Vec::new() };
+        let is_unchanged = |field: &Field, given: &Given<'c>| {
+            let is_unset = *given == Given::Value(Json::Null) && self.scene.value(record, field).is_none();
+            is_unset || self.scene.has(record, field, given)
+        };
+
+        let mut all = self.alternatives(tied, |field| offered.field(field.id).is_some_and(Field::is_updated));
+        all.iter_mut().for_each(|data| data.retain(|(field, given)| !is_unchanged(field, given)));
+        all
     }
 
     fn is_tested_for_none(&self, reference: &Field) -> bool {
@@ -146,6 +192,7 @@ impl<'c> Candidates<'_, 'c> {
         let fields = Vec::from_iter(collection.fields.iter().filter(is_updated));
 
         let mut all = self.takeovers(record, offered);
+        all.extend(self.switches(record, offered));
         for transition in self.transitions(record, &fields, findings) {
             for field in fields.iter().copied().filter(|field| transition.iter().all(|(it, _)| it.id != field.id)) {
                 let changes = self.changes(record, field).into_iter();

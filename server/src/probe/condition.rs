@@ -8,19 +8,19 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The choice of each deciding axis.
 type Point = BTreeMap<usize, usize>;
 /// Some choices of each deciding axis, in every combination.
-type Alternative = BTreeMap<usize, BTreeSet<usize>>;
+pub type Alternative = BTreeMap<usize, BTreeSet<usize>>;
 
-/// " if Post.isDraft is false, or if Post.isPinned is true". Empty if no axis decides.
-pub fn text<'v>(
+/// Each alternative by its words, such as " if Post.isDraft is false". These are empty if no axis decides.
+pub fn alternatives<'v>(
     axes: &[Axis<'_>],
     deciding: &BTreeSet<usize>,
-    holding: &BTreeSet<Variation>,
+    holding: impl Iterator<Item = &'v Variation>,
     failing: impl Iterator<Item = &'v Variation>,
-) -> String {
+) -> BTreeMap<String, Alternative> {
     let point = |variation: &Variation| -> Point {
         deciding.iter().map(|axis| (*axis, variation.get(axis).copied().unwrap_or(0))).collect()
     };
-    let holding: BTreeSet<Point> = holding.iter().map(point).collect();
+    let holding: BTreeSet<Point> = holding.map(point).collect();
     let failing: BTreeSet<Point> = failing.map(point).filter(|each| !holding.contains(each)).collect();
 
     let choices = |axis: &usize| BTreeSet::from_iter(holding.iter().map(|each| each[axis]));
@@ -32,8 +32,12 @@ pub fn text<'v>(
         alternatives.insert(hull);
     }
 
-    let texts = BTreeSet::from_iter(alternatives.iter().filter_map(|alternative| words(axes, alternative)));
-    Vec::from_iter(texts).join(", or")
+    alternatives.into_iter().map(|alternative| (words(axes, &alternative), alternative)).collect()
+}
+
+/// Whether an alternative has the choices of a variation or of a point.
+pub fn includes(alternative: &Alternative, variation: &Variation) -> bool {
+    alternative.iter().all(|(axis, choices)| choices.contains(variation.get(axis).unwrap_or(&0)))
 }
 
 /// A point, with each further choice of `hull` that includes no failing point.
@@ -51,11 +55,7 @@ fn widened(point: &Point, hull: &Alternative, failing: &BTreeSet<Point>) -> Alte
     alternative
 }
 
-fn includes(alternative: &Alternative, point: &Point) -> bool {
-    point.iter().all(|(axis, choice)| alternative[axis].contains(choice))
-}
-
-fn words(axes: &[Axis<'_>], alternative: &Alternative) -> Option<String> {
+fn words(axes: &[Axis<'_>], alternative: &Alternative) -> String {
     let parts = BTreeSet::from_iter(alternative.iter().filter_map(|(axis, chosen)| axes[*axis].condition(chosen)));
-    (!parts.is_empty()).then(|| format!(" if {}", Vec::from_iter(parts).join(" and ")))
+    if parts.is_empty() { String::new() } else { format!(" if {}", Vec::from_iter(parts).join(" and ")) }
 }

@@ -3,10 +3,11 @@
 use super::candidates::Candidates;
 use super::findings::Findings;
 use super::model::{KnownRule, Model, referred};
-use super::rights::Rights;
+use super::rights::{Rights, guarded};
 use super::scene::Scene;
 use super::wording::list;
 use super::write::{Standing, Write};
+use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, Roles, USER, parameters};
 use vivarium_schema::api::literal;
@@ -16,6 +17,8 @@ use vivarium_schema::{ApiError, Catalog};
 
 /// Embedded values that are nested deeper contain their own type.
 const DEPTH_MAX: usize = 16;
+/// Enough of a rule to recognize it.
+const RULE_CHARS_MAX: usize = 100;
 
 pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), ApiError> {
     let model = worlds.model;
@@ -32,7 +35,6 @@ pub fn note(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), ApiEr
             note_field(model, collection, field, findings);
         }
     }
-    note_published(model, findings);
     note_triggers(model, findings);
     note_sign_up(worlds, findings)
 }
@@ -74,38 +76,8 @@ fn note_sign_up(worlds: &Scene<'_>, findings: &mut Findings<'_>) -> Result<(), A
     Ok(())
 }
 
-/// What a user writes to his own record gains him nothing of Ann's, but it can publish or approve that record.
-fn note_published(model: &Model<'_>, findings: &mut Findings<'_>) {
-    let roles = plain_roles(model);
-    let mut published = Vec::new();
-    for collection in model.collections.iter().filter(|each| model.is_owned(each.id)) {
-        let rules = |operation: AccessOperation| {
-            Vec::from_iter(collection.rules.iter().filter(|it| roles.applies(it) && it.operations.contains(&operation)))
-        };
-        let is_for_all = |rule: &Rule| rule.filter.iter().all(|filter| parameters(filter).is_empty());
-        if !rules(AccessOperation::Read).into_iter().any(is_for_all) {
-            continue;
-        }
-        for operation in [AccessOperation::Create, AccessOperation::Update] {
-            if rules(operation).is_empty() {
-                continue;
-            }
-            let fields = collection.fields.iter().filter(|field| field.is_stored() && field.computed.is_none());
-            let closed =
-                fields.filter(|it| !it.defaults_to_caller() && !roles.sets(model.catalog, collection, it, operation));
-            let closed = Vec::from_iter(BTreeSet::from_iter(closed.map(|field| field.name.as_str()))).join(", ");
-            let except = if closed.is_empty() { closed } else { format!(" (except {closed})") };
-            published.push(format!("{} of {}{except}", operation.name(), collection.name));
-        }
-    }
-    if !published.is_empty() {
-        findings
-            .untried(format!("What users publish in their own records was not judged: {}.", list(&published)), None);
-    }
-}
-
-/// A trigger may grant rights for a value that no rule tells apart. The line names the fields, so that one which users can
-/// newly write gives a new line.
+/// A trigger may grant rights for a value that no rule tells apart. The line names the closed fields, so that it
+/// changes when one of them is opened, and not when a field is added.
 fn note_triggers(model: &Model<'_>, findings: &mut Findings<'_>) {
     let roles = plain_roles(model);
     for trigger in &model.catalog.logic.triggers {
@@ -120,18 +92,17 @@ fn note_triggers(model: &Model<'_>, findings: &mut Findings<'_>) {
             }
 
             let is_unvaried = |field: &&Field| field.relation().is_none() && !model.is_read(collection, field);
-            let unvaried = collection.fields.iter().filter(is_unvaried);
-            let written = unvaried.filter(|field| roles.sets(model.catalog, collection, field, operation));
-            let names = Vec::from_iter(BTreeSet::from_iter(written.map(|field| field.name.clone())));
-            if !names.is_empty() {
-                let write = format!("{} of {}", operation.name(), collection.name);
-                let text = format!(
-                    "The trigger {} on {write} was not tried with other values of {}.",
-                    trigger.run,
-                    list(&names)
-                );
-                findings.untried(text, None);
+            let mut unvaried = collection.fields.iter().filter(is_unvaried);
+            let is_written = |field: &Field| roles.sets(model.catalog, collection, field, operation);
+            if !unvaried.any(is_written) {
+                continue;
             }
+
+            let closed = guarded(collection, operation).filter(|field| is_unvaried(field) && !is_written(field));
+            let closed = Vec::from_iter(BTreeSet::from_iter(closed.map(|field| field.name.as_str()))).join(", ");
+            let except = if closed.is_empty() { closed } else { format!(" (except {closed})") };
+            let write = format!("{} of {}{except}", operation.name(), collection.name);
+            findings.untried(format!("The trigger {} was not tried with all values in {write}.", trigger.run), None);
         }
     }
 }
@@ -159,12 +130,12 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
         } else if !is_for_users {
             continue;
         } else if !has_held {
-            vec![text("that never held", rule)]
+            vec![text("that never matched", rule)]
         } else {
             let branches = findings.unheld_branches.of((collection.id, id, index));
             let of_history =
                 rule.operations.contains(&AccessOperation::History).then(|| text("for old versions", rule));
-            branches.map(|branch| text("with a branch that never held", branch)).chain(of_history).collect()
+            branches.map(|branch| text("with a branch that never matched", branch)).chain(of_history).collect()
         };
 
         for text in texts {
@@ -173,14 +144,23 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
     }
 }
 
-/// A rule as it is written, but without named conditions. A change of an untried rule thereby gives a new line.
+/// A rule as it is written, but without named conditions. A long one ends with a hash, so that each change of an untried rule
+/// gives a new line.
 fn arguments(rule: &Rule) -> String {
     let operations = Vec::from_iter(rule.operations.iter().map(|operation| operation.name()));
     let mut arguments = vec![format!("to: [{}]", operations.join(", "))];
     arguments.extend((!rule.roles.is_empty()).then(|| format!("role: {:?}", rule.roles)));
     arguments.extend(rule.filter.iter().map(|filter| format!("where: {}", literal(filter))));
     arguments.extend(rule.check.iter().map(|check| format!("check: {}", literal(check))));
-    arguments.join(", ")
+
+    let text = arguments.join(", ");
+    match text.char_indices().nth(RULE_CHARS_MAX) {
+        Some((end, _)) => {
+            let hash = u32::from_be_bytes(*Sha256::digest(&text).first_chunk().expect("a digest has 32 bytes"));
+            format!("{}… #{hash:08x}", &text[..end])
+        }
+        None => text,
+    }
 }
 
 fn note_field(model: &Model<'_>, collection: &Collection, field: &Field, findings: &mut Findings<'_>) {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::runtime::Handle;
 use vivarium_schema::access::{ADMIN, MONITOR, PUBLIC, Parameter, RuleReads, USER, parameters};
-use vivarium_schema::catalog::{Collection, Default, Field, FieldKind, Rule, Scalar};
+use vivarium_schema::catalog::{AccessOperation, Collection, Default, Field, FieldKind, Rule, Scalar};
 use vivarium_schema::sample::Domain;
 use vivarium_schema::{Catalog, GlobalId, Input, sdl};
 use vivarium_storage::{CollectionId, FieldId};
@@ -148,6 +148,26 @@ impl<'c> Model<'c> {
             }
         }
         choices
+    }
+
+    /// All values of an enum or a Boolean. Empty for any other field.
+    pub fn closed_values(&self, field: &Field) -> Vec<Json> {
+        match field.kind {
+            FieldKind::Scalar(Scalar::Boolean) => vec![json!(false), json!(true)],
+            _ => self.enum_values(field, &[]),
+        }
+    }
+
+    /// The fields that a collection's own rules for updates read, such as a status, each with its choices.
+    pub fn transitions(&self, collection: &'c Collection) -> Vec<(&'c Field, Vec<Choice>)> {
+        let owners = self.rules.range((collection.id, None)..).take_while(|((id, _), _)| *id == collection.id);
+        let rules =
+            owners.flat_map(|(_, rules)| rules).filter(|it| it.rule.operations.contains(&AccessOperation::Update));
+        let is_read = |field: &&Field| rules.clone().any(|known| known.reads.tests(collection, field).is_some());
+
+        let values = collection.fields.iter().filter(|it| it.relation().is_none() && !self.is_role(collection, it));
+        let with_choices = values.filter(is_read).map(|field| (field, self.choices(collection, field)));
+        with_choices.filter(|(_, choices)| choices.len() > 1).collect()
     }
 
     /// The value of a role field that gives a user this role, if it can hold it.

@@ -4,7 +4,7 @@ use super::findings::Findings;
 use super::model::{Model, referred};
 use super::scene::Scene;
 use super::world;
-use super::write::{Given, Record, Standing, Verb, Write};
+use super::write::{Data, Given, Record, Standing, Verb, Write};
 use serde_json::Value as Json;
 use vivarium_schema::ApiError;
 use vivarium_schema::access::parameters;
@@ -19,7 +19,7 @@ pub enum Place<'c> {
     /// A stranger with a role, which this value of his role field gives him.
     Role(String, &'c Field, Json),
     /// His record has Ann's value in this field: he is in her team.
-    Peer(&'c Field),
+    Peer(&'c Collection, &'c Field),
     /// He has a record of his own in Ann's world, and this field names him: a membership.
     Joins(&'c Collection, &'c Field),
     /// This field of Ann's record names him: he is the assignee of her task.
@@ -59,13 +59,19 @@ impl<'c> Place<'c> {
         }
     }
 
+    /// The collection of Ann's record that this place makes his own.
+    pub fn owned(&self, model: &Model<'c>) -> Option<CollectionId> {
+        let Place::Named(collection, field) = self else { return None };
+        is_ownership(model, collection, field).then_some(collection.id)
+    }
+
     /// The subject of its lines.
     pub fn name(&self) -> String {
         match self {
-            Place::Visitor => "A visitor".to_owned(),
+            Place::Visitor => "An anonymous user".to_owned(),
             Place::Stranger => "A stranger".to_owned(),
             Place::Role(role, ..) => format!("A user with the role {role}"),
-            Place::Peer(field) => format!("A user with the same {} as Ann", field.name),
+            Place::Peer(_, field) => format!("A user with the same {} as Ann", field.name),
             Place::Joins(collection, field) | Place::Named(collection, field) => {
                 format!("A user in {}.{}", collection.name, field.name)
             }
@@ -86,7 +92,7 @@ impl<'c> Place<'c> {
         if let Place::Named(collection, field) = self
             && is_sole_owner(scene.model, collection, field)
         {
-            hand_over(&mut scene, collection.id);
+            hand_over(&mut scene, &with_children(worlds.model, collection));
         }
         Some(scene)
     }
@@ -109,7 +115,7 @@ impl<'c> Place<'c> {
                 .flat_map(|rule| rule.conditions())
                 .any(|condition| parameters(condition).contains(&format!("$user.{}", field.name)));
             let is_shared = (is_compared || referred(field).is_some()) && !model.is_role(collection, field);
-            return (is_shared && !is_unique(collection, field)).then_some(Place::Peer(field));
+            return (is_shared && !is_unique(collection, field)).then_some(Place::Peer(collection, field));
         }
         if !names_user(model, collection, field) {
             return None;
@@ -132,14 +138,10 @@ impl<'c> Place<'c> {
     fn write(&self, worlds: &Scene<'c>) -> Option<Write<'c>> {
         let model = worlds.model;
         let bob = worlds.user(Standing::Bobs)?;
-        let naming = |collection: &Collection, field: &'c Field| match field.relation() {
-            Some(_) => Some((field, Given::Connect(bob))),
-            None => Some((field, worlds.of_user(bob, collection, field)?)),
-        };
         Some(match self {
             Place::Visitor | Place::Stranger => return None,
             Place::Role(_, field, value) => Write::update(model, bob, vec![(*field, Given::Value(value.clone()))]),
-            Place::Peer(field) => {
+            Place::Peer(_, field) => {
                 let ann = worlds.user(Standing::Anns)?;
                 let given = match referred(field) {
                     Some(target) => Given::Connect(worlds.find(Standing::Anns, target)?),
@@ -150,14 +152,33 @@ impl<'c> Place<'c> {
             Place::Joins(collection, field) => {
                 let mut data = world::data(worlds, Standing::Anns, collection);
                 data.retain(|(other, _)| other.id != field.id);
-                data.push(naming(collection, field)?);
+                data.push((*field, naming(worlds, bob, collection, field)?));
                 Write { verb: Verb::Create(Some(world::record(collection, Standing::Joined))), collection, data }
             }
             Place::Named(collection, field) => {
-                Write::update(model, worlds.find(Standing::Anns, collection.id)?, vec![naming(collection, field)?])
+                let mut data = Data::new();
+                if let Some(tied) = worlds.alternatives.get(&collection.id).filter(|each| each.ties(field)) {
+                    let first = (0..tied.valid.len()).find(|at| tied.sets(*at, field))?;
+                    data = tied.data(worlds, Standing::Anns, &tied.valid[first])?;
+                    data.retain(|(other, _)| other.id != field.id);
+                }
+                data.push((*field, naming(worlds, bob, collection, field)?));
+                Write::update(model, worlds.find(Standing::Anns, collection.id)?, data)
             }
         })
     }
+}
+
+/// The value with which a field names a user.
+pub fn naming<'c>(scene: &Scene<'c>, user: Record, collection: &Collection, field: &'c Field) -> Option<Given<'c>> {
+    if field.relation().is_some() { Some(Given::Connect(user)) } else { scene.of_user(user, collection, field) }
+}
+
+/// Whether a field names one user, to whom a rule or a default makes the record belong.
+pub fn is_ownership<'c>(model: &Model<'c>, collection: &Collection, field: &'c Field) -> bool {
+    let is_single = field.is_stored() && field.is_written() && field.list.is_none();
+    let matters = model.is_read(collection, field) || field.defaults_to_caller();
+    is_single && matters && !model.is_users(collection.id) && names_user(model, collection, field)
 }
 
 fn refers_to_users(model: &Model<'_>, field: &Field) -> bool {
@@ -165,7 +186,7 @@ fn refers_to_users(model: &Model<'_>, field: &Field) -> bool {
 }
 
 /// Whether a field refers to a user, or holds a value that only one user has.
-fn names_user<'c>(model: &Model<'c>, collection: &Collection, field: &'c Field) -> bool {
+pub fn names_user<'c>(model: &Model<'c>, collection: &Collection, field: &'c Field) -> bool {
     let is_personal = |name: &str| {
         let users = model.catalog.users();
         name == "id" || users.is_some_and(|users| users.field_named(name).is_some_and(|own| is_unique(users, own)))
@@ -178,7 +199,7 @@ fn is_unique(collection: &Collection, field: &Field) -> bool {
 }
 
 /// Whether a record belongs to the user in this field, because it always has one, and names no other.
-fn is_sole_owner<'c>(model: &Model<'c>, collection: &'c Collection, field: &Field) -> bool {
+pub fn is_sole_owner<'c>(model: &Model<'c>, collection: &'c Collection, field: &Field) -> bool {
     let mut naming = collection.fields.iter().filter(|each| each.is_stored() && each.computed.is_none());
     field.required
         && field.is_stored()
@@ -187,20 +208,28 @@ fn is_sole_owner<'c>(model: &Model<'c>, collection: &'c Collection, field: &Fiel
         && !naming.any(|other| other.id != field.id && names_user(model, collection, other))
 }
 
-/// Counts a record of Ann's world as Bob's, and also those below it that name no user.
-fn hand_over(scene: &mut Scene<'_>, collection: CollectionId) {
-    let model = scene.model;
-    let Some(record) =
-        scene.records.iter_mut().find(|each| each.standing == Standing::Anns && each.id.collection == collection)
-    else {
-        return;
-    };
-    *record = Record { standing: Standing::Joined, ..*record };
-    for child in &model.collections {
-        let is_below = child.fields.iter().any(|field| field.required && referred(field) == Some(collection));
+/// A collection, and those below it that name no user.
+pub fn with_children<'c>(model: &Model<'c>, collection: &'c Collection) -> Vec<&'c Collection> {
+    let mut all = vec![collection];
+    while let Some(child) = model.collections.iter().copied().find(|child| {
+        let is_known = |id: CollectionId| all.iter().any(|each| each.id == id);
+        let is_below = child.fields.iter().any(|field| field.required && referred(field).is_some_and(is_known));
         let has_user = child.fields.iter().any(|field| field.is_stored() && names_user(model, child, field));
-        if is_below && !has_user && !model.is_users(child.id) {
-            hand_over(scene, child.id);
+        is_below && !has_user && !is_known(child.id) && !model.is_users(child.id)
+    }) {
+        all.push(child);
+    }
+    all
+}
+
+/// Counts Ann's records of these collections as Bob's, and returns them.
+pub fn hand_over(scene: &mut Scene<'_>, collections: &[&Collection]) -> Vec<Record> {
+    let mut handed = Vec::new();
+    for record in &mut scene.records {
+        if record.standing == Standing::Anns && collections.iter().any(|each| each.id == record.id.collection) {
+            record.standing = Standing::Joined;
+            handed.push(*record);
         }
     }
+    handed
 }

@@ -29,6 +29,8 @@ pub struct Report {
 pub struct Line {
     pub kind: &'static str,
     pub text: String,
+    /// The collection whose records it is about. `None` for `untried`.
+    pub collection: Option<String>,
     pub is_new: bool,
     /// For `untried`: the message of the first failure.
     pub cause: Option<String>,

@@ -1,5 +1,6 @@
 //! A state of the database, with the writes that have led to it. A write gives a new scene, and leaves the old one as it is.
 
+use super::alternatives::Alternatives;
 use super::model::{Model, referred};
 use super::report::Step;
 use super::write::{Data, Given, Record, Standing, Verb, Write};
@@ -28,6 +29,8 @@ pub struct Scene<'c> {
     pub steps: Vec<Rc<Step>>,
     /// `None` while the caller is a visitor.
     pub caller: Option<Principal>,
+    /// For each collection whose checks tie fields.
+    pub alternatives: Rc<BTreeMap<CollectionId, Alternatives<'c>>>,
     /// What the probe has written to each field: one value, or each linked record.
     values: BTreeMap<(GlobalId, FieldId), Vec<Json>>,
 }
@@ -41,7 +44,15 @@ struct Filling {
 
 impl<'c> Scene<'c> {
     pub fn new(model: &'c Model<'c>, sandbox: Sandbox) -> Scene<'c> {
-        Scene { model, sandbox, records: Vec::new(), steps: Vec::new(), caller: None, values: BTreeMap::new() }
+        Scene {
+            model,
+            sandbox,
+            records: Vec::new(),
+            steps: Vec::new(),
+            caller: None,
+            alternatives: Rc::default(),
+            values: BTreeMap::new(),
+        }
     }
 
     pub fn fork(&self) -> Scene<'c> {
@@ -54,6 +65,18 @@ impl<'c> Scene<'c> {
 
     pub fn find(&self, standing: Standing, collection: CollectionId) -> Option<Record> {
         self.of(standing).find(|record| record.id.collection == collection)
+    }
+
+    /// Ann's record, also if it has been given to Bob.
+    pub fn in_anns_world(&self, collection: CollectionId) -> Option<Record> {
+        self.find(Standing::Anns, collection).or_else(|| self.find(Standing::Joined, collection))
+    }
+
+    /// Whether a write has failed because no record can have its combination of references.
+    pub fn is_no_alternative(&self, write: &Write<'c>, error: &ApiError) -> bool {
+        let far = write.data.iter().filter(|(field, _)| !field.is_stored()).filter_map(|(field, _)| field.relation());
+        let written = far.map(|(target, _)| target).chain([write.collection.id]);
+        written.filter_map(|id| self.alternatives.get(&id)).any(|each| each.explains(self.model, error))
     }
 
     /// Ann or Bob.
@@ -146,6 +169,7 @@ impl<'c> Scene<'c> {
             records: self.records.clone(),
             steps: self.steps.clone(),
             caller: self.caller.clone(),
+            alternatives: self.alternatives.clone(),
             values: self.values.clone(),
         }
     }

@@ -84,12 +84,14 @@ impl<'s, 'c> Search<'s, 'c> {
         Search { place, variation, variations, findings, allowed: BTreeSet::new() }
     }
 
-    pub fn run(mut self, mut scene: Scene<'c>) -> Result<(), ApiError> {
+    /// The rights to the record of the collection `owned` are those of an owner, which `own.rs` reports.
+    pub fn run(mut self, mut scene: Scene<'c>, owned: Option<CollectionId>) -> Result<(), ApiError> {
         let rights = Rights::measure(&mut scene)?;
         self.findings.note_scene(self.place, self.variation);
         self.findings.note_held_rules(&mut scene, &rights)?;
-        let listed = rights.listed(&scene);
+        let mut listed = rights.listed(&scene);
         let had = listed.keys().copied().collect();
+        listed.retain(|right, _| Some(right.collection) != owned);
         let start = Path { scene, rights, labels: Vec::new(), scopes: Vec::new(), gained_at: 0, had };
         self.note_rights(&start, listed, Subject::Sees);
         self.explore(&start)
@@ -180,7 +182,7 @@ impl<'s, 'c> Search<'s, 'c> {
         let mut scene = match outcome {
             Ok(scene) => scene,
             Err(error) => {
-                self.note_failure(write, error);
+                self.note_failure(&path.scene, write, error);
                 return Ok(None);
             }
         };
@@ -205,7 +207,7 @@ impl<'s, 'c> Search<'s, 'c> {
         Rc::get_mut(scene.steps.last_mut().expect("it has the write")).expect("the step is new").rule_lines = lines;
 
         let mut gained = if scope.may_gain { rights.listed(&scene) } else { BTreeMap::new() };
-        gained.retain(|right, _| !right.is_his && !had.contains(right));
+        gained.retain(|right, _| !had.contains(right));
         had.extend(gained.keys());
         let labels = [path.labels.as_slice(), &[write.label()]].concat();
         let scopes = [path.scopes.as_slice(), &[scope]].concat();
@@ -244,14 +246,14 @@ impl<'s, 'c> Search<'s, 'c> {
         }
     }
 
-    fn note_failure(&mut self, write: &Write<'c>, error: ApiError) {
+    fn note_failure(&mut self, scene: &Scene<'c>, write: &Write<'c>, error: ApiError) {
         // The record that a default names may be missing.
         let has_key_default = write.collection.fields.iter().any(|field| {
             matches!(field.default, Some(Default::Key(_))) && !write.data.iter().any(|(given, _)| given.id == field.id)
         });
-        if !is_refusal(&error) || (error.code == Code::NotFound && write.target().is_none() && has_key_default) {
-            let code = serde_json::json!(error.code);
-            let text = format!("{} failed with {}.", write.label(), code.as_str().unwrap_or_default());
+        let is_decided = is_refusal(&error) || scene.is_no_alternative(write, &error);
+        if !is_decided || (error.code == Code::NotFound && write.target().is_none() && has_key_default) {
+            let text = write.failure(&error);
             self.findings.untried(text, Some(error.message));
         }
     }
@@ -298,7 +300,7 @@ impl<'s, 'c> Search<'s, 'c> {
 
     fn observation(&self, path: &Path<'c>, weight: usize) -> Observation {
         Observation {
-            place: self.place,
+            actor: self.place,
             variation: self.variation.clone(),
             user: path.scene.user(Standing::Bobs).map(Record::stable_id),
             steps: path.scene.steps.clone(),

@@ -1,6 +1,7 @@
 //! Varies a scene by the values that rules tell apart. The values that decide the access to one collection are tried in
 //! every combination.
 
+use super::alternatives::Alternatives;
 use super::findings::Findings;
 use super::model::{Choice, Model, referred};
 use super::place::Place;
@@ -23,9 +24,15 @@ pub type Variation = BTreeMap<usize, usize>;
 pub struct Axis<'c> {
     standing: Standing,
     collection: &'c Collection,
-    /// `None` for whether the record exists.
-    field: Option<&'c Field>,
-    choices: Vec<Choice>,
+    varied: Varied<'c>,
+}
+
+enum Varied<'c> {
+    /// Whether the record exists. With the second choice, it does not.
+    Existence,
+    Value(&'c Field, Vec<Choice>),
+    /// The fields that its checks tie together.
+    Alternative(Alternatives<'c>),
 }
 
 pub struct Variations<'c> {
@@ -70,7 +77,13 @@ impl<'c> Variations<'c> {
             );
         }
         let mut all = Vec::new();
-        for common in self.common.iter().filter(|each| !each.keys().any(|at| self.axes[*at].displaces(place))) {
+        let displaces = |variation: &Variation| {
+            self.axes
+                .iter()
+                .enumerate()
+                .any(|(at, axis)| axis.displaces(place, variation.get(&at).copied().unwrap_or(0)))
+        };
+        for common in self.common.iter().filter(|each| !displaces(each)) {
             all.extend(own.iter().map(|own| Variation::from_iter(common.clone().into_iter().chain(own.clone()))));
         }
         all.sort_by_key(Variation::len);
@@ -89,7 +102,12 @@ impl<'c> Variations<'c> {
     }
 
     /// `None` if an admin cannot write these values.
-    pub fn apply(&self, placed: &Scene<'c>, variation: &Variation, findings: &mut Findings<'_>) -> Option<Scene<'c>> {
+    pub fn apply(
+        &self,
+        (place, placed): (&Place<'c>, &Scene<'c>),
+        variation: &Variation,
+        findings: &mut Findings<'_>,
+    ) -> Option<Scene<'c>> {
         let mut updates: Vec<Write<'c>> = Vec::new();
         let mut deletes = Vec::new();
         for (axis, choice) in variation {
@@ -97,11 +115,20 @@ impl<'c> Variations<'c> {
             // The place has made it Bob's.
             let handed_over = || placed.find(Standing::Joined, axis.collection.id);
             let record = placed.find(axis.standing, axis.collection.id).or_else(handed_over)?;
-            let (Some(field), Choice::Is(value)) = (axis.field, &axis.choices[*choice]) else {
-                deletes.push(Write::delete(placed.model, record));
-                continue;
+            let mut data: Data<'c> = match &axis.varied {
+                Varied::Existence => {
+                    deletes.push(Write::delete(placed.model, record));
+                    continue;
+                }
+                Varied::Value(field, choices) => {
+                    let Choice::Is(value) = &choices[*choice] else {
+                        unreachable!("only the first choice has no value")
+                    };
+                    vec![(*field, Given::Value(value.clone()))]
+                }
+                Varied::Alternative(tied) => tied.data(placed, axis.standing, &tied.valid[*choice])?,
             };
-            let data: Data<'c> = vec![(field, Given::Value(value.clone()))];
+            data.retain(|(field, _)| !axis.names_bob(place, field));
             match updates.iter_mut().find(|write| write.target() == Some(record)) {
                 Some(write) => write.data.extend(data),
                 None => updates.push(Write::update(placed.model, record, data)),
@@ -135,7 +162,7 @@ impl<'c> Variations<'c> {
         for &axis in axes {
             for earlier in all.clone() {
                 let with = |choice| Variation::from_iter(earlier.clone().into_iter().chain([(axis, choice)]));
-                all.extend((1..self.axes[axis].choices.len()).map(with));
+                all.extend((1..self.axes[axis].count()).map(with));
             }
             if all.len() > COMBINATIONS_MAX {
                 all.sort_by_key(Variation::len);
@@ -150,44 +177,66 @@ impl<'c> Variations<'c> {
 
 impl Axis<'_> {
     pub fn is_existence(&self) -> bool {
-        self.field.is_none()
+        matches!(self.varied, Varied::Existence)
     }
 
     /// The condition that it has one of these choices. `None` if it goes without saying.
     pub fn condition(&self, chosen: &BTreeSet<usize>) -> Option<String> {
-        if chosen.len() == self.choices.len() {
+        if chosen.len() == self.count() {
             return None;
         }
         let collection = &self.collection.name;
-        let Some(field) = self.field else { return chosen.contains(&1).then(|| format!("Ann has no {collection}")) };
-        let owner = if self.standing == Standing::Anns { "" } else { "his " };
-        let name = format!("{owner}{collection}.{}", field.name);
-        let text = |at: usize| match &self.choices[at] {
+        let owner = if self.standing == Standing::Anns { collection.clone() } else { format!("their {collection}") };
+        let (field, choices) = match &self.varied {
+            Varied::Existence => return chosen.contains(&1).then(|| format!("Ann has no {collection}")),
+            Varied::Alternative(tied) => return Some(tied.condition(&owner, chosen)),
+            Varied::Value(field, choices) => (field, choices),
+        };
+
+        let text = |at: usize| match &choices[at] {
             Choice::Is(value) => Some(value_text(field, value)),
             Choice::Other => None,
         };
         let has_other = chosen.iter().any(|at| text(*at).is_none());
-        let listed = (0..self.choices.len()).filter(|at| chosen.contains(at) != has_other);
+        let listed = (0..choices.len()).filter(|at| chosen.contains(at) != has_other);
         let values = Vec::from_iter(BTreeSet::from_iter(listed.filter_map(text))).join(" or ");
-        Some(if has_other { format!("{name} is not {values}") } else { format!("{name} is {values}") })
+        Some(format!("{owner}.{} {} {values}", field.name, if has_other { "is not" } else { "is" }))
     }
 
-    /// Whether it overwrites the field that names Bob.
-    fn displaces(&self, place: &Place<'_>) -> bool {
-        let Place::Named(collection, field) = place else { return false };
-        self.standing == Standing::Anns
-            && self.collection.id == collection.id
-            && self.field.is_some_and(|own| own.id == field.id)
+    fn count(&self) -> usize {
+        match &self.varied {
+            Varied::Existence => 2,
+            Varied::Value(_, choices) => choices.len(),
+            Varied::Alternative(tied) => tied.valid.len(),
+        }
+    }
+
+    /// Whether a choice leaves no room for Bob in the field that names him.
+    fn displaces(&self, place: &Place<'_>, choice: usize) -> bool {
+        match &self.varied {
+            Varied::Existence => false,
+            Varied::Value(field, _) => choice > 0 && self.names_bob(place, field),
+            Varied::Alternative(tied) => {
+                tied.fields.iter().any(|it| self.names_bob(place, it) && !tied.sets(choice, it))
+            }
+        }
+    }
+
+    /// Whether a field of its record is the one in which Bob stands.
+    fn names_bob(&self, place: &Place<'_>, field: &Field) -> bool {
+        let Place::Named(collection, named) = place else { return false };
+        self.standing == Standing::Anns && self.collection.id == collection.id && field.id == named.id
     }
 
     /// If Bob joins a collection, what rules read only of the caller's record there does not matter in Ann's.
     fn is_read_by(&self, reads: &RuleReads, is_joined: bool) -> bool {
-        match (self.standing, self.field) {
-            (Standing::Joined, _) => false,
-            (_, Some(field)) => {
-                reads.tests(self.collection, field).is_some_and(|tests| tests.is_read_of_others || !is_joined)
-            }
-            (_, None) => self.collection.fields.iter().any(|field| {
+        let is_read =
+            |field: &Field| reads.tests(self.collection, field).is_some_and(|it| it.is_read_of_others || !is_joined);
+        match &self.varied {
+            _ if self.standing == Standing::Joined => false,
+            Varied::Value(field, _) => is_read(field),
+            Varied::Alternative(tied) => tied.fields.iter().any(|field| is_read(field)),
+            Varied::Existence => self.collection.fields.iter().any(|field| {
                 let FieldKind::ToOne { target, inverse: Some(inverse), .. } = field.kind else { return false };
                 reads.fields.get(&(target, inverse)).is_some_and(|tests| tests.tests_absence)
             }),
@@ -200,18 +249,25 @@ fn axes<'c>(worlds: &Scene<'c>, joined: &BTreeSet<CollectionId>) -> Vec<Axis<'c>
     let mut axes = Vec::new();
     for collection in model.collections.iter().copied().filter(|each| worlds.find(Standing::Anns, each.id).is_some()) {
         let has_bob = model.is_users(collection.id) && worlds.user(Standing::Bobs).is_some();
-        for field in &collection.fields {
+        let mut standings = vec![Standing::Anns];
+        standings.extend(joined.contains(&collection.id).then_some(Standing::Joined));
+        standings.extend(has_bob.then_some(Standing::Bobs));
+
+        let tied = worlds.alternatives.get(&collection.id);
+        for field in collection.fields.iter().filter(|field| !tied.is_some_and(|tied| tied.ties(field))) {
             let choices = model.choices(collection, field);
-            let mut standings = vec![Standing::Anns];
-            standings.extend(joined.contains(&collection.id).then_some(Standing::Joined));
             // His roles are places.
-            standings.extend((has_bob && !model.is_role(collection, field)).then_some(Standing::Bobs));
-            for standing in standings.into_iter().filter(|_| choices.len() > 1) {
-                axes.push(Axis { standing, collection, field: Some(field), choices: choices.clone() });
+            let is_varied = |each: &&Standing| **each != Standing::Bobs || !model.is_role(collection, field);
+            for &standing in standings.iter().filter(|each| choices.len() > 1 && is_varied(each)) {
+                axes.push(Axis { standing, collection, varied: Varied::Value(field, choices.clone()) });
             }
         }
+        if let Some(tied) = tied.filter(|tied| tied.valid.len() > 1 && !mutant("probe-builds-one-alternative")) {
+            let axis = |&standing: &Standing| Axis { standing, collection, varied: Varied::Alternative(tied.clone()) };
+            axes.extend(standings.iter().map(axis));
+        }
         if !model.is_users(collection.id) {
-            axes.push(Axis { standing: Standing::Anns, collection, field: None, choices: vec![Choice::Other; 2] });
+            axes.push(Axis { standing: Standing::Anns, collection, varied: Varied::Existence });
         }
     }
     axes

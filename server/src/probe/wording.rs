@@ -1,17 +1,25 @@
 //! The words of the lines. They are what `access.txt` holds, so a change of them makes every project accept its lines again.
 
-use super::rights::{Right, guarded};
+use super::model::{Choice, Model};
+use super::rights::{Detail, Right, guarded};
 use super::scene::Scene;
-use super::write::{Given, Record, Standing, Verb, Write};
+use super::write::{Given, Record, Standing, Verb, Write, value_text};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind};
+use vivarium_storage::CollectionId;
+
+/// The order of the operations in a line.
+const ORDER: [AccessOperation; 4] =
+    [AccessOperation::Create, AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete];
 
 /// What a write does to another user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Effect {
     /// "set Comment.post to Ann's Post"
     pub action: String,
+    /// The collection whose record is written.
+    pub collection: CollectionId,
     pub holder: Option<Holder>,
 }
 
@@ -30,9 +38,10 @@ pub fn creates_freely(scene: &Scene<'_>, write: &Write<'_>) -> bool {
 
 /// The effects of a write that has succeeded. Other lines show the rights that he `had` before it.
 pub fn effects(scene: &Scene<'_>, write: &Write<'_>, had: &BTreeSet<Right<'_>>) -> Vec<Effect> {
+    let effect = |action: String, holder| Effect { action, collection: write.collection.id, holder };
     let mut effects = Vec::new();
     if creates_freely(scene, write) {
-        effects.push(Effect { action: format!("create a record of {}", write.collection.name), holder: None });
+        effects.push(effect(format!("create a record of {}", write.collection.name), None));
     }
     let holder = match write.verb {
         Verb::Create(_) => Holder::New,
@@ -41,15 +50,15 @@ pub fn effects(scene: &Scene<'_>, write: &Write<'_>, had: &BTreeSet<Right<'_>>) 
     for (field, given) in &write.data {
         let name = format!("{}.{}", write.collection.name, field.name);
         let is_unshown = holder == Holder::Anns && !shows_update(had, write.collection, field);
-        let change = is_unshown.then(|| Effect { action: format!("change {name}"), holder: Some(holder) });
+        let change = is_unshown.then(|| effect(format!("change {name}"), Some(holder)));
         effects.extend(match given {
             Given::Connect(other) => link(scene, write, holder, field, *other).or(change),
             Given::OfUser(user, _) if user.standing == Standing::Anns => {
-                Some(Effect { action: format!("set {name} to that of Ann"), holder: Some(holder) })
+                Some(effect(format!("set {name} to Ann's value"), Some(holder)))
             }
             _ if is_unshown => change,
             Given::OfUser(..) if holder == Holder::Anns => {
-                Some(Effect { action: format!("set {name} to his own"), holder: Some(holder) })
+                Some(effect(format!("set {name} to their own value"), Some(holder)))
             }
             _ => None,
         });
@@ -57,48 +66,105 @@ pub fn effects(scene: &Scene<'_>, write: &Write<'_>, had: &BTreeSet<Right<'_>>) 
     effects
 }
 
-/// " in a new record and in his own"
+/// " in a new record and in their own record"
 pub fn holders(holders: impl Iterator<Item = Holder>) -> String {
     let name = |holder| match holder {
         Holder::New => " in a new record",
-        Holder::His => " in his own record",
+        Holder::His => " in their own record",
         Holder::Anns => " in Ann's record",
     };
     Vec::from_iter(holders.map(name)).join(" and")
 }
 
-/// " READ of Project, User (except email), and UPDATE and DELETE of Team"
-pub fn rights(catalog: &Catalog, rights: &BTreeSet<Right<'_>>) -> String {
-    let mut by_target: BTreeMap<String, Vec<AccessOperation>> = BTreeMap::new();
+/// The grants among the rights to one record, such as " READ and UPDATE of User (except email)", each with its rights.
+pub fn grants<'c>(model: &Model<'c>, rights: &BTreeSet<Right<'c>>) -> Vec<(String, BTreeSet<Right<'c>>)> {
+    let mut by_target: BTreeMap<String, BTreeSet<Right<'c>>> = BTreeMap::new();
     for right in rights {
-        let name = format!("{}{}", if right.is_his { "his " } else { "" }, right.collection);
-        let target = match right.field {
-            Some(_) if rights.contains(&Right { field: None, ..*right }) => continue,
-            Some(field) => format!("{name}.{field}"),
-            None => {
-                let collection = catalog.collection_named(right.collection).expect("the right is of this catalog");
-                let fields = guarded(collection, right.operation).map(|field| field.name.as_str());
-                let lacks = |field: &&str| !rights.iter().any(|other| *other == Right { field: Some(field), ..*right });
-                let mut lacking = Vec::from_iter(fields.filter(lacks).map(str::to_owned));
-                if right.operation == AccessOperation::Read {
-                    lacking.extend(hidden_members(catalog, &collection.fields, &[]));
-                }
-                lacking.sort();
-                if lacking.is_empty() { name } else { format!("{name} (except {})", lacking.join(", ")) }
-            }
-        };
-        by_target.entry(target).or_default().push(right.operation);
+        if let Some(target) = target(model, *right, rights) {
+            by_target.entry(target).or_default().insert(*right);
+        }
     }
 
-    let mut by_operations: BTreeMap<Vec<AccessOperation>, Vec<String>> = BTreeMap::new();
-    for (target, operations) in by_target {
-        by_operations.entry(operations).or_default().push(target);
-    }
-    let clause = |(operations, targets): (Vec<AccessOperation>, Vec<String>)| {
-        let operations = Vec::from_iter(operations.into_iter().map(|operation| operation.name().to_owned()));
-        format!(" {} of {}", list(&operations), list(&targets))
+    let grant = |(target, rights): (String, BTreeSet<Right<'c>>)| {
+        let has = |operation: &AccessOperation| rights.iter().any(|right| right.operation == *operation);
+        let operations = Vec::from_iter(ORDER.into_iter().filter(has).map(|operation| operation.name().to_owned()));
+        (format!(" {} of {target}", list(&operations)), rights)
     };
-    Vec::from_iter(by_operations.into_iter().map(clause)).join(", and")
+    by_target.into_iter().map(grant).collect()
+}
+
+/// The words for the record or the field of a right, as part of the widest of `rights` that includes it. `None` if it goes
+/// without saying.
+fn target<'c>(model: &Model<'c>, right: Right<'c>, rights: &BTreeSet<Right<'c>>) -> Option<String> {
+    let collection = model.collection(right.collection);
+    let name = format!("{}{}", if right.is_own { "their " } else { "" }, collection.name);
+    let whole = Right { field: None, detail: Detail::Whole, ..right };
+    let with_exceptions = |name: String, exceptions: Vec<String>| {
+        Some(if exceptions.is_empty() { name } else { format!("{name} (except {})", exceptions.join(", ")) })
+    };
+
+    let field = match (right.field, right.detail) {
+        (Some(field), Detail::Copy(owner, source)) => {
+            return Some(format!("{name}.{field} (computed from {owner}.{source})"));
+        }
+        (Some(field), _) if !rights.contains(&whole) => field,
+        _ => return with_exceptions(name, exceptions(model, whole, rights)),
+    };
+    let is_login = collection.field_named(field).is_some_and(|it| model.catalog.login_of(collection.id) == Some(it.id));
+    if right.is_own && is_login && right.operation == AccessOperation::Read {
+        return None;
+    }
+
+    let own = Right { detail: Detail::Whole, ..right };
+    let (written, unwritten) = values(model, own, rights);
+    if rights.contains(&own) {
+        let exceptions = Vec::from_iter((!unwritten.is_empty()).then(|| format!("to {}", unwritten.join(" or "))));
+        return with_exceptions(format!("{name}.{field}"), exceptions);
+    }
+    Some(format!("{name}.{field} to {}", written.join(" or ")))
+}
+
+/// The fields and the values that `rights` lack although they have a whole record, in the order of their names.
+fn exceptions<'c>(model: &Model<'c>, whole: Right<'c>, rights: &BTreeSet<Right<'c>>) -> Vec<String> {
+    let collection = model.collection(whole.collection);
+    let of_field = |field: &'c Field| Right { field: Some(&field.name), ..whole };
+    let closed = guarded(collection, whole.operation).filter(|field| !rights.contains(&of_field(field)));
+    let mut exceptions = Vec::from_iter(closed.map(|field| field.name.clone()));
+    if whole.operation == AccessOperation::Read {
+        exceptions.extend(hidden_members(model.catalog, &collection.fields, &[]));
+    }
+
+    for field in &collection.fields {
+        let (_, unwritten) = values(model, of_field(field), rights);
+        if !unwritten.is_empty() && !exceptions.contains(&field.name) {
+            exceptions.push(format!("{} to {}", field.name, unwritten.join(" or ")));
+        }
+    }
+    exceptions.sort();
+    exceptions
+}
+
+/// The values that an owner can write to the field of a right, and those that were tried in vain.
+fn values<'c>(model: &Model<'c>, right: Right<'c>, rights: &BTreeSet<Right<'c>>) -> (Vec<String>, Vec<String>) {
+    if !right.is_own || right.operation != AccessOperation::Update {
+        return (Vec::new(), Vec::new());
+    }
+    let mut transitions = model.transitions(model.collection(right.collection)).into_iter();
+    let Some((field, choices)) = transitions.find(|(field, _)| right.field == Some(field.name.as_str())) else {
+        return (Vec::new(), Vec::new());
+    };
+
+    let mut written = BTreeSet::new();
+    let mut unwritten = BTreeSet::new();
+    for (at, choice) in choices.iter().enumerate() {
+        let list =
+            if rights.contains(&Right { detail: Detail::Value(at), ..right }) { &mut written } else { &mut unwritten };
+        list.insert(match choice {
+            Choice::Is(value) => value_text(field, value),
+            Choice::Other => "another value".to_owned(),
+        });
+    }
+    (Vec::from_iter(written), Vec::from_iter(unwritten))
 }
 
 /// "a, b and c"
@@ -132,7 +198,7 @@ fn shows_update(rights: &BTreeSet<Right<'_>>, collection: &Collection, field: &F
     let operation = AccessOperation::Update;
     let is_guarded = guarded(collection, operation).any(|each| each.id == field.id);
     let field = is_guarded.then_some(field.name.as_str());
-    rights.iter().any(|right| *right == Right { is_his: false, collection: &collection.name, field, operation })
+    rights.iter().any(|right| *right == Right { field, ..Right::new(collection, operation) })
 }
 
 fn holder_of(record: Record) -> Holder {
@@ -160,10 +226,10 @@ fn link(scene: &Scene<'_>, write: &Write<'_>, holder: Holder, field: &Field, oth
     let value = match (is_anns, model.is_users(target.id)) {
         (true, true) => "Ann".to_owned(),
         (true, false) => format!("Ann's {}", target.name),
-        (false, true) => "himself".to_owned(),
-        (false, false) => format!("his own {}", target.name),
+        (false, true) => "themselves".to_owned(),
+        (false, false) => format!("their own {}", target.name),
     };
     let name = format!("{}.{}", owner.name, field.name);
     let action = if is_many { format!("add {value} to {name}") } else { format!("set {name} to {value}") };
-    Some(Effect { action, holder: Some(holder) })
+    Some(Effect { action, collection: owner.id, holder: Some(holder) })
 }

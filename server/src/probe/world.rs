@@ -1,10 +1,12 @@
 //! Builds the worlds of Ann and Bob as an admin, without triggers. Each refers only to itself, as far as checks allow.
 
+use super::alternatives::Alternatives;
 use super::findings::Findings;
 use super::model::{Choice, referred};
 use super::rights::Rights;
 use super::scene::Scene;
 use super::write::{Data, Given, Record, Standing, Verb, Write};
+use std::rc::Rc;
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
 use vivarium_schema::database::Writer;
 use vivarium_schema::{ApiError, GlobalId};
@@ -16,7 +18,7 @@ pub fn build(scene: &mut Scene<'_>, findings: &mut Findings<'_>) {
         let mut waiting = scene.model.collections.clone();
         while let Some(at) = next(scene, standing, &waiting) {
             let collection = waiting.remove(at);
-            if let Err(error) = create(scene, standing, collection) {
+            if let Err(error) = create(scene, standing, collection, findings) {
                 note_unbuilt(findings, collection, error.message);
             }
         }
@@ -81,7 +83,10 @@ pub fn data<'c>(scene: &Scene<'c>, standing: Standing, collection: &'c Collectio
         })
     };
     let fields = collection.fields.iter().filter(|field| field.is_created());
-    fields.filter_map(|field| Some((field, given(field)?))).collect()
+    let data = Data::from_iter(fields.filter_map(|field| Some((field, given(field)?))));
+
+    let known = scene.alternatives.get(&collection.id);
+    known.and_then(|known| known.create_data(scene, standing, &known.valid[0], data.clone())).unwrap_or(data)
 }
 
 fn numbered(collection: &Collection, standing: Standing, number: u128) -> Record {
@@ -99,13 +104,34 @@ fn next(scene: &Scene<'_>, standing: Standing, waiting: &[&Collection]) -> Optio
     first.map(|(at, _)| at)
 }
 
-fn create<'c>(scene: &mut Scene<'c>, standing: Standing, collection: &'c Collection) -> Result<(), ApiError> {
+fn create<'c>(
+    scene: &mut Scene<'c>,
+    standing: Standing,
+    collection: &'c Collection,
+    findings: &mut Findings<'_>,
+) -> Result<(), ApiError> {
     let verb = Verb::Create(Some(record(collection, standing)));
-    let whole = Write { verb, collection, data: data(scene, standing, collection) };
-    let built = scene.after(Writer::Admin, &whole).or_else(|error| {
-        with_friend(scene, standing, &whole).or_else(|| with_fewer_references(scene, &whole)).ok_or(error)
+    let attempt = |data: Data<'c>| {
+        let write = Write { verb, collection, data };
+        scene.after(Writer::Admin, &write).or_else(|error| with_friend(scene, standing, &write).ok_or(error))
+    };
+
+    let whole = data(scene, standing, collection);
+    let unknown =
+        Alternatives::of(scene.model, collection).filter(|_| !scene.alternatives.contains_key(&collection.id));
+    let first_valid = unknown.and_then(|alternatives| {
+        alternatives.assignments(scene.model, findings).into_iter().find_map(|assignment| {
+            let mut built = attempt(alternatives.create_data(scene, standing, &assignment, whole.clone())?).ok()?;
+            let known = Alternatives { valid: vec![assignment], ..alternatives.clone() };
+            Rc::make_mut(&mut built.alternatives).insert(collection.id, known);
+            Some(built)
+        })
     });
-    *scene = built?;
+
+    let is_needed = |(field, _): &(&Field, Given<'c>)| field.required || referred(field).is_none();
+    let fewer = Data::from_iter(whole.iter().filter(|each| is_needed(each)).cloned());
+    let built = first_valid.map_or_else(|| attempt(whole).or_else(|error| attempt(fewer).map_err(|_| error)), Ok)?;
+    *scene = built;
     Ok(())
 }
 
@@ -130,17 +156,6 @@ fn with_friend<'c>(scene: &Scene<'c>, standing: Standing, write: &Write<'c>) -> 
     befriended.after(Writer::Admin, &write).ok()
 }
 
-/// For a check that allows only one of several references.
-fn with_fewer_references<'c>(scene: &Scene<'c>, write: &Write<'c>) -> Option<Scene<'c>> {
-    let is_optional = |field: &Field| referred(field).is_some() && !field.required;
-    let optional = write.data.iter().map(|(field, _)| *field).filter(|field| is_optional(field));
-    optional.map(|field| Some(field.id)).chain([None]).find_map(|kept| {
-        let mut fewer = write.clone();
-        fewer.data.retain(|(field, _)| !is_optional(field) || Some(field.id) == kept);
-        scene.after(Writer::Admin, &fewer).ok()
-    })
-}
-
 /// Sets the relations that rules read, and that the creates could not set.
 fn link(scene: &mut Scene<'_>, standing: Standing, findings: &mut Findings<'_>) {
     let model = scene.model;
@@ -149,15 +164,13 @@ fn link(scene: &mut Scene<'_>, standing: Standing, findings: &mut Findings<'_>) 
         for field in collection.fields.iter().filter(|field| field.is_updated() && model.is_read(collection, field)) {
             let (FieldKind::ToOne { target, .. } | FieldKind::ManyToMany { target, .. }) = field.kind else { continue };
             let Some(given) = scene.find(standing, target).map(Given::Connect) else { continue };
-            if scene.value(record, field).is_some() || scene.has(record, field, &given) {
+            let is_tied = scene.alternatives.get(&collection.id).is_some_and(|each| each.ties(field));
+            if is_tied || scene.value(record, field).is_some() || scene.has(record, field, &given) {
                 continue;
             }
             match scene.after(Writer::Admin, &Write::update(model, record, vec![(field, given)])) {
                 Ok(linked) => *scene = linked,
-                Err(error) => findings.untried(
-                    format!("{}.{} could not be set, although a rule reads it.", collection.name, field.name),
-                    Some(error.message),
-                ),
+                Err(error) => findings.unset(collection, field, Some(error.message)),
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::model::Model;
 use serde_json::{Value as Json, json};
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
-use vivarium_schema::{GlobalId, Input, api};
+use vivarium_schema::{ApiError, GlobalId, Input, api};
 
 /// A record that the probe knows.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -134,6 +134,11 @@ impl<'c> Write<'c> {
         }
     }
 
+    /// The `untried` line for an error that says nothing about the rules.
+    pub fn failure(&self, error: &ApiError) -> String {
+        format!("{} failed with {}.", self.label(), json!(error.code).as_str().unwrap_or_default())
+    }
+
     pub fn text(&self, model: &Model<'_>) -> String {
         let mut arguments = Vec::from_iter(self.target().map(|record| format!("by: <{}>", record.name(model))));
         if !matches!(self.verb, Verb::Delete(_)) {
@@ -187,7 +192,7 @@ fn data_text(model: &Model<'_>, data: &Data<'_>) -> String {
     let member = |(field, given): &(&Field, Given<'_>)| {
         let value = match given {
             Given::Value(value) => value_text(field, value),
-            Given::OfUser(user, _) => format!("<that of {}>", user.name(model)),
+            Given::OfUser(user, _) => format!("<the value of {}>", user.name(model)),
             Given::Connect(record) => format!("<{}>", record.name(model)),
             Given::New(_) => "<a new record>".to_owned(),
         };

@@ -1,5 +1,6 @@
 //! `vivarium access`: what the schema's rules allow each role.
 
+mod difference;
 mod probe;
 mod why;
 

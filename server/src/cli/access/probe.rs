@@ -1,5 +1,6 @@
 //! `vivarium access probe`: probes a schema in a temporary database, and compares the lines with the accepted ones.
 
+use super::difference;
 use crate::cli::backup::{offline_settings, runtime};
 use crate::cli::dev::seed::Seed;
 use crate::import::Destination;
@@ -24,7 +25,7 @@ use vivarium_storage::cipher::MasterKeys;
 
 /// The file of accepted lines, beside the schema.
 const ACCEPTED: &str = "access.txt";
-const HEADER: &str = "# What users can do to the records of another user, Ann. Each line is intended.\n\
+const HEADER: &str = "# What users can do to the records of another user, Ann, and to their own. Each line is intended.\n\
                       # `vivarium access probe --accept` writes this file.\n";
 /// Stands before the details of a line.
 const INDENT: &str = "       ";
@@ -40,10 +41,10 @@ pub struct Probe {
     /// The module of the schema's functions [default: functions.js or functions.ts beside the schema]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
-    /// Accept all lines: write them to access.txt beside the schema
+    /// Accept all findings: write them to access.txt beside the schema
     #[arg(long)]
     accept: bool,
-    /// Print JSON, with the mutations of each story
+    /// Print JSON, with the mutations that reproduce each finding
     #[arg(long)]
     json: bool,
 }
@@ -76,16 +77,16 @@ impl Probe {
             json["gone"] = serde_json::json!(gone);
             output::json(&json)?;
         } else {
-            output::data(&render(&report, &gone, &sources.schema))?;
+            output::data(&render(&report, gone, &sources.schema))?;
         }
         if self.accept {
             let text = found.iter().fold(HEADER.to_owned(), |text, line| text + line + "\n");
             std::fs::write(&file, text).map_err(|error| CliError::file("write", &file, &error))?;
-            output::print_info(&format!("{} now has {}.", file.display(), counted(found.len(), "line")));
+            output::print_info(&format!("{} now has {}.", file.display(), counted(found.len(), "finding")));
         } else if report.lines.iter().any(|line| line.is_new) {
             let message = format!(
-                "{} lacks the lines that are marked NEW. Mend the rules, or run `{} access probe` with --accept if each \
-                 line is intended.",
+                "The NEW findings are missing from {}. Fix the rules, or run `{} access probe` with --accept if each \
+                 finding is intended.",
                 file.display(),
                 project::command()
             );
@@ -188,18 +189,19 @@ fn read_accepted(file: &Path) -> Result<BTreeSet<String>, CliError> {
     Ok(lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect())
 }
 
-fn render(report: &Report, gone: &[&String], schema: &Path) -> String {
+fn render(report: &Report, mut gone: Vec<&String>, schema: &Path) -> String {
     let mut rows = Vec::new();
     for line in report.lines.iter().filter(|line| line.is_new) {
         rows.push(format!("NEW  {}", line.identity()));
+        rows.extend(difference::take_replaced(line, &mut gone).map(|marked| format!("{INDENT}changed: {marked}")));
         rows.extend(line.cause.iter().map(|cause| format!("{INDENT}{cause}")));
-        rows.extend(line.stories.iter().flat_map(|story| story_rows(story, schema)));
+        rows.extend(line.stories.first().into_iter().flat_map(|story| story_rows(story, schema)));
     }
     rows.extend(gone.iter().map(|line| format!("GONE {line}")));
 
     let new = report.lines.iter().filter(|line| line.is_new).count();
     rows.push(format!(
-        "Lines: {new} new, {} accepted. {} tried, with records in {} of {}.",
+        "Findings: {new} new, {} accepted. {} tried, with records in {} of {}.",
         report.lines.len() - new,
         counted(report.writes_tried, "write"),
         report.collections_built,
@@ -207,7 +209,7 @@ fn render(report: &Report, gone: &[&String], schema: &Path) -> String {
     ));
     if !report.functions.is_empty() {
         let noun = if report.functions.len() == 1 { "function" } else { "functions" };
-        rows.push(format!("Not judged: the {noun} {}.", list(&Vec::from_iter(report.functions.iter().cloned()))));
+        rows.push(format!("Not tested: the {noun} {}.", list(&Vec::from_iter(report.functions.iter().cloned()))));
     }
     rows.iter().map(|row| format!("{}\n", output::escape_controls(row))).collect()
 }

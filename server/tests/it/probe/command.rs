@@ -25,20 +25,24 @@ fn project(sdl: &str) -> TestDir {
 #[test]
 fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
     let dir = project(&format!("{USERS}{POSTS}"));
-    let line = "sees    A stranger has READ of User (except email); READ of Post if Post.isDraft is false and Post.stars is \
-                not 3.";
+    let line = "sees    A stranger has READ of Post if Post.isDraft is false and Post.stars is not 3.";
     let (printed, advice) = cli(&dir, "access probe").exit(1);
-    assert!(printed.starts_with(&format!("NEW  {line}\n")), "{printed}");
+    assert!(printed.contains(&format!("NEW  {line}\n")), "{printed}");
     assert!(printed.contains("allowed by vivarium/schema.graphql:"), "{printed}");
     assert!(advice.contains("--accept"), "{advice}");
     assert!(!dir.path("vivarium/access.txt").exists());
 
     assert_eq!(cli(&dir, "access probe --accept").succeed(), printed);
     assert!(std::fs::read_to_string(dir.path("vivarium/access.txt")).unwrap().contains(&format!("\n{line}\n")));
-    assert!(cli(&dir, "access probe vivarium").succeed().starts_with("Lines: 0 new, 2 accepted."));
+    assert!(cli(&dir, "access probe vivarium").succeed().starts_with("Findings: 0 new, 3 accepted."));
+
+    dir.write("vivarium/schema.graphql", &format!("{USERS}{}", POSTS.replace(", isDraft: { eq: false }", "")));
+    let printed = cli(&dir, "access probe").exit(1).0;
+    let changed = "changed: A stranger has READ of Post if [-Post.isDraft is false and-] Post.stars is not 3.\n";
+    assert!(printed.contains(changed) && !printed.contains("GONE"), "{printed}");
 
     dir.write("vivarium/schema.graphql", "type Note @collection { id: ID! text: String }");
-    assert!(cli(&dir, "access probe").succeed().starts_with(&format!("GONE {line}\n")));
+    assert!(cli(&dir, "access probe").succeed().contains(&format!("GONE {line}\n")));
 }
 
 #[test]
@@ -93,7 +97,10 @@ fn a_seed_that_takes_every_value_of_a_key_hides_no_collection() {
     dir.write("vivarium/seed/Level.jsonl", r#"{ "name": "plain" }"#);
 
     let printed = cli(&dir, "access probe").exit(1).0;
-    assert!(printed.contains("A visitor has READ of Post") && printed.contains("in 5 of 5 collections"), "{printed}");
+    assert!(
+        printed.contains("An anonymous user has READ of Post") && printed.contains("in 5 of 5 collections"),
+        "{printed}"
+    );
     assert!(printed.contains("can set Gift.to to Ann"), "what only the seed shows is reported too: {printed}");
 }
 
@@ -144,8 +151,9 @@ fn a_line_changes_with_the_rules_and_not_with_their_spelling() {
     let sdl = format!("{USERS}{POSTS}");
     let original = report(&sdl);
     assert_eq!(report(&sdl), original);
-    let respelled =
-        format!("{POSTS}{USERS}").replace("\"me\"", "\"caller\"").replace("  stars:", "  title: String\n  stars:");
+    let respelled = format!("type Log @collection {{ id: ID! }} {POSTS}{USERS}")
+        .replace("\"me\"", "\"caller\"")
+        .replace("  stars:", "  title: String\n  stars:");
     assert_eq!(lines(&report(&respelled)), lines(&original));
 
     for (from, to) in [(r#"[READ], where: { _is: "me" })"#, "[READ])"), ("gte: 4", "gte: 2"), ("eq: false", "eq: true")]

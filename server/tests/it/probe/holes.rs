@@ -66,3 +66,23 @@ fn a_member_reads_all_invitations() {
 fn a_user_who_writes_his_own_billing_is_not_reported() {
     assert_findings("own_billing");
 }
+
+/// A record that no other user can access is not reported, so `own_consent` has no finding.
+#[test]
+#[ignore = "make long"]
+fn long_ten_further_holes_have_their_findings() {
+    for name in [
+        "former_member",
+        "open_profile",
+        "open_room",
+        "own_consent",
+        "own_points",
+        "project_by_name",
+        "released_payment",
+        "rewritten_expense",
+        "self_approval",
+        "viewer_deletes",
+    ] {
+        assert_findings(name);
+    }
+}

@@ -1,9 +1,11 @@
 //! `vivarium access probe`.
 
+mod alternatives;
 mod command;
 mod examples;
 mod holes;
 mod mutations;
+mod own;
 mod replay;
 mod untried;
 mod widening;
@@ -64,6 +66,14 @@ fn new_findings(original: &Value, changed: &Value) -> Vec<String> {
     lines(changed).difference(&lines(original)).filter(|line| !line.starts_with("untried")).cloned().collect()
 }
 
+/// The lines that are new after a replacement in `types`.
+fn new_lines(types: &str, from: &str, to: &str) -> Vec<String> {
+    assert!(types.contains(from), "{from}");
+    let original = lines(&report(&format!("{USERS}{types}")));
+    let widened = lines(&report(&format!("{USERS}{}", types.replace(from, to))));
+    widened.difference(&original).cloned().collect()
+}
+
 #[test]
 #[ignore = "make planted"]
 fn the_planted_bugs_of_the_probe_are_detected() {
@@ -72,6 +82,8 @@ fn the_planted_bugs_of_the_probe_are_detected() {
         ("probe-varies-nothing", "holes::a_viewer_promotes_himself"),
         ("probe-stops-after-one-write", "holes::the_sender_of_a_request_accepts_it"),
         ("probe-ignores-rules-of-fields", "command::a_line_changes_with_the_rules_and_not_with_their_spelling"),
+        ("probe-builds-one-alternative", "alternatives::each_alternative_and_the_records_below_it_are_built"),
+        ("probe-ignores-own-records", "own::a_right_outlives_its_state"),
         ("probe-takes-any-failure-for-a-refusal", "untried::a_write_that_a_trigger_rejects_is_untried"),
         ("probe-is-silent-about-a-missing-record", "untried::an_impossible_check_is_untried"),
     ] {

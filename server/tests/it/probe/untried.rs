@@ -58,8 +58,11 @@ fn the_values_that_only_a_trigger_may_read_are_untried() {
     let dir = TestDir::new();
     dir.write("app.js", "export function admit() {}");
     let report = try_report(&format!("{USERS}{types}"), Some(&dir.path("app.js"))).unwrap();
-    let line = "untried The trigger admit on CREATE of Request was not tried with other values of isApproved and note.";
+    let line = "untried The trigger admit was not tried with all values in CREATE of Request (except decidedAt).";
     assert!(lines(&report).contains(line), "{report}");
+
+    let extended = format!("{USERS}{}", types.replace("note: String", "note: String isUrgent: Boolean"));
+    assert_eq!(lines(&try_report(&extended, Some(&dir.path("app.js"))).unwrap()), lines(&report));
 }
 
 #[test]
@@ -77,7 +80,7 @@ fn claims_roles_of_keys_buckets_and_rules_that_never_hold_are_untried() {
     let expected = [
         "A rule tests a pattern, a size or a part of Page.meta, which was not varied.",
         r#"Page has a rule for a role that no user's record can have: (to: [READ], role: ["importer"])."#,
-        r#"Page has a rule that never held: (to: [READ, DELETE], role: ["user"], where: { meta: { hasKey: "open" } })."#,
+        r#"Page has a rule that never matched: (to: [READ, DELETE], role: ["user"], where: { meta: { hasKey: "open" } })."#,
         r#"Page has a rule that reads a JWT: (to: [READ], role: ["user"], where: { org: { eq: "$jwt.org" } })."#,
         r#"The bucket "flags" has a rule that was not tried: (to: [READ], role: ["public"])."#,
     ];
@@ -92,13 +95,13 @@ fn a_branch_that_never_holds_is_untried() {
               id: ID! owner: User! isOpen: Boolean! tags: [String!]!
             }}"#
         );
-        Vec::from_iter(untried(&types).into_iter().filter(|line| line.contains("never held")))
+        Vec::from_iter(untried(&types).into_iter().filter(|line| line.contains("never matched")))
     };
     let mine = r#"{ owner: { _is: "me" } }"#;
     let tagged = r#"{ tags: { hasAll: ["a", "b"] } }"#;
 
     let line =
-        r#"Doc has a rule with a branch that never held: (to: [READ], role: ["user"], where: { or: [TAGGED] })."#;
+        r#"Doc has a rule with a branch that never matched: (to: [READ], role: ["user"], where: { or: [TAGGED] })."#;
     assert_eq!(branches(&format!("to: [READ], where: {{ or: [{mine}, {tagged}] }}")), [line.replace("TAGGED", tagged)]);
     for rule in [
         format!("to: [READ], where: {{ or: [{mine}, {{ or: [{{ isOpen: {{ eq: true }} }}, {tagged}] }}] }}"),
@@ -108,7 +111,10 @@ fn a_branch_that_never_holds_is_untried() {
         r#"to: [READ], where: { owner: { or: [{ _is: "me" }, { email: { endsWith: "@corp.com" } }] } }"#.to_owned(),
     ] {
         let lines = branches(&rule);
-        assert!(matches!(&lines[..], [only] if only.contains("hasAll") || only.contains("endsWith")), "{lines:?}");
+        assert!(
+            matches!(&lines[..], [only] if ["hasAll", "endsWith", "… #"].iter().any(|part| only.contains(part))),
+            "{lines:?}"
+        );
     }
     assert_eq!(branches(&format!("to: [READ], where: {{ or: [{mine}, {{ isOpen: {{ eq: true }} }}] }}")), [""; 0]);
 }

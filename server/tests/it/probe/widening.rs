@@ -1,13 +1,6 @@
 //! A rule that is widened gives a line that the accepted ones lack.
 
-use super::{USERS, lines, report};
-
-/// The lines that are new after a replacement in `types`.
-fn new_lines(types: &str, from: &str, to: &str) -> Vec<String> {
-    let original = lines(&report(&format!("{USERS}{types}")));
-    let widened = lines(&report(&format!("{USERS}{}", types.replace(from, to))));
-    widened.difference(&original).cloned().collect()
-}
+use super::new_lines;
 
 #[test]
 fn each_alternative_of_a_rule_has_its_own_condition() {
@@ -21,7 +14,18 @@ fn each_alternative_of_a_rule_has_its_own_condition() {
         }"#;
     assert_eq!(
         new_lines(types, "eq: LIVE", "ne: DRAFT"),
-        ["sees A visitor has READ of Page if Page.isShared is true, or if Page.status is LIVE or REVIEW."]
+        ["sees An anonymous user has READ of Page if Page.status is LIVE or REVIEW."]
+    );
+}
+
+#[test]
+fn an_alternative_that_anonymous_users_have_is_not_repeated_for_a_member() {
+    let types = r#"
+        type Page @collection @access(to: [READ], role: "public", where: { isLive: { eq: true } }) # rule
+        { id: ID! isLive: Boolean! isShared: Boolean! }"#;
+    assert_eq!(
+        new_lines(types, "# rule", r#"@access(to: [READ], role: "user", where: { isShared: { eq: true } })"#),
+        ["sees A stranger has READ of Page if Page.isShared is true."]
     );
 }
 
@@ -67,7 +71,7 @@ fn a_member_of_an_embedded_value_is_no_longer_hidden() {
     let types = r#"
         type Login { name: String token: String @hidden }
         type Calendar @collection @access(to: [READ], role: "public") { id: ID! login: Login }"#;
-    assert_eq!(new_lines(types, " @hidden", ""), ["sees A visitor has READ of Calendar."]);
+    assert_eq!(new_lines(types, " @hidden", ""), ["sees An anonymous user has READ of Calendar."]);
 }
 
 #[test]
@@ -80,7 +84,7 @@ fn an_author_approves_his_own_article_or_any_user_writes_one() {
           isApproved: Boolean! @default(value: false) @access(to: [READ])
           author: User! @default(value: "$user.id") @readOnly
         }"#;
-    let line = "untried What users publish in their own records was not judged: CREATE of Article";
+    let line = "own A user in Article.author has CREATE of their Article";
     assert_eq!(new_lines(types, " @access(to: [READ])", ""), [format!("{line}.")]);
 
     let for_admins = types.replace(r#"role: "user""#, r#"role: "admin""#);
@@ -122,7 +126,8 @@ fn an_invited_member_changes_another_field_as_he_accepts() {
         let lines = opened(field);
         assert!(lines.iter().any(|line| line.starts_with(start)), "{lines:?}");
     }
-    assert_eq!(opened("String"), [""; 0]);
+    let lines = opened("String");
+    assert!(matches!(&lines[..], [only] if only.starts_with("own A user in Member.user has UPDATE")), "{lines:?}");
 }
 
 #[test]
