@@ -2,10 +2,11 @@
 
 use crate::project;
 use crate::terminal::diagnostic::{self, Diagnostic};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-use vivarium_schema::counted;
-use vivarium_schema::plan::{AppSource, SourceChecker};
+use vivarium_schema::plan::{AppSource, Limits, Release, SourceChecker};
+use vivarium_schema::{Catalog, counted};
 
 const EXTENSIONS: [&str; 11] = ["js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "cts", "vue", "svelte", "astro"];
 const GRAPHQL_EXTENSIONS: [&str; 2] = ["graphql", "gql"];
@@ -13,6 +14,8 @@ const GRAPHQL_EXTENSIONS: [&str; 2] = ["graphql", "gql"];
 const GRAPHQL_WORDS: [&str; 6] = ["graphql", "gql", "query", "mutation", "subscription", "fragment"];
 /// Beside a `package.json`, these folders hold what tools have made.
 const OUTPUT_FOLDERS: [&str; 5] = ["dist", "build", "out", "target", "coverage"];
+/// Beside a `package.json`, these folders hold tests.
+const TEST_FOLDERS: [&str; 3] = ["test", "tests", "e2e"];
 /// Nobody writes a larger file by hand.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -67,17 +70,8 @@ impl AppSources {
 
     /// Checks the documents against the API of `checker`, which is that of `roles`.
     pub fn check(&self, checker: SourceChecker<'_>, roles: &str) -> Checked {
-        let read = |file: &SourceFile| {
-            let bytes = std::fs::read(&file.path).ok()?;
-            let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
-            let is_wanted = is_graphql(&file.path) || GRAPHQL_WORDS.iter().any(|word| text.contains(word));
-            is_wanted.then(|| (file.path.display().to_string(), text))
-        };
-        let sources = Vec::from_iter(self.0.iter().filter_map(read));
-        let texts = sources.iter().map(|(file, text)| {
-            if is_graphql(Path::new(file)) { AppSource::Graphql(text) } else { AppSource::Script(text) }
-        });
-        let report = checker.app(&Vec::from_iter(texts));
+        let sources = Vec::from_iter(self.0.iter().filter_map(SourceFile::read));
+        let report = checker.app(&Vec::from_iter(sources.iter().map(|(file, text)| source_of(file, text))));
         let mut listed = String::new();
         for ((file, text), errors) in sources.iter().zip(&report.errors) {
             listed += &diagnostic::list(file, text, &Vec::from_iter(errors.iter().map(Diagnostic::from)));
@@ -92,6 +86,13 @@ impl AppSources {
         }
         Checked { documents: report.documents, errors, notes }
     }
+
+    /// The operations of the app's pages, which are all but those of its tests.
+    pub fn release(&self, whole: &Catalog, limits: &Limits, roles: BTreeSet<String>) -> Release {
+        let files = Vec::from_iter(self.0.iter().filter(|file| !is_test(&file.path)).filter_map(SourceFile::read));
+        let sources = Vec::from_iter(files.iter().map(|(file, text)| (file.as_str(), source_of(file, text))));
+        Release::of(whole, limits, roles, &sources)
+    }
 }
 
 impl SourceFile {
@@ -101,6 +102,28 @@ impl SourceFile {
         let path = path.strip_prefix(".").unwrap_or(path).to_owned();
         Some(SourceFile { path, bytes: metadata.len(), modified: metadata.modified().ok() })
     }
+
+    /// Its name and its text, unless it cannot have a document.
+    fn read(&self) -> Option<(String, String)> {
+        let bytes = std::fs::read(&self.path).ok()?;
+        let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
+        let is_wanted = is_graphql(&self.path) || GRAPHQL_WORDS.iter().any(|word| text.contains(word));
+        is_wanted.then(|| (self.path.display().to_string(), text))
+    }
+}
+
+fn source_of<'s>(file: &str, text: &'s str) -> AppSource<'s> {
+    if is_graphql(Path::new(file)) { AppSource::Graphql(text) } else { AppSource::Script(text) }
+}
+
+fn is_test(path: &Path) -> bool {
+    let kind = path.file_stem().map(Path::new).and_then(Path::extension);
+    // Deeper down, such a folder may be a route of the app.
+    let is_of_tests = |folder: &Path| {
+        let is_named = TEST_FOLDERS.iter().any(|name| folder.ends_with(name));
+        folder.ends_with("__tests__") || (is_named && folder.with_file_name("package.json").exists())
+    };
+    kind.is_some_and(|kind| kind == "test" || kind == "spec") || path.ancestors().any(is_of_tests)
 }
 
 fn is_graphql(path: &Path) -> bool {

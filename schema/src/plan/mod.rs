@@ -28,9 +28,11 @@ mod limits;
 pub(crate) mod lines;
 mod literals;
 mod mutation;
+mod normal_form;
 mod order_by;
 mod paging;
 mod plan_node;
+mod release;
 mod rules;
 mod search;
 mod selection;
@@ -45,6 +47,7 @@ pub(crate) mod variables;
 
 pub use document::validate;
 pub use limits::Limits;
+pub use release::{Finding, Release, ReleaseChecker, SavedOperation, Severity, app_catalog};
 pub use rules::without_commas;
 pub use source_documents::{AppReport, AppSource, SourceChecker, passes_user_id_as_text};
 

@@ -10,7 +10,7 @@ use super::document::PreparedDocument;
 use super::lines::Lines;
 use super::literals::Rehearsal;
 use super::variables::Variables;
-use super::{Limits, unset, unsized_list};
+use super::{Limits, normal_form, unset, unsized_list};
 use crate::access::USER_ID;
 use crate::api::{self, Problem, parse_document};
 use crate::javascript::{Literal, documents, file_definitions, literals, possible_documents};
@@ -56,6 +56,15 @@ pub struct AppReport {
     pub notes: Vec<Vec<SchemaError>>,
 }
 
+/// An operation of an app.
+pub(super) struct SourceOperation {
+    /// The index of its source.
+    pub(super) source: usize,
+    pub(super) line: u32,
+    /// In its normal form.
+    pub(super) text: String,
+}
+
 /// What the check of a valid operation has found.
 #[derive(Default)]
 struct Findings {
@@ -97,25 +106,13 @@ impl SourceChecker<'_> {
     /// Checks the sources of an app. A document that is not valid GraphQL gives one error.
     pub fn app(self, sources: &[AppSource<'_>]) -> AppReport {
         let schema = LazyCell::new(|| api::compile(&api::generate(self.api)));
-        let mut all = Vec::new();
-        let mut others = Vec::new();
-        for (source, text) in sources.iter().enumerate() {
-            let (ours, unknown) = match *text {
-                AppSource::Script(text) => (documents(text), possible_documents(text)),
-                AppSource::Graphql(text) => (Vec::new(), file_definitions(text)),
-            };
-            all.extend(ours.into_iter().map(|literal| Document::new(source, literal)));
-            others.extend(unknown.into_iter().map(|literal| Document::new(source, literal)));
-        }
-        let ours = all.len();
-        all.append(&mut others);
+        let (all, ours) = find_documents(sources);
 
         let mut checked = ours;
         let mut errors = vec![Vec::new(); sources.len()];
         let mut notes = errors.clone();
-        for (at, document) in all.iter().enumerate() {
-            // A fragment for another API must not cause an error in one of our documents.
-            let joined = Joined::of(document, if at < ours { &all[..ours] } else { &all[..] });
+        for at in 0..all.len() {
+            let joined = Joined::at(at, &all, ours);
             let findings = if at < ours {
                 joined.findings(self, &schema)
             } else {
@@ -160,6 +157,11 @@ impl SourceChecker<'_> {
             }
         }
         notes
+    }
+
+    /// Why the server rejects an operation that is valid GraphQL.
+    pub(super) fn first_error(self, schema: &Valid<Schema>, text: &str) -> Option<String> {
+        self.findings(schema, text, Destination::Ours).errors.into_iter().next().map(|problem| problem.text)
     }
 
     fn module_findings(self, module: &str) -> Vec<(Literal<'_>, Findings)> {
@@ -229,6 +231,38 @@ impl SourceChecker<'_> {
     }
 }
 
+/// The operations of an app, whether or not they are valid.
+pub(super) fn operations(sources: &[AppSource<'_>]) -> Vec<SourceOperation> {
+    let (all, ours) = find_documents(sources);
+    let mut operations = Vec::new();
+    for (at, Document { source, literal, .. }) in all.iter().enumerate() {
+        let found = normal_form::operations(&Joined::at(at, &all, ours).text());
+        // A document that lends a fragment may have an operation too.
+        for (offset, text) in found.into_iter().filter(|(offset, _)| *offset < literal.value.len()) {
+            let line = Problem { text: String::new(), offset }.within(literal, "operation").line;
+            operations.push(SourceOperation { source: *source, line, text });
+        }
+    }
+    operations
+}
+
+/// All documents, and the number of those at the start that are passed to `graphql`.
+fn find_documents<'s>(sources: &[AppSource<'s>]) -> (Vec<Document<'s>>, usize) {
+    let mut all = Vec::new();
+    let mut others = Vec::new();
+    for (source, text) in sources.iter().enumerate() {
+        let (ours, unknown) = match *text {
+            AppSource::Script(text) => (documents(text), possible_documents(text)),
+            AppSource::Graphql(text) => (Vec::new(), file_definitions(text)),
+        };
+        all.extend(ours.into_iter().map(|literal| Document::new(source, literal)));
+        others.extend(unknown.into_iter().map(|literal| Document::new(source, literal)));
+    }
+    let ours = all.len();
+    all.append(&mut others);
+    (all, ours)
+}
+
 /// Whether a module has the text `$user.id` outside its operations. As the value of a variable, that is nobody's id.
 pub fn passes_user_id_as_text(module: &str) -> bool {
     let in_operations: usize = literals(module).iter().map(|literal| literal.value.matches(USER_ID).count()).sum();
@@ -263,8 +297,10 @@ impl<'s> Document<'s> {
 }
 
 impl<'d, 's> Joined<'d, 's> {
-    fn of(document: &'d Document<'s>, all: &'d [Document<'s>]) -> Joined<'d, 's> {
-        let mut joined = Joined { parts: vec![document], ambiguous: BTreeSet::new() };
+    fn at(at: usize, all: &'d [Document<'s>], ours: usize) -> Joined<'d, 's> {
+        // A fragment for another API must not cause an error in one of our documents.
+        let all = if at < ours { &all[..ours] } else { all };
+        let mut joined = Joined { parts: vec![&all[at]], ambiguous: BTreeSet::new() };
         let mut next = 0;
         while let Some(&part) = joined.parts.get(next) {
             next += 1;

@@ -28,6 +28,23 @@ pub fn possible_documents(source: &str) -> Vec<Literal<'_>> {
     found
 }
 
+/// The lines of the templates with `${}` that are passed to `graphql`, or begin as a document does.
+pub fn computed_documents(source: &str) -> Vec<u32> {
+    let tokens = Tokens::of(source);
+    let mut lines = Vec::new();
+    // The text before a substitution is an empty token.
+    for at in (0..tokens.len()).filter(|at| tokens.text(*at).is_empty() && tokens.text(at + 1) == "${") {
+        let Some(head) = source[tokens.offset(at)..tokens.offset(at + 1)].strip_prefix('`') else { continue };
+        let is_tagged = matches!(tokens.before(at), "gql" | "graphql");
+        let is_passed = tokens.before(at) == "(" && matches!(tokens.before(at - 1), "gql" | "graphql");
+        let is_subscription = head.trim_start().starts_with("subscription") && head.contains('{');
+        if is_tagged || is_passed || is_subscription || is_plainly_graphql(head) {
+            lines.push(place_after((1, 1), &source[..tokens.offset(at)]).0);
+        }
+    }
+    lines
+}
+
 /// Each operation and each fragment of a GraphQL file.
 pub fn file_definitions(text: &str) -> Vec<Literal<'_>> {
     let parsed = ast::Document::parse(text, "operations").unwrap_or_else(|invalid| invalid.partial);

@@ -11,7 +11,7 @@ mod source_map;
 mod string;
 mod tokens;
 
-pub use documents::{documents, file_definitions, possible_documents};
+pub use documents::{computed_documents, documents, file_definitions, possible_documents};
 pub use literals::{Literal, literals};
 pub use settings::{Setting, SettingKind, missing_settings};
 pub use source_map::{LazySourceMap, Place, SourceMap, split_map_url};

@@ -29,8 +29,8 @@ pub const DATABASE: &[File] = files!("app/vivarium": "access.txt", "functions.ts
 /// the command's exit codes and output, so `init` replaces them with it.
 pub const COMMAND: &[File] = files!("cli": "package.json", ".gitignore", "vivarium.sh", "launcher/package.json",
     "launcher/run.js", "launcher/vivarium.js",
-    "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/outside.js",
-    "deploy/programs.js", "deploy/server.sh", "deploy/settings.js");
+    "deploy/backups.js", "deploy/deploy.js", "deploy/files.js", "deploy/host.js", "deploy/main.js", "deploy/open-pages.js",
+    "deploy/outside.js", "deploy/programs.js", "deploy/server.sh", "deploy/settings.js");
 
 /// The package of the TypeScript client, without its sources.
 pub const CLIENT: &[File] = files!("client": "package.json", "tsconfig.json");

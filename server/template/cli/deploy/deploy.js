@@ -1,6 +1,7 @@
 // A deploy, and a restore, which is a deploy that also replaces the data.
 //
-// 1. Inspect the host, build the pages, and show the plan of the schema. Up to here nothing on the host changes.
+// 1. Inspect the host, build the pages, show the plan of the schema, and check it against the pages that can still be open.
+//    Up to here nothing on the host changes.
 // 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
 // 3. Start what has changed. A restore first replaces the data, and only then installs an earlier release.
 // 4. Apply the schema and the functions, resume what a restore has paused, and switch the pages in one rename.
@@ -9,17 +10,19 @@
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
 
 import { randomUUID } from 'node:crypto';
-import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { createReadStream, existsSync, mkdtempDisposableSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetchedBackups, ON_HOST, verifyBackup } from './backups.js';
 import { filesOf } from './files.js';
 import { Host } from './host.js';
+import { checkOpenPages, saveOperations } from './open-pages.js';
 import { checkNames, ID_FILE, requestApp } from './outside.js';
 import { Failure, requireVivarium, run } from './programs.js';
 import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.js';
 
 /** @typedef {import('./settings.js').Settings} Settings */
-/** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, backup?: string, skipsErasures?: boolean }} Options */
+/** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, mayBreakPages?: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
 /** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
 
@@ -89,10 +92,13 @@ class Deployment {
     const env = { VITE_VIVARIUM_URL: `https://${databaseDomain}` };
     await run('npm', ['run', 'build'], { env, output: 'inherit', failure: 'The build failed. Nothing was changed.' });
     if (!existsSync('dist/index.html')) throw new Failure('The build wrote no dist/index.html. Nothing was changed.');
-    if (this.#facts.has('running') && backup === undefined) await this.#showPlanEarly();
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'vivarium-operations-'));
+    const operations = await saveOperations(folder.path);
+    if (backup === undefined) await this.#review(folder.path);
+    else console.log('A restore does not check the operations of open pages.');
 
     if (isDryRun) console.log(`\nThis is a dry run. These steps would run on ${host}:`);
-    for (const step of [...this.#setupSteps(), ...this.#releaseSteps()]) {
+    for (const step of [...this.#setupSteps(), ...this.#releaseSteps(operations)]) {
       console.log(`==> ${step.title}`);
       if (!isDryRun) await step.run();
       else if (step.details) console.log(step.details.replace(/^(?=.)/gm, '    '));
@@ -138,13 +144,21 @@ class Deployment {
     );
   }
 
+  /** Shows all that needs the author's consent, and fails if any is missing. @param {string} folder a temporary one */
+  async #review(folder) {
+    const changes = this.#facts.has('running') ? await this.#earlyPlan() : undefined;
+    if (changes) this.#showPlan(changes);
+    const breaksPages = await checkOpenPages(this.#host, folder);
+    this.#requireConsent({ changes, breaksPages }, 'Nothing was changed.');
+  }
+
   /** The installed release may not understand a schema that is written for the new one. The plan then waits for the upgrade. */
-  async #showPlanEarly() {
-    const changes = await this.#plan().catch(error => {
+  #earlyPlan() {
+    return this.#plan().catch(error => {
       if (!this.#facts.has('install')) throw error;
       console.warn('Warning: The installed release cannot plan this schema. The plan follows the upgrade.');
+      return undefined;
     });
-    if (changes) this.#showPlan(changes, 'Nothing was changed.');
   }
 
   async #plan() {
@@ -152,12 +166,8 @@ class Deployment {
     return /** @type {Change[]} */ (changes).filter(change => !isWarning(change));
   }
 
-  /**
-   * Fails if the plan has a breaking change that the author has not accepted.
-   * @param {Change[]} changes
-   * @param {string} state what the host is like in that case
-   */
-  #showPlan(changes, state) {
+  /** @param {Change[]} changes */
+  #showPlan(changes) {
     this.#hasShownPlan = true;
     console.log(changes.length > 0 ? '\nThe plan of the schema:' : '\nThe schema and the functions are unchanged.');
     const width = Math.max(0, ...changes.map(change => change.coordinate.length));
@@ -165,13 +175,25 @@ class Deployment {
       console.log(`  ${SAFETY_LABELS[safety].padEnd(8)}  ${coordinate.padEnd(width)}  ${description}`);
     }
     console.log();
+  }
 
+  /**
+   * @param {{ changes?: Change[] | undefined, breaksPages?: boolean }} effects
+   * @param {string} state what the host is like if the author has not accepted them
+   */
+  #requireConsent({ changes = [], breaksPages }, state) {
+    const { accepted, mayBreakPages } = this.#options;
     const breaking = new Set(changes.filter(change => change.safety === 'BREAKING').map(change => change.coordinate));
-    if ([...breaking].every(coordinate => this.#options.accepted.includes(coordinate))) return;
-    const options = [...breaking].map(coordinate => `--accept ${coordinate}`).join(' ');
-    throw new Failure(
-      `The plan loses data, or breaks pages that are open. ${state}\nTo accept that, run: npm run deploy -- ${options}`,
-    );
+    const reasons = [];
+    if (!breaking.isSubsetOf(new Set(accepted))) reasons.push('The plan loses data, or breaks clients that use what it changes.');
+    if (breaksPages && !mayBreakPages) {
+      reasons.push('The schema breaks open pages. Keep what they use until 30 days after the deploy that replaces them.');
+    }
+    if (reasons.length === 0) return;
+
+    const options = [...breaking].map(coordinate => `--accept ${coordinate}`);
+    if (breaksPages || mayBreakPages) options.push('--break-open-pages');
+    throw new Failure(`${reasons.join(' ')} ${state}\nTo deploy anyway, run: npm run deploy -- ${options.join(' ')}`);
   }
 
   #setupSteps() {
@@ -210,7 +232,8 @@ class Deployment {
     return steps;
   }
 
-  #releaseSteps() {
+  /** @param {Buffer} operations those of the new pages */
+  #releaseSteps(operations) {
     const host = this.#host;
     const { backup } = this.#options;
     /** @type {Step[]} */
@@ -225,7 +248,7 @@ class Deployment {
       steps.push({ title: 'Resume the jobs and expiry', run: () => host.step('resume_after_restore') });
     }
     steps.push(
-      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id) }) },
+      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id, operations) }) },
       { title: 'Check the nightly backup, the jobs and expiry', run: () => host.step('check_background_work') },
     );
     return steps;
@@ -246,7 +269,11 @@ class Deployment {
 
   async #applySchema() {
     const state = 'The database runs, but the schema and the pages were not deployed.';
-    if (!this.#hasShownPlan) this.#showPlan(await this.#plan(), state);
+    if (!this.#hasShownPlan) {
+      const changes = await this.#plan();
+      this.#showPlan(changes);
+      this.#requireConsent({ changes }, state);
+    }
     const accepted = this.#options.accepted.map(coordinate => `--accept=${coordinate}`);
     const applied = await this.#host.vivarium(['schema', 'apply', 'vivarium/', ...accepted], state);
     const { changes } = /** @type {{ changes: Change[] }} */ (applied);
@@ -254,8 +281,15 @@ class Deployment {
   }
 }
 
-/** The files of dist/, as `switch_pages` reads them: each with its name and its size. An empty name ends the list. */
-function* builtFiles(/** @type {string} */ id) {
+/**
+ * The input of `switch_pages`: the operations with their size, and then each file of dist/ with its name and its size. An empty
+ * name ends the list.
+ * @param {string} id
+ * @param {Buffer} operations
+ */
+function* builtFiles(id, operations) {
+  yield `${operations.length}\0`;
+  yield operations;
   yield `${ID_FILE}\0${id.length}\0${id}`;
   for (const name of readdirSync('dist', { recursive: true, encoding: 'utf8' })) {
     if (!statSync(join('dist', name)).isFile()) continue;

@@ -13,6 +13,7 @@ const USAGE = `Usage:
 Options:
   --dry-run            Print what would be done, and change nothing on the host.
   --accept COORDINATE  Allow a breaking change of this type or field, such as Task.done. May be repeated.
+  --break-open-pages   Deploy although the schema breaks pages that users can still have open.
   --secret NAME        Ask again for a secret that the host has, such as mail. May be repeated.
   --without-erasures   With restore: also bring back the records that were erased since the backup.`;
 
@@ -22,6 +23,7 @@ const WORDS = process.argv.slice(2).filter(word => word !== '--');
 function readCommandLine() {
   const options = /** @type {const} */ ({
     accept: { type: 'string', multiple: true },
+    'break-open-pages': { type: 'boolean' },
     'dry-run': { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
     secret: { type: 'string', multiple: true },
@@ -39,6 +41,7 @@ async function main() {
   const [command, ...rest] = positionals;
   const options = {
     accepted: values.accept ?? [],
+    mayBreakPages: values['break-open-pages'],
     renewedSecrets: values.secret ?? [],
     // Without the `--`, npm takes this option for its own, and runs the script all the same.
     isDryRun: values['dry-run'] || process.env.npm_config_dry_run === 'true',

@@ -26,8 +26,10 @@ NIGHTLY=/var/lib/vivarium-backups
 NIGHTLY_SCRIPT=/etc/vivarium/nightly-backup.sh
 # The package that a restore goes back to, and its binary, until the data is replaced.
 HELD=$STATE/held-package
-# A page that stays open for longer than this after a deploy may miss a script, and must be reloaded.
-EARLIER_ASSETS_DAYS=30
+# A page that stays open for longer than this after a deploy has replaced it may miss a script, and must be reloaded.
+OPEN_PAGE_MINUTES=$((30 * 24 * 60))
+# The operations of the pages that were replaced. Those of the served pages lie beside their folder. Caddy serves neither.
+REPLACED=$PAGES/replaced-operations
 # Exit codes of vivarium: `backup --data` has found damage, and `--erasures-from` does not continue the backup.
 EXIT_DAMAGED=9
 EXIT_UNRELATED=10
@@ -309,11 +311,36 @@ print_admin_key() { cat $ADMIN_KEY; }
 
 # Releasing
 
-switch_pages() { # Standard input has the files, as `builtFiles` of deploy.js writes them.
+print_schema() { if is_active vivarium; then admin schema print; fi; }
+
+served_release() { readlink $PAGES/current; }
+
+# The name that the operations of the served pages get when those are replaced. It begins with the time of their deploy.
+replaced_name() { echo "$(date -u -r "$(served_release)" +%FT%T.%N)-$(basename "$(served_release)").json"; }
+
+print_deploy() { # print_deploy NAME FILE: an earlier version of these scripts has written no file
+    echo "${1%%T*}"
+    if [ -e "$2" ]; then cat "$2"; fi
+    printf '\0'
+}
+
+print_operations() { # For each deploy whose pages can still be open, the newest first: its date, and its operations.
+    local name
+    [ -d $PAGES/current ] || return 0
+    print_deploy "$(replaced_name)" "$(served_release).json"
+    [ -d $REPLACED ] || return 0
+    # An interrupted deploy may have counted the served pages as replaced.
+    find $REPLACED -name '*.json' ! -name "$(replaced_name)" -mmin -$OPEN_PAGE_MINUTES -printf '%f\n' | sort -r |
+        while read -r name; do print_deploy "$name" "$REPLACED/$name"; done
+}
+
+switch_pages() { # Standard input is as `builtFiles` of deploy.js writes it.
     local release name size old
-    mkdir -p $PAGES/earlier/assets
+    mkdir -p $PAGES/earlier/assets $REPLACED
     release=$(mktemp -d $PAGES/release-XXXXXX)
     chmod 755 "$release"
+    read -r -d '' size
+    head -c "$size" > "$release.json"
     while true; do
         IFS= read -r -d '' name || fail "The pages did not arrive whole."
         [ -n "$name" ] || break
@@ -324,12 +351,16 @@ switch_pages() { # Standard input has the files, as `builtFiles` of deploy.js wr
 
     # The copies get the time of this deploy, from which their days count.
     if [ -d $PAGES/current/assets ]; then cp -r $PAGES/current/assets $PAGES/earlier; fi
+    if [ -d $PAGES/current ]; then
+        old=$(served_release).json
+        if [ -e "$old" ]; then cat "$old"; fi | save 644 "$REPLACED/$(replaced_name)"
+    fi
     sync --file-system "$release"
     ln -sfn "$release" $PAGES/next
     mv -T $PAGES/next $PAGES/current
 
-    for old in "$PAGES"/release-*; do [ "$old" = "$release" ] || rm -r "$old"; done
-    find $PAGES/earlier -type f -mtime +$EARLIER_ASSETS_DAYS -delete
+    for old in "$PAGES"/release-*; do [ "${old%.json}" = "$release" ] || rm -r "$old"; done
+    find $PAGES/earlier $REPLACED -type f -mmin +$OPEN_PAGE_MINUTES -delete
 }
 
 check_background_work() {

@@ -1,5 +1,8 @@
 //! The check of the app's operations, and the warnings of their responses.
 
+mod predictions;
+mod releases;
+
 use super::{Project, SCHEMA};
 use serde_json::json;
 

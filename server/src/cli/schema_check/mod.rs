@@ -1,5 +1,7 @@
 //! `vivarium schema check`: validates a project's schema, and the operations of its module and its app, and writes the
-//! generated types. It needs no server.
+//! generated types. It also saves the app's operations, and checks those of earlier releases. It needs no server.
+
+mod releases;
 
 use super::dev::types;
 use crate::app_sources::AppSources;
@@ -8,12 +10,13 @@ use crate::project;
 use crate::terminal::diagnostic::{Diagnostic, Source};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
+use releases::Report;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use vivarium_http::config;
-use vivarium_schema::access::{ADMIN, PUBLIC, Roles, USER, role_catalog};
+use vivarium_schema::access::{ADMIN, USER};
 use vivarium_schema::database::ModuleSource;
-use vivarium_schema::plan::{Limits, SourceChecker};
+use vivarium_schema::plan::{Limits, SourceChecker, app_catalog};
 use vivarium_schema::sdl::SchemaError;
 use vivarium_schema::{Catalog, api, counted, sdl};
 
@@ -22,6 +25,18 @@ pub struct Check {
     /// The files and folders of the app that are searched for calls of graphql()
     #[arg(value_name = "PATH", default_value = ".")]
     paths: Vec<PathBuf>,
+    /// Save the app's operations in this file, for a later --against
+    #[arg(long, value_name = "FILE")]
+    save: Option<PathBuf>,
+    /// Fail if the schema breaks an operation that --save has saved in one of these files
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    against: Vec<PathBuf>,
+    /// With --against: the schema that the server has now. What it already breaks is no failure
+    #[arg(long, value_name = "FILE", requires = "against")]
+    applied: Option<PathBuf>,
+    /// Do only the work of --save and --against, and print the findings as JSON instead of failing
+    #[arg(long)]
+    json: bool,
 }
 
 impl Check {
@@ -39,17 +54,43 @@ impl Check {
             path.metadata().map_err(|error| CliError::file("read", path, &error))?;
         }
         let text = super::schema::read(&path)?;
+        let catalog = if self.json { declare(&path, &text)? } else { self.check_project(&path, &text)? };
+
+        let limits = &limits();
+        let applied = self.applied.as_deref().map(|path| declare(path, &super::schema::read(path)?)).transpose()?;
+        let report = Report::of(&self.against, &catalog, applied.as_ref(), limits)?;
+        if self.json {
+            output::json(&report)?;
+        } else if !self.against.is_empty() {
+            report.conclude(self.against.len())?;
+        }
+
+        let Some(file) = &self.save else { return Ok(()) };
+        let release = AppSources::find(&self.paths).release(&catalog, limits, app_roles(&catalog));
+        releases::save(file, &release)?;
+        if !self.json {
+            output::print_info(&format!(
+                "Saved {} in {}.",
+                counted(release.operations.len(), "operation"),
+                file.display()
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks the schema, the module and the app, and writes the types.
+    fn check_project(&self, path: &Path, text: &str) -> Result<Catalog, CliError> {
         let module = Some(project::module_in(Path::new(project::FOLDER))).filter(|path| path.exists());
         let module = module.as_deref().map(ModuleFile::read_for_operations).transpose()?;
         let render = |errors: Vec<SchemaError>| {
-            let schema = Source { file: &path.display().to_string(), text: &text };
+            let schema = Source { file: &path.display().to_string(), text };
             render_errors(schema, module.as_ref(), &Vec::from_iter(errors.iter().map(Diagnostic::from)))
         };
         let (catalog, of_schema) =
-            sdl::declare_with_errors(&text).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
+            sdl::declare_with_errors(text).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
 
         let roles = app_roles(&catalog);
-        let api = api_catalog(&catalog, &roles);
+        let api = app_catalog(&catalog, &roles);
         let roles = types::role_list(&roles);
         let module_source = module.as_ref().map(ModuleFile::module);
         // The checkout may be read-only, and the operations can still be checked.
@@ -69,7 +110,7 @@ impl Check {
             (None, None) => {
                 let count = checked.documents;
                 output::print_info(&format!("No errors. The app has {}.", counted(count, "GraphQL document")));
-                Ok(())
+                Ok(catalog)
             }
             (of_project, of_app) => {
                 let reports = Vec::from_iter(of_project.into_iter().chain(of_app));
@@ -77,6 +118,14 @@ impl Check {
             }
         }
     }
+}
+
+/// Accepts what any version of the server has accepted.
+fn declare(path: &Path, text: &str) -> Result<Catalog, CliError> {
+    sdl::declare_stored(text).map_err(|errors| {
+        let schema = Source { file: &path.display().to_string(), text };
+        CliError::new(Exit::Refused, render_errors(schema, None, &Vec::from_iter(errors.iter().map(Diagnostic::from))))
+    })
 }
 
 /// Writes the files that `dev` writes, so that a type checker sees the schema as it is now.
@@ -102,12 +151,4 @@ fn module_errors(checker: SourceChecker<'_>, module: &str) -> Option<Vec<SchemaE
 fn app_roles(catalog: &Catalog) -> BTreeSet<String> {
     let only = |role: &str| BTreeSet::from([role.to_owned()]);
     if catalog.has_rules() { types::written_roles().unwrap_or_else(|| only(USER)) } else { only(ADMIN) }
-}
-
-fn api_catalog(catalog: &Catalog, roles: &BTreeSet<String>) -> Catalog {
-    if roles.contains(ADMIN) {
-        return catalog.clone();
-    }
-    let held = roles.iter().cloned().chain([PUBLIC.to_owned()]).collect();
-    role_catalog(catalog, &Roles::new(catalog, held))
 }

@@ -1,0 +1,184 @@
+//! The constraints that the API does not show: each `@check`, and the fields that an update must not set to null.
+//!
+//! Invariant: a check counts as tighter unless a saved one plainly implies it.
+
+use crate::api::literal;
+use crate::catalog::{Check, Field};
+use crate::plan::document::PreparedDocument;
+use crate::{Catalog, Input};
+use apollo_compiler::Schema;
+use apollo_compiler::ast::{Type, Value};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// By the name of their collection or embedded type.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Constraints(BTreeMap<String, OfType>);
+
+#[derive(Serialize, Deserialize)]
+struct OfType {
+    checks: Vec<Input>,
+    required: BTreeSet<String>,
+}
+
+/// The fields that a mutation may set, each after the name of its input type.
+#[derive(Default)]
+pub(super) struct Writes<'a> {
+    all: BTreeSet<(&'a str, &'a str)>,
+    nullable: BTreeSet<(&'a str, &'a str)>,
+}
+
+/// A collection or an embedded type.
+struct Owner<'a> {
+    name: &'a str,
+    fields: &'a [Field],
+    checks: &'a [Check],
+    /// The input types that set its fields.
+    inputs: Vec<String>,
+}
+
+impl Constraints {
+    pub(super) fn of(whole: &Catalog) -> Constraints {
+        let mut types = BTreeMap::new();
+        for owner in owners(whole) {
+            let checks = owner.checks.iter().map(|check| check.predicate.clone()).collect();
+            let required = owner.fields.iter().filter(|field| field.required).map(|field| field.name.clone()).collect();
+            types.insert(owner.name.to_owned(), OfType { checks, required });
+        }
+        Constraints(types)
+    }
+
+    /// One sentence for each written field that `later` constrains more tightly.
+    pub(super) fn tightened(&self, later: &Catalog, writes: &Writes<'_>) -> Vec<String> {
+        let mut changes = Vec::new();
+        for owner in owners(later) {
+            let saved = self.0.get(owner.name);
+            let is_known =
+                |check: &&Check| saved.iter().flat_map(|it| &it.checks).any(|old| implies(old, &check.predicate));
+            let tighter = Vec::from_iter(owner.checks.iter().filter(|check| !is_known(check)));
+
+            for Field { name, required, .. } in owner.fields {
+                let is_among = |fields: &BTreeSet<(&str, &str)>| {
+                    fields.iter().any(|(input, field)| field == name && owner.inputs.iter().any(|own| own == input))
+                };
+                for check in tighter.iter().filter(|check| mentions(&check.predicate, name) && is_among(&writes.all)) {
+                    changes.push(format!(
+                        "It writes {}.{name}, which must now match {}.",
+                        owner.name,
+                        literal(&check.predicate)
+                    ));
+                }
+                if *required && saved.is_some_and(|it| !it.required.contains(name)) && is_among(&writes.nullable) {
+                    changes.push(format!("It can set {}.{name} to null, which is now required.", owner.name));
+                }
+            }
+        }
+        changes
+    }
+}
+
+impl<'a> Writes<'a> {
+    /// `of_variables` are the fields within its variables.
+    pub(super) fn of(
+        schema: &'a Schema,
+        prepared: &'a PreparedDocument,
+        of_variables: &[(&'a str, &'a str)],
+    ) -> Writes<'a> {
+        let mut writes = Writes::default();
+        writes.all.extend(of_variables);
+        writes.nullable.extend(of_variables);
+        for root in prepared.operation.root_fields(&prepared.document) {
+            for argument in &root.arguments {
+                if let Some(definition) = root.definition.argument_by_name(&argument.name) {
+                    writes.add_literal(schema, prepared, &definition.ty, &argument.value);
+                }
+            }
+        }
+        writes
+    }
+
+    fn add_literal(&mut self, schema: &'a Schema, prepared: &PreparedDocument, of: &'a Type, value: &'a Value) {
+        for item in value.as_list().unwrap_or_default() {
+            self.add_literal(schema, prepared, of, item);
+        }
+
+        let Some(input) = schema.get_input_object(of.inner_named_type()) else { return };
+        for (name, member) in value.as_object().unwrap_or_default() {
+            let field = (input.name.as_str(), name.as_str());
+            let variable = prepared.operation.variables.iter().find(|each| member.as_variable() == Some(&each.name));
+            self.all.insert(field);
+            if member.is_null() || variable.is_some_and(|variable| !variable.ty.is_non_null()) {
+                self.nullable.insert(field);
+            }
+            if let Some(definition) = input.fields.get(name) {
+                self.add_literal(schema, prepared, &definition.ty, member);
+            }
+        }
+    }
+}
+
+fn owners(whole: &Catalog) -> Vec<Owner<'_>> {
+    let mut owners = Vec::new();
+    for each in &whole.collections {
+        let mut inputs = vec![
+            each.create_type(),
+            each.update_type(),
+            each.increment_type(),
+            each.list_change_type(),
+            each.merge_type(),
+        ];
+        inputs.extend(each.fields.iter().map(|field| each.create_without_type(field)));
+        owners.push(Owner { name: &each.name, fields: &each.fields, checks: &each.checks, inputs });
+    }
+    for each in &whole.embedded {
+        let inputs = vec![each.input_type(), each.patch_type()];
+        owners.push(Owner { name: &each.name, fields: &each.fields, checks: &each.checks, inputs });
+    }
+    owners
+}
+
+/// Whether every value that matches `old` matches `new`. It sees only conditions that were dropped, and bounds and lists
+/// that were widened.
+fn implies(old: &Input, new: &Input) -> bool {
+    let (Input::Object(old), Input::Object(new)) = (old, new) else { return false };
+    // It is no condition, but changes the meaning of those beside it.
+    if old.iter().chain(new).any(|(name, _)| name == "ignoreCase") {
+        return old == new;
+    }
+
+    new.iter().all(|(name, new)| {
+        let Some((_, old)) = old.iter().find(|(known, _)| known == name) else { return false };
+        let is_subset = |few: &Input, many: &Input| {
+            matches!((few, many), (Input::List(few), Input::List(many)) if few.iter().all(|item| many.contains(item)))
+        };
+        let is_below = |low: &Input, high: &Input| number(low).zip(number(high)).is_some_and(|(low, high)| low < high);
+        old == new
+            || match name.as_str() {
+                "lt" | "lte" => is_below(old, new),
+                "gt" | "gte" => is_below(new, old),
+                "in" => is_subset(old, new),
+                "notIn" => is_subset(new, old),
+                // These negate their operand, or compare it as a whole.
+                "not" | "none" | "eq" | "ne" | "contains" | "containedIn" | "within" | "near" => false,
+                _ => implies(old, new),
+            }
+    })
+}
+
+fn number(input: &Input) -> Option<f64> {
+    match input {
+        Input::Int(number) => Some(*number as f64),
+        Input::Number(digits) => digits.parse().ok(),
+        _ => None,
+    }
+}
+
+fn mentions(predicate: &Input, field: &str) -> bool {
+    match predicate {
+        Input::Object(members) => members.iter().any(|(name, inner)| {
+            name == field || (matches!(name.as_str(), "and" | "or" | "not") && mentions(inner, field))
+        }),
+        Input::List(items) => items.iter().any(|item| mentions(item, field)),
+        _ => false,
+    }
+}
