@@ -35,6 +35,8 @@ const STUBS = {
     esac`,
   'dpkg-query': 'echo vivarium',
   journalctl: '',
+  // It would wait for all that other tests have written.
+  sync: '',
 };
 
 /** The host has version 2. A package is a tar file, and has version 1. */
@@ -56,6 +58,8 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 
 export class MockHost {
   root = mkdtempSync(join(tmpdir(), 'vivarium-host-'));
+  /** The folder in which `npmRun` runs. */
+  app = this.root;
   /** @type {NodeJS.ProcessEnv} */
   env = { ROOT: this.root, PATH: `${this.root}/bin:${process.env.PATH}` };
 
@@ -150,16 +154,16 @@ export class MockHost {
     for (const [name, script] of Object.entries(PACKAGE_STUBS)) this.stub(name, script);
   }
 
-  /** Runs `main.js` of the app. The steps that concern the data are real, and the others are skipped. */
+  /** Runs `main.js` of the app. The steps that concern the data and the pages are real, and the others are skipped. */
   npmRun(/** @type {string[]} */ ...words) {
     cpSync(SCRIPTS, this.path('deploy'), { recursive: true });
     this.write('deploy/outside.js', OUTSIDE);
     this.write('deploy/host.js', HOST);
     this.write('package.json', '{ "type": "module" }');
-    this.write('deploy.json', JSON.stringify(SETTINGS));
+    writeFileSync(join(this.app, 'deploy.json'), JSON.stringify(SETTINGS));
     this.write('dist/index.html', '');
     this.stub('npm', '');
-    return new Command(process.execPath, ['deploy/main.js', ...words], { cwd: this.root, env: this.env });
+    return new Command(process.execPath, [this.path('deploy/main.js'), ...words], { cwd: this.app, env: this.env });
   }
 
   #moved(/** @type {string} */ text) {
@@ -183,7 +187,7 @@ const OUTSIDE = `export const ID_FILE = 'id', checkNames = async () => true, req
 const HOST = `
   import { run } from './programs.js';
   const { ROOT, VIVARIUM_URL } = process.env;
-  const SKIPPED = ['install_caddy', 'write_file', 'start', 'switch_pages'];
+  const SKIPPED = ['install_caddy', 'write_file', 'start'];
   export class Host {
     static use = (_, work) => work(new Host());
     address = async () => '127.0.0.1';
@@ -192,7 +196,7 @@ const HOST = `
       const script = '. "$ROOT/server.sh"; mkdir -p "$ROOT/run/systemd/system"; : > "$ROOT/etc/debian_version"; "$@"';
       const call = ['--norc', '-c', script, 'bash', step, ...(step === 'inspect' ? words.slice(0, 2) : words)];
       const printed = await run('bash', call, { failure: step + ' failed.', input, env: { VIVARIUM_URL } });
-      return step === 'inspect' ? printed + 'installed 1' : printed;
+      return step === 'inspect' ? printed + 'installed 1\\nrunning' : printed;
     }
     async vivarium(words, failure) {
       const env = { VIVARIUM_URL, VIVARIUM_KEY_FILE: ROOT + '/var/lib/vivarium-keys/admin-key' };

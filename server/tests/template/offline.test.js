@@ -2,11 +2,15 @@
 // before it. With LONG_TESTS, the browser is killed 200 times, and the time to a stored result is measured.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
-import { stopAll, until } from '../../../tools/harness/process.mjs';
+import { freeAddress, stopAll, until } from '../../../tools/harness/process.mjs';
+import { MockHost } from './mock-host.js';
 import { add, askForMail, click, enterCode, lists, screenshot, shows } from './page.js';
 import { Profile } from './profile.js';
 import { Site } from './site.js';
@@ -334,3 +338,55 @@ if (IS_LONG) {
     assert.ok(timesMs[4] < 100, `the median is ${timesMs[4]} ms`);
   });
 }
+
+test('a deploy stops if the server would reject a stored delete, and the outbox shows that once it is forced', {
+  skip: !IS_LONG,
+}, async t => {
+  await profile.quit();
+  await site.stop();
+  const mailAddress = await freeAddress();
+  let code = '';
+  const mailService = createServer(async (request, response) => {
+    code ||= /code is (\d+)/.exec(JSON.stringify(await json(request)))?.[1] ?? '';
+    response.end('{}');
+  });
+  await once(mailService.listen(Number(mailAddress.split(':')[1]), '127.0.0.1').unref(), 'listening');
+  const config = `http.origins = ["${new URL(site.url).origin}"]
+    functions.env = { SITE = "${site.url}", MAIL_FROM = "app@example.com" }
+    functions.destinations.mail.url = "http://${mailAddress}"`;
+  const host = await MockHost.start(t, { config });
+  host.app = site.app;
+  await host.npmRun('deploy').ends();
+  await site.startWith(host.env.ADDRESS ?? '');
+
+  const device = new Profile(join(folder, 'device'));
+  t.after(() => device.kill());
+  page = await device.visit(site.url);
+  await askForMail(page, 'cy@example.com');
+  await enterCode(page, await until('the code', () => code));
+  await add(page, 'Water the fern');
+  await shows(page, ['Water the fern']);
+  await until('the stored result', async () => /"text":"[^"]*\\"tasks.*fern/.test(await stored(page)));
+  site.isReachable = false;
+  // A client that has just had a response would send the delete, and not know its outcome.
+  await page.reload();
+  await click(page, 'Delete');
+  await page.getByText('1 change waits').waitFor();
+
+  const path = join(site.app, 'vivarium/schema.graphql');
+  writeFileSync(path, readFileSync(path, 'utf8').replace('deletedAt: DateTime', '$& @access(to: [READ])'));
+  const state = () =>
+    Promise.all([host.admin('schema', 'print'), host.step('ls -lR --full-time $PAGES $STATE').ends()]);
+  const before = await state();
+  const printed = await host.npmRun('deploy').ends(1);
+  assert.match(
+    printed,
+    /breaks 2 of the 7 operations.*src\/operations.ts:\d+, deployed on .*deletedAt.*--break-open-pages/s,
+  );
+  assert.deepEqual(await state(), before);
+
+  await host.npmRun('deploy', '--break-open-pages').ends();
+  site.isReachable = true;
+  await page.getByText(/^Not saved: Delete/).waitFor();
+  assert.deepEqual(device.exceptions, []);
+});

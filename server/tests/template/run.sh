@@ -22,4 +22,5 @@ for file in ../../template/{cli/launcher/*.js,cli/deploy/*.js,app/vivarium/*.ts}
     (cd "${file%/*}" && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" "${file##*/}")
 done
 (cd ../../template/app && "$tools/node_modules/.bin/biome" check --error-on-warnings --config-path "$tools" vite.config.ts)
-node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js app.test.js usage.test.js offline.test.js
+node --test --test-concurrency 1 --test-reporter spec launcher.test.js deploy.test.js steps.test.js open-pages.test.js \
+    app.test.js usage.test.js offline.test.js

@@ -73,6 +73,16 @@ export class Site {
   async start() {
     this.#database = startServer(this.#binary, ['dev'], { address: this.#address, cwd: this.app, env: this.#env });
     await this.#database.listens();
+    await this.#listen();
+  }
+
+  /** Serves the pages with another database behind the same URL. */
+  async startWith(/** @type {string} */ address) {
+    this.#address = address;
+    await this.#listen();
+  }
+
+  async #listen() {
     await once(this.#pages.listen(Number(new URL(this.url).port), '127.0.0.1'), 'listening');
     await once(this.#proxy.listen(Number(new URL(this.#databaseUrl).port), '127.0.0.1'), 'listening');
   }

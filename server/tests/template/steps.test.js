@@ -37,7 +37,7 @@ describe('a host', { concurrency: 3 }, () => {
     await addUser(host, 'spam');
     await host.backUp();
 
-    host.writeApp('type {', tidy('spam'));
+    host.writeApp(schema.replace('tidy', 'missing'), tidy('spam'));
     assert.match(await host.npmRun('restore', 'backup').ends(1), /the data is restored.*stay paused/s);
     assert.equal(await pauseOf(host), 'RESTORED');
 
@@ -149,6 +149,7 @@ describe('a host', { concurrency: 3 }, () => {
 
   test('a restore that cannot read the erasures says how to waive them', async t => {
     const host = await MockHost.start(t);
+    await host.apply(USERS);
     await host.backUp();
     await host.step('systemctl stop vivarium; rm $DATA/identity; mkdir $DATA/identity').ends();
     assert.match(await host.npmRun('restore', 'backup').ends(1), /The data was not replaced.*--without-erasures/s);

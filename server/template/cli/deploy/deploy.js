@@ -185,9 +185,12 @@ class Deployment {
     const { accepted, mayBreakPages } = this.#options;
     const breaking = new Set(changes.filter(change => change.safety === 'BREAKING').map(change => change.coordinate));
     const reasons = [];
-    if (!breaking.isSubsetOf(new Set(accepted))) reasons.push('The plan loses data, or breaks clients that use what it changes.');
+    if (!breaking.isSubsetOf(new Set(accepted)))
+      reasons.push('The plan loses data, or breaks clients that use what it changes.');
     if (breaksPages && !mayBreakPages) {
-      reasons.push('The schema breaks open pages. Keep what they use until 30 days after the deploy that replaces them.');
+      reasons.push(
+        'The schema breaks open pages. Keep what they use until 30 days after the deploy that replaces them.',
+      );
     }
     if (reasons.length === 0) return;
 
@@ -248,7 +251,10 @@ class Deployment {
       steps.push({ title: 'Resume the jobs and expiry', run: () => host.step('resume_after_restore') });
     }
     steps.push(
-      { title: 'Switch the pages', run: () => host.step('switch_pages', [], { input: builtFiles(this.#id, operations) }) },
+      {
+        title: 'Switch the pages',
+        run: () => host.step('switch_pages', [], { input: builtFiles(this.#id, operations) }),
+      },
       { title: 'Check the nightly backup, the jobs and expiry', run: () => host.step('check_background_work') },
     );
     return steps;

@@ -79,7 +79,8 @@ function print({ operations, failures, notes, alreadyFailing, unsaved }, dates) 
     return `${place}, deployed on ${dates.get(file)}${VERDICTS[severity]}. ${message}${more}`;
   };
   for (const note of notes) console.log(`Note: ${lineOf(note)}`);
-  if (alreadyFailing > 0) console.log(`Note: The applied schema already breaks ${counted(alreadyFailing, 'operation')}.`);
+  if (alreadyFailing > 0)
+    console.log(`Note: The applied schema already breaks ${counted(alreadyFailing, 'operation')}.`);
   if (unsaved.length > 0) {
     console.warn(`Warning: These documents of the open pages were not saved, or checked: ${unsaved.join(', ')}`);
   }
