@@ -54,7 +54,8 @@ mv "$prefix" "$root/usr"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 mv "$root/usr/share/doc/vivarium/vivarium.default" "$root/etc/default/vivarium"
 mv "$root/usr/share/doc/vivarium/vivarium-backup.default" "$root/etc/default/vivarium-backup"
-printf '%s\n' /etc/default/vivarium{,-backup} > "$root/DEBIAN/conffiles"
+install -Dm644 "$deploy/systemd/needrestart.conf" "$root/etc/needrestart/conf.d/vivarium.conf"
+printf '%s\n' /etc/default/vivarium{,-backup} /etc/needrestart/conf.d/vivarium.conf > "$root/DEBIAN/conffiles"
 install -m755 "$deploy"/debian/{postinst,prerm} "$root/DEBIAN"
 (cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum > DEBIAN/md5sums)
 # dpkg-shlibdeps insists on a source package.

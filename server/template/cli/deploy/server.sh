@@ -184,7 +184,12 @@ install_packages() {
 }
 
 install_caddy() {
-    quietly apt-get update
+    local attempts=0
+    # A new host often updates its lists at this moment, and apt does not wait for their lock.
+    until apt-get update < /dev/null &> "$work/log"; do
+        if ((++attempts == 60)) || ! grep -qF /var/lib/apt/lists/lock "$work/log"; then fail "$(cat "$work/log")"; fi
+        sleep 5
+    done
     apt-cache show caddy &> /dev/null || fail "The host has no package caddy. It needs Debian 12 or Ubuntu 24.04, or later."
     install_packages caddy
     is_installed ca-certificates || install_packages ca-certificates

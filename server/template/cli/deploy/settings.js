@@ -43,7 +43,7 @@ const QUESTIONS = {
     known: ({ domain }) => `db.${domain}`,
   },
   mailUrl: {
-    text: 'The mail service, without a password, such as smtps://smtp.example.com or https://api.resend.com/emails',
+    text: 'The mail service, without a password, such as smtp://smtp.example.com or https://api.resend.com/emails',
     form: /^(smtp|http)s?:\/\/[^\s@?]+$/,
   },
   mailUser: {
