@@ -185,9 +185,11 @@ const OUTSIDE = `export const ID_FILE = 'id', checkNames = async () => true, req
 
 /** Stands in for host.js. Its `inspect` is the real one, on a host that seems to be Debian. */
 const HOST = `
+  import { readFileSync } from 'node:fs';
   import { run } from './programs.js';
   const { ROOT, VIVARIUM_URL } = process.env;
   const SKIPPED = ['install_caddy', 'write_file', 'start'];
+  if (!readFileSync(ROOT + '/etc/vivarium/config.toml', 'utf8').includes('destinations.mail')) SKIPPED.push('check_email');
   export class Host {
     static use = (_, work) => work(new Host());
     address = async () => '127.0.0.1';

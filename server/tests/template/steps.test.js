@@ -5,8 +5,9 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { describe, test } from 'node:test';
-import { Command, until } from '../../../tools/harness/process.mjs';
+import { Command, freeAddress, until } from '../../../tools/harness/process.mjs';
 import { MockHost } from './mock-host.js';
 
 const USERS = 'type User @collection { id: ID! name: String! }';
@@ -70,6 +71,22 @@ describe('a host', { concurrency: 3 }, () => {
     assert.doesNotMatch(await host.npmRun('restore', 'backup', '--accept', 'User').ends(), /is paused/);
     assert.equal(await clockJump(), null);
     await until('the record that the old @ttl hid', async () => (await names(host)).includes('ada'));
+  });
+
+  test('a deploy ends with an error if the email service rejects the host', async t => {
+    const address = await freeAddress();
+    let status = 401;
+    const service = createServer((_, response) => response.writeHead(status).end());
+    await once(service.listen(Number(address.split(':')[1]), '127.0.0.1').unref(), 'listening');
+    const host = await MockHost.start(t, { config: `functions.destinations.mail.url = "http://${address}"` });
+    host.writeApp(USERS);
+    assert.match(await host.npmRun('deploy').ends(1), /==> Switch the pages.*401.*users cannot sign in/s);
+
+    status = 422;
+    assert.match(
+      await host.npmRun('deploy').ends(),
+      /==> Check that the email service accepts the host\n\nThe app is at/,
+    );
   });
 
   test('a restore goes on after the loss of its connection', async t => {

@@ -5,7 +5,7 @@
 // 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
 // 3. Start what has changed. A restore first replaces the data, and only then installs an earlier release.
 // 4. Apply the schema and the functions, resume what a restore has paused, and switch the pages in one rename.
-// 5. Request the app from this machine.
+// 5. Request the app from this machine, and check that the email service accepts the host.
 //
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
 
@@ -30,6 +30,7 @@ import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.
 const PACKAGE_HEAD_BYTES = 256 * 1024;
 /** A restore trusts the host's clock, by which data expires, only if this machine's clock agrees with it. */
 const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
+const EMAIL_STEP = 'Check that the email service accepts the host';
 const SAFETY_LABELS = { SAFE: 'safe', ACCESS: 'access', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
 
 /** @type {(change: { safety: string }) => boolean} */
@@ -103,12 +104,14 @@ class Deployment {
       if (!isDryRun) await step.run();
       else if (step.details) console.log(step.details.replace(/^(?=.)/gm, '    '));
     }
-    if (isDryRun) return;
+    if (isDryRun) return console.log(`==> ${EMAIL_STEP}`);
 
     await requestApp(this.#settings, { areNamesRight, id: this.#id });
     if (backup === undefined && !this.#facts.has('data') && fetchedBackups().length > 0) {
       console.warn('Warning: The database on this host is new and empty. To bring back a backup, run: npm run restore');
     }
+    console.log(`==> ${EMAIL_STEP}`);
+    await this.#host.step('check_email', [this.#settings.mailFrom]);
     console.log(`\nThe app is at https://${domain}`);
   }
 

@@ -30,7 +30,9 @@ HELD=$STATE/held-package
 OPEN_PAGE_MINUTES=$((30 * 24 * 60))
 # The operations of the pages that were replaced. Those of the served pages lie beside their folder. Caddy serves neither.
 REPLACED=$PAGES/replaced-operations
-# Exit codes of vivarium: `backup --data` has found damage, and `--erasures-from` does not continue the backup.
+# Exit codes of vivarium: the command line is invalid, `backup --data` has found damage, and `--erasures-from` does not
+# continue the backup.
+EXIT_USAGE=2
 EXIT_DAMAGED=9
 EXIT_UNRELATED=10
 
@@ -385,6 +387,17 @@ check_background_work() {
     warn_of_reserve
     [[ $(admin jobs --json) == *'"paused":null'* ]] || echo "Warning: $(admin jobs)" >&2
     [[ $(admin expiry status --json) == *'"clockJump":null'* ]] || echo "Warning: $(admin expiry status)" >&2
+}
+
+check_email() { # check_email SENDER: sends no email
+    local status=0
+    admin mail test "--from=$1" > /dev/null 2> "$work/log" || status=$?
+    if [ $status = $EXIT_USAGE ]; then
+        echo "Warning: The host's release of Vivarium cannot check the email service." >&2
+    elif [ $status != 0 ]; then
+        fail "$(cat "$work/log")
+The app is deployed, but users cannot sign in. Correct deploy.json, or run: npm run deploy -- --secret mail"
+    fi
 }
 
 # Backups
