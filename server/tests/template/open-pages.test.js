@@ -51,6 +51,37 @@ describe('a deploy', { concurrency: 2 }, () => {
     assert.ok(!first.endsWith(readdirSync(host.path(REPLACED))[0]));
   });
 
+  test('backs up before a migration, keeps its pages if that fails, and completes it with the next run', {
+    skip: !process.env.LONG_TESTS,
+  }, async t => {
+    const host = await MockHost.start(t);
+    writeApp(host, 'a: Int', 'a');
+    await host.npmRun('deploy').ends();
+    await host.query('mutation { createNote(data: { a: 2 }) { __typename } }');
+    const served = () => readlinkSync(host.path('srv/vivarium-pages/current'));
+    const before = served();
+
+    writeApp(host, 'a: Int b: Int!', 'b');
+    await host.admin('schema', 'migration', 'double');
+    const saveCode = (/** @type {string} */ body) =>
+      host.write(
+        'vivarium/migrations/0001-double/migrate.ts',
+        `export const Note = async ({ id, a }, tx) => { ${body} };`,
+      );
+    saveCode("throw new Error('not yet')");
+    const printed = await host.npmRun('deploy', '--accept', 'Note.b').ends(1);
+    assert.match(printed, /migrate +0001-double.*breaks none.*==> Back up, and run the migrations.*not yet/s);
+    assert.equal(served(), before);
+
+    saveCode(
+      "await tx.admin('mutation ($id: ID!, $b: Int) { updateNote(by: { id: $id }, data: { b: $b }) { __typename } }', { id, b: 2 * a })",
+    );
+    assert.doesNotMatch(await host.npmRun('deploy', '--accept', 'Note.b').ends(), /already breaks/);
+    assert.deepEqual(await host.query('{ notes { nodes { b } } }'), { notes: { nodes: [{ b: 4 }] } });
+    assert.notEqual(served(), before);
+    assert.match(await host.step('list_backups').ends(), /before-migration\/.*\.backup/);
+  });
+
   test('says what it cannot check, and does not stop for access that is already revoked', async t => {
     const host = await MockHost.start(t);
     writeApp(host, 'a: Int b: Int', 'a');

@@ -4,7 +4,8 @@
 //    Up to here nothing on the host changes.
 // 2. Install the packages, and write the secrets and the files that differ. An upgrade begins with a backup.
 // 3. Start what has changed. A restore first replaces the data, and only then installs an earlier release.
-// 4. Apply the schema and the functions, resume what a restore has paused, and switch the pages in one rename.
+// 4. Apply the schema and the functions, after a backup if a migration is pending. Resume what a restore has paused, and
+//    switch the pages in one rename.
 // 5. Request the app from this machine, and check that the email service accepts the host.
 //
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
@@ -24,14 +25,20 @@ import { askForSecrets, loadSettings, recipientOf, secretsOf } from './settings.
 /** @typedef {import('./settings.js').Settings} Settings */
 /** @typedef {{ accepted: string[], renewedSecrets: string[], isDryRun: boolean, mayBreakPages?: boolean, backup?: string, skipsErasures?: boolean }} Options */
 /** @typedef {{ title: string, details?: string, run: () => Promise<unknown> }} Step */
-/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'BREAKING' }} Change */
+/** @typedef {{ coordinate: string, description: string, safety: 'SAFE' | 'ACCESS' | 'NEEDS_BACKFILL' | 'MIGRATE' | 'BREAKING' }} Change */
 
 /** A package begins with its description, which is far shorter than this. */
 const PACKAGE_HEAD_BYTES = 256 * 1024;
 /** A restore trusts the host's clock, by which data expires, only if this machine's clock agrees with it. */
 const CLOCK_DIFFERENCE_MS_MAX = 10 * 60 * 1000;
 const EMAIL_STEP = 'Check that the email service accepts the host';
-const SAFETY_LABELS = { SAFE: 'safe', ACCESS: 'access', NEEDS_BACKFILL: 'backfill', BREAKING: 'BREAKING' };
+const SAFETY_LABELS = {
+  SAFE: 'safe',
+  ACCESS: 'access',
+  NEEDS_BACKFILL: 'backfill',
+  MIGRATE: 'migrate',
+  BREAKING: 'BREAKING',
+};
 
 /** @type {(change: { safety: string }) => boolean} */
 const isWarning = ({ safety }) => safety === 'WARNING';
@@ -54,7 +61,8 @@ class Deployment {
   #facts = new Map();
   /** @type {Map<string, string>} */
   #secrets = new Map();
-  #hasShownPlan = false;
+  /** @type {Change[] | undefined} */
+  #shownPlan;
   #hasRestored = false;
   /** It is served with the pages, and tells this host from one that the names pointed to before. */
   #id = randomUUID();
@@ -171,7 +179,7 @@ class Deployment {
 
   /** @param {Change[]} changes */
   #showPlan(changes) {
-    this.#hasShownPlan = true;
+    this.#shownPlan = changes;
     console.log(changes.length > 0 ? '\nThe plan of the schema:' : '\nThe schema and the functions are unchanged.');
     const width = Math.max(0, ...changes.map(change => change.coordinate.length));
     for (const { safety, coordinate, description } of changes) {
@@ -278,11 +286,17 @@ class Deployment {
 
   async #applySchema() {
     const state = 'The database runs, but the schema and the pages were not deployed.';
-    if (!this.#hasShownPlan) {
+    if (!this.#shownPlan) {
       const changes = await this.#plan();
       this.#showPlan(changes);
       this.#requireConsent({ changes }, state);
     }
+    const migration = this.#shownPlan?.find(change => change.safety === 'MIGRATE')?.coordinate;
+    if (migration !== undefined && this.#options.backup === undefined) {
+      console.log(`==> Back up, and run the migrations from ${migration}`);
+      await this.#host.step('back_up_before_migration', [migration]);
+    }
+
     const accepted = this.#options.accepted.map(coordinate => `--accept=${coordinate}`);
     const applied = await this.#host.vivarium(['schema', 'apply', 'vivarium/', ...accepted], state);
     const { changes } = /** @type {{ changes: Change[] }} */ (applied);

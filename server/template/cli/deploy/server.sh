@@ -206,6 +206,14 @@ back_up_before_upgrade() {
     fi
 }
 
+back_up_before_migration() { # back_up_before_migration NAME: the first migration that is pending
+    local keep=3
+    # Attempts to complete a failed migration must not push out the backup from before it.
+    if [ "$(cat $STATE/migration 2> /dev/null)" = "$1" ]; then keep=100; fi
+    VIVARIUM_KEY_FILE=$ADMIN_KEY back_up_into $STATE/before-migration --keep $keep
+    echo "$1" | save 644 $STATE/migration
+}
+
 install_vivarium() { # Standard input has the package.
     cat > "$work/vivarium.deb"
     install_packages "$work/vivarium.deb"
@@ -537,12 +545,12 @@ print_backup() { # print_backup DOMAIN
     admin backup --out -
 }
 
-list_backups() { printf '%s\n' "$NIGHTLY"/*.backup "$STATE"/before-upgrade/*.backup; }
+list_backups() { printf '%s\n' "$NIGHTLY"/*.backup "$STATE"/before-{upgrade,migration}/*.backup; }
 verify_backup() { vivarium backup verify --json "$1"; }
 
 advise_on_room() { # advise_on_room FOLDER...: lists what could be deleted on the disks of these folders
     local path folder paths
-    mapfile -t paths < <(spare_backups_in $NIGHTLY && spare_backups_in $STATE/before-upgrade)
+    mapfile -t paths < <(spare_backups_in $NIGHTLY && spare_backups_in $STATE/before-upgrade && spare_backups_in $STATE/before-migration)
     echo "Enlarge the disk, or delete files on it. Old backups and replaced data that could go, unless you are restoring one:"
     for path in "${paths[@]}" "$DATA"-replaced-*; do
         for folder; do

@@ -205,6 +205,28 @@ test('a change is deployed under an open page, which keeps its script, and nothi
   await until('a run of the schedule', ticks);
 });
 
+test('a migration is deployed under an open page, after a backup', async () => {
+  edit(SCHEMA, text => text.replace('  deletedAt: DateTime\n', '$&  letters: Int @readOnly\n'));
+  const folder = join(APP, 'vivarium/migrations/0001-letters');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'schema.graphql'), read(SCHEMA));
+  const update = 'mutation ($id: ID!, $n: Int) { updateTask(by: { id: $id }, data: { letters: $n }) { __typename } }';
+  const code = `export const Task = async ({ id, text }, tx) => { await tx.admin('${update}', { id, n: text.length }); };`;
+  writeFileSync(join(folder, 'migrate.js'), code);
+  appendFileSync(join(APP, SCHEMA), 'extend schema @migrated(to: "0001-letters")\n');
+
+  assert.match(await npmRun('deploy').ends(), /migrate +0001-letters.*breaks none.*==> Back up, and run.*==> Switch/s);
+  const { tasks } = JSON.parse(
+    await admin(`query '{ tasks(first: 9, orderBy: { createdAt: ASC }) { nodes { letters } } }'`),
+  );
+  assert.deepEqual(tasks.nodes, [{ letters: 5 }, { letters: 6 }]);
+  assert.match(await machine.run('ls /var/lib/vivarium-deploy/before-migration'), /\.backup$/);
+  await page.getByLabel('First').check();
+  await shows(page, ['Second', 'First']);
+  await page.getByLabel('First').uncheck();
+  await shows(page, ['Second', 'First']);
+});
+
 test('a breaking change needs --accept, and stops an upgrade too, which begins with a backup', async () => {
   edit(SCHEMA, text => text.replace('note: String }', 'text: String }'));
   edit('vivarium/functions.ts', text => text.replace('note:', 'text:'));
