@@ -11,7 +11,7 @@ export async function applyProject(server: TestServer, database: string, options
   const root = resolve(options.root ?? (options.schema ? '.' : findRoot()));
   const [binary] = commandOf(root, options);
   const schema = options.schema ?? SCHEMA;
-  const modules = ['functions.js', 'functions.ts'].map(name => join(dirname(schema), name));
+  const modules = ['js', 'ts'].map(extension => join(dirname(schema), `functions.${extension}`));
   const functions = options.functions ?? modules.find(path => existsSync(resolve(root, path)));
 
   const words = ['schema', 'apply', schema, '--force', `--url=${server.description.url}`, `--database=${database}`];
