@@ -54,6 +54,7 @@ PAGES_WITH_EXAMPLES = [
     DOCS / "operating/copies.md",
     DOCS / "reference/admin-routes.md",
     DOCS / "reference/directives.md",
+    DOCS / "reference/testing.md",
     FILTERS,
 ]
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)

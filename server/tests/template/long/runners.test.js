@@ -1,4 +1,4 @@
-// The tests of an app under `node --test`, and under Playwright as docs/guide/testing.md says. The gate runs them under Vitest.
+// The tests of an app under `node --test`, and under Playwright as docs/reference/testing.md says. The gate runs them under Vitest.
 
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
