@@ -21,6 +21,7 @@ mod expiry;
 mod explain;
 mod export;
 mod export_csv;
+mod groups;
 mod import;
 mod infer;
 mod init;
@@ -110,7 +111,7 @@ enum Command {
     /// Manage the users of a database
     #[command(subcommand)]
     User(user::User),
-    /// Show what each role may do with each collection
+    /// Show what each role may do, explain a decision, or probe the access rules for holes
     Access(access::Access),
     /// Show or verify the audit log
     Audit(audit::Audit),
@@ -164,7 +165,7 @@ enum Command {
 }
 
 fn command() -> clap::Command {
-    examples::add(Cli::command())
+    groups::add(examples::add(Cli::command()))
 }
 
 /// Parses the command line, runs the command and reports its failure.
