@@ -5,6 +5,7 @@ mod releases;
 
 use super::dev::types;
 use crate::app_sources::AppSources;
+use crate::migration_folder::{Migration, MigrationFolder};
 use crate::module_file::{ModuleFile, render_errors};
 use crate::project;
 use crate::terminal::diagnostic::{Diagnostic, Source};
@@ -78,8 +79,12 @@ impl Check {
         Ok(())
     }
 
-    /// Checks the schema, the module and the app, and writes the types.
+    /// Checks the migrations, the schema, the module and the app, and writes the types.
     fn check_project(&self, path: &Path, text: &str) -> Result<Catalog, CliError> {
+        let migrations = MigrationFolder::beside(path, text)?;
+        migrations.check_names(text)?;
+        migrations.all().iter().try_for_each(Migration::check)?;
+
         let module = Some(project::module_in(Path::new(project::FOLDER))).filter(|path| path.exists());
         let module = module.as_deref().map(ModuleFile::read_for_operations).transpose()?;
         let render = |errors: Vec<SchemaError>| {

@@ -177,3 +177,13 @@ fn dev_prints_what_an_edit_breaks_and_each_warning_once() {
     assert_eq!(printed.matches(warnings[0].as_str().unwrap()).count(), 1, "{printed}");
     assert!(printed.contains("query Dear") && !printed.contains("audit"), "{printed}");
 }
+
+#[test]
+fn the_check_finds_two_migrations_with_one_number() {
+    let project = Project::new(&format!("{SCHEMA}extend schema @migrated(to: \"0001-ours\")\n"));
+    project.save("migrations/0001-ours/schema.graphql", SCHEMA);
+    project.run(0, &["schema", "check"]);
+
+    project.save("migrations/0001-theirs/schema.graphql", SCHEMA);
+    assert!(project.run(4, &["schema", "check"]).contains("0001-theirs"));
+}
