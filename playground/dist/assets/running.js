@@ -1,2 +1,2 @@
-import{cn as e,ln as t}from"./app.js";var n=(n,r)=>t(`query ($cluster: Boolean!) { ${e}
+import{ln as e,un as t}from"./app.js";var n=(n,r)=>t(`query ($cluster: Boolean!) { ${e}
       runningOperations(cluster: $cluster) { id protocol database caller address name text elapsedMicros cancelled } }`,n,r),r=async e=>(await t(`mutation ($id: String!) { cancelOperation(id: $id) }`,{id:e})).cancelOperation;export{n,r as t};

@@ -1,1 +1,1 @@
-import{lr as e,pr as t,ur as n}from"./app.js";function r(r){let i=e(()=>({}),[r]),[a,o]=t(),s=n(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{dr as e,mr as t,ur as n}from"./app.js";function r(r){let i=n(()=>({}),[r]),[a,o]=t(),s=e(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};

@@ -21,10 +21,12 @@ export interface Grant {
   operation: string;
   where: string | null;
   check: string | null;
+  /** Why the role cannot use it. */
+  obstacle: string | null;
 }
 
 export const loadGrants = async () =>
-  (await admin<{ grants: Grant[] }>('{ grants { role collection field operation where check } }')).grants;
+  (await admin<{ grants: Grant[] }>('{ grants { role collection field operation where check obstacle } }')).grants;
 
 /** An `@access` rule of a collection, numbered from 1 in the order of the schema. */
 export interface Rule {
@@ -48,16 +50,25 @@ export interface Admission {
 export interface Admissions {
   /** No rule applies, and everything is allowed. */
   admin: boolean;
+  /** Why the real caller has no access, whatever the rules say. */
+  lockout: string | null;
   rules: Rule[];
   records: Admission[];
 }
 
-/** Which rules admit some records for a view, in the present. */
-export async function loadAdmissions(view: ViewAs, collection: string, ids: readonly string[]): Promise<Admissions> {
-  const body = JSON.stringify({ collection, ids });
+async function askAccess<T>(view: ViewAs, question: object): Promise<T> {
+  const body = JSON.stringify(question);
   const headers = { 'content-type': 'application/json' };
   return received((await requestOk('/admin/access', { method: 'POST', headers, body, view })).json());
 }
+
+/** Which rules admit some records for a view, in the present. */
+export const loadAdmissions = (view: ViewAs, collection: string, ids: readonly string[]) =>
+  askAccess<Admissions>(view, { collection, ids });
+
+/** The lines that explain what a view may do with one record. */
+export const loadExplanation = async (view: ViewAs, id: string) =>
+  (await askAccess<{ lines: string[] }>(view, { ids: [id], why: true })).lines;
 
 export interface Key {
   name: string;

@@ -279,6 +279,14 @@ describe('access', () => {
     assert.equal(await row(left, 'Draft by ada').getAttribute('title'), 'Hidden from bob@example.com');
     await inspect(watched, 'compare');
 
+    await button(row(left, 'Draft by ada'), 'Why?').click();
+    await left.getByText('READ: allowed').waitFor();
+    await right.getByText(/READ: denied\s+line \d+\s+published is false, and must equal true/).waitFor();
+    await inspect(watched, 'compare-why');
+    await page.getByLabel('Explain the access to a record').fill('');
+    await page.keyboard.press('Enter');
+    await right.getByText('READ: denied').waitFor({ state: 'detached' });
+
     const publish = published =>
       server.data(
         `mutation { updatePosts(where: { title: { eq: "Draft by ada" } }, data: { published: ${published} }) { affectedCount } }`,

@@ -19,6 +19,7 @@ const grant = (given: Partial<Grant>): Grant => ({
   operation: 'READ',
   where: null,
   check: null,
+  obstacle: null,
   ...given,
 });
 
@@ -99,4 +100,9 @@ test.each([
 ])('after %s the schema editor offers %s', (doc, label) => {
   const found = completeSdl(new CompletionContext(EditorState.create({ doc }), doc.length, true));
   expect(found?.options.map(option => option.label)).toContain(label);
+});
+
+test('a grant that its role cannot use is not shown as always allowed', () => {
+  const [row] = matrixOf([grant({ operation: 'DELETE', obstacle: 'it also needs READ of Post' })], ['Post']);
+  expect(row && conditionsOf(row, 'DELETE')).toEqual(['no effect: it also needs READ of Post']);
 });

@@ -6,7 +6,7 @@ import { href } from '../../router';
 import { collections, hidden } from '../../state/server';
 import type { Loaded } from '../../ui/useLoaded';
 import { Listing } from './Listing';
-import { type MatrixRow, matrixOf, merged, operationsOf, type Permission } from './matrix';
+import { type MatrixRow, matrixOf, merged, NO_EFFECT, operationsOf, type Permission } from './matrix';
 import { RuleExamples } from './RuleExamples';
 
 export function Rules({ grants: { value: grants, error } }: { grants: Loaded<Grant[]> }) {
@@ -90,7 +90,7 @@ function PermissionCell({ operations, conditions }: Permission) {
       ) : (
         conditions.map((condition, index) => (
           <code key={condition} class="access-condition">
-            <b>{index === 0 ? '✓' : 'or'}</b> {condition}
+            <b>{condition.startsWith(NO_EFFECT) ? '⊘' : index === 0 ? '✓' : 'or'}</b> {condition}
           </code>
         ))
       )}

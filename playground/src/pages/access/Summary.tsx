@@ -32,7 +32,7 @@ function Roles({ grants, keys }: { grants: readonly Grant[]; keys: readonly Key[
   const names = new Set([...collections.value.map(one => one.name), ...hidden.value.collections]);
   const reach = (role: string, operations: string[]) => {
     const own = grants.filter(
-      one => [role, 'public'].includes(one.role) && !one.field && operations.includes(one.operation),
+      one => [role, 'public'].includes(one.role) && !one.field && !one.obstacle && operations.includes(one.operation),
     );
     return new Set(own.map(one => one.collection).filter(name => names.has(name))).size;
   };

@@ -2,6 +2,9 @@
 
 import type { Grant } from '../../api/access';
 
+/** Begins the condition of a grant that its role cannot use. */
+export const NO_EFFECT = 'no effect: ';
+
 export interface MatrixRow {
   collection: string;
   field: string | null;
@@ -69,8 +72,10 @@ export function merged(rows: readonly MatrixRow[], operations: readonly string[]
 export function conditionsOf(row: MatrixRow, operation: string): string[] | 'always' {
   const conditions = row.grants
     .filter(grant => grant.operation === operation)
-    .map(({ where, check }) =>
-      [where && `where ${where}`, check && check !== where && `check ${check}`].filter(Boolean).join('\n'),
+    .map(({ where, check, obstacle }) =>
+      [obstacle && `${NO_EFFECT}${obstacle}`, where && `where ${where}`, check && check !== where && `check ${check}`]
+        .filter(Boolean)
+        .join('\n'),
     );
   return conditions.includes('') ? 'always' : [...new Set(conditions)];
 }

@@ -14,6 +14,7 @@ import { tourOf } from '../query/tours';
 import { loadApi } from './api';
 import { Side } from './Side';
 import { defaultCollection, defaultViews, parseView, textOfView } from './views';
+import { Why } from './Why';
 import '../access/rules.css';
 import './compare.css';
 
@@ -37,8 +38,9 @@ export default function Compare() {
     left: parseView(parameters.get('left')) ?? defaults[0],
     right: parseView(parameters.get('right')) ?? defaults[1],
   };
-  const show = (shown: string, { left, right }: typeof views) =>
-    replace('compare', shown, { left: textOfView(left), right: textOfView(right) });
+  const explained = parameters.get('why') ?? '';
+  const show = (shown: string, { left, right }: typeof views, why = explained) =>
+    replace('compare', shown, { left: textOfView(left), right: textOfView(right), ...(why && { why }) });
   return (
     <div class="page pane">
       <div class="bar wraps">
@@ -49,6 +51,14 @@ export default function Compare() {
           ))}
         </select>
         <span class="grow muted optional">as two users or roles see it, live</span>
+        <input
+          key={explained}
+          type="search"
+          aria-label="Explain the access to a record"
+          placeholder="Record id: why?"
+          defaultValue={explained}
+          onChange={event => show(collection.name, views, event.currentTarget.value.trim())}
+        />
         <a href={href('access')}>All rules</a>
       </div>
       {users.length === 0 && grants.some(one => one.role === 'user') && <NoUsers />}
@@ -61,6 +71,7 @@ export default function Compare() {
               roles={[...new Set([...rolesOf(grants), 'admin'])]}
               onChoose={view => show(collection.name, { ...views, [side]: view })}
             />
+            {explained && <Why key={`${explained} ${textOfView(views[side])}`} view={views[side]} id={explained} />}
             <Side
               key={`${name} ${textOfView(views[side])}`}
               view={views[side]}
@@ -68,6 +79,7 @@ export default function Compare() {
               whole={whole}
               collection={collection}
               grants={grants}
+              onExplain={id => show(collection.name, views, id)}
             />
           </section>
         ))}

@@ -24,10 +24,11 @@ interface Props {
   whole: Api;
   collection: Collection;
   grants: readonly Grant[];
+  onExplain(id: string): void;
 }
 
 /** Belongs to one view and one collection: another needs a new key. */
-export function Side({ view, other, whole, collection, grants }: Props) {
+export function Side({ view, other, whole, collection, grants, onExplain }: Props) {
   const { value: seen, error } = useLoaded(async () => {
     const [{ roles }, api] = await Promise.all([loadSession(view), loadApi(view)]);
     return { roles, api, hidden: hiddenOf(whole.schema, api.schema, grants, roles) };
@@ -40,6 +41,12 @@ export function Side({ view, other, whole, collection, grants }: Props) {
       <p class="note warn-note" role="status">
         {view.name} is blocked, and can neither read nor write. Unblock the user on the Access page to see what the
         rules allow.
+      </p>
+    );
+  if (admitted.own?.lockout)
+    return (
+      <p class="note warn-note" role="status">
+        {view.name} has no access. {admitted.own.lockout}
       </p>
     );
   if (!seen)
@@ -78,6 +85,15 @@ export function Side({ view, other, whole, collection, grants }: Props) {
             },
             { name: '(may)', head: 'may', class: 'muted', cell: row => mayText(admitted.own, admissions.get(row.id)) },
             ...fieldColumns(collection, own, seen.hidden),
+            {
+              name: '(why)',
+              head: 'explain',
+              cell: row => (
+                <button type="button" class="link" onClick={() => onExplain(row.id)}>
+                  Why?
+                </button>
+              ),
+            },
           ]}
           rowMark={row =>
             exclusive.has(row.id) ? { kind: 'exclusive', title: `Hidden from ${other.name}` } : undefined
