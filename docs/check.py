@@ -65,7 +65,7 @@ SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
 # Ends a process that hangs, and with it the wait for its output.
 PROCESS_SECONDS_MAX = 120
 # The most words that each folder may have, code included, as `wc -w` counts them. To add text, remove some.
-WORD_BUDGETS = {"guide": 53_100, "reference": 55_000, "operating": 23_100, "internals": 34_600, "decisions": 16_200}
+WORD_BUDGETS = {"guide": 45_600, "reference": 46_000, "operating": 22_100, "internals": 34_300, "decisions": 15_800}
 
 
 class CheckError(Exception):
