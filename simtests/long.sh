@@ -40,7 +40,7 @@ run() { # run OPTIONS...
 
 run_profiles() {
   [ "$share" != 1 ] || "$sim" replay simtests/48-nodes.toml
-  for profile in shards procedures databases backups upgrades encryption erasure functions search drawn found recover rot machine clocks \
+  for profile in shards procedures databases backups upgrades encryption erasure functions search migrations drawn found recover rot machine clocks \
     regions learners drills; do
     run --time 20s --images 2 --profile $profile
   done

@@ -39,7 +39,7 @@ stage_profiles() {
     procedures databases backups upgrades encryption erasure functions clocks lag outage; do
     short_runs 2 --profile $profile
   done
-  for profile in search drawn learners drills; do short_runs 1 --profile $profile; done
+  for profile in search migrations drawn learners drills; do short_runs 1 --profile $profile; done
   for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \
     past,expiry,kv interactive,ledger; do
     short_runs 2 --workload $workloads

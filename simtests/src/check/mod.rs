@@ -45,7 +45,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 37] = [
+pub const CHECKERS: [&str; 38] = [
     "access",
     "backup",
     "bank",
@@ -65,6 +65,7 @@ pub const CHECKERS: [&str; 37] = [
     "linear",
     "live",
     "liveness",
+    "migration",
     "pagination",
     "panic",
     "past",

@@ -28,6 +28,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Erasure => &["erasure"],
         Profile::Functions => &["functions"],
         Profile::Search => &["search"],
+        Profile::Migrations => &["migrations"],
         Profile::Drawn => &["drawn"],
         Profile::Regions => &["regions"],
         Profile::Learners => &["feeds"],

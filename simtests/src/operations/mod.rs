@@ -9,6 +9,7 @@ mod drill;
 mod erasure;
 mod floor;
 mod follower;
+mod migration;
 mod request;
 mod search;
 mod shop;
@@ -83,6 +84,7 @@ impl Operators {
         let began = Instant::now();
         let (mut changes, mut steps) = (Vec::new(), Vec::new());
         let (mut erasures, mut copies) = (Vec::new(), Vec::new());
+        let mut migrations = Vec::new();
         for scheduled in &plan.operations {
             let (at, operators) = (began + Duration::from_millis(scheduled.at_ms), self.clone());
             match scheduled.operation {
@@ -90,6 +92,7 @@ impl Operators {
                 Operation::Copy { kind } => copies.push((at, kind)),
                 Operation::Vault { step } => steps.push((at, step)),
                 Operation::Erasure { step } => erasures.push((at, step)),
+                Operation::Migrate => migrations.push(at),
                 operation => self.spawn(async move {
                     sleep_until(at).await;
                     operators.perform(operation).await
@@ -107,6 +110,9 @@ impl Operators {
         }
         if !erasures.is_empty() {
             self.spawn(erasure::run(self.nodes.clone(), erasures));
+        }
+        if !migrations.is_empty() {
+            self.spawn(migration::run(self.nodes.clone(), migrations));
         }
         if !copies.is_empty() {
             self.spawn(copies::run(self.nodes.clone(), self.tenants.clone(), copies));
@@ -194,6 +200,7 @@ impl Operators {
             | Operation::Copy { .. }
             | Operation::Vault { .. }
             | Operation::Erasure { .. }
+            | Operation::Migrate
             | Operation::OlderRelease { .. }
             | Operation::Upgrade { .. }
             | Operation::Join => Ok(()),

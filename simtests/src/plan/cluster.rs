@@ -189,6 +189,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Erasure
         | Profile::Functions
         | Profile::Search
+        | Profile::Migrations
         | Profile::Regions
         | Profile::Drawn => {
             let mut on = || rng.chance(1, 2);

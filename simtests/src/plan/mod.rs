@@ -121,6 +121,8 @@ pub enum Profile {
     Functions,
     /// Posts are searched while they are written, and every answer is compared with the oracle.
     Search,
+    /// Data migrations run while a client writes, and nodes crash or are cut off.
+    Migrations,
     /// A drawn schema has any features on the same collections, and changes under load.
     Drawn,
     /// Nodes in regions with delays of up to 300 ms between them; whole regions are lost, beside other faults.
@@ -158,6 +160,7 @@ impl Profile {
             | Profile::Erasure
             | Profile::Functions
             | Profile::Search
+            | Profile::Migrations
             | Profile::Drawn
             | Profile::Regions
             | Profile::Learners

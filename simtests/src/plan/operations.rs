@@ -124,6 +124,8 @@ pub enum Operation {
         /// Which.
         step: SearchStep,
     },
+    /// A data migration runs while a client writes. Migrations run in order.
+    Migrate,
     /// A spare machine joins with the release that it has, if there is one.
     Join,
     /// Tries once to raise the level to the floor, which is refused while a member is below it.
@@ -253,6 +255,7 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
         Profile::Erasure | Profile::Functions | Profile::Search => {
             &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
         }
+        Profile::Migrations => &[Profile::Crash, Profile::ClusterCrash, Profile::ClusterCrash, Profile::Partition],
         Profile::Drawn => &[Profile::Swarm, Profile::Swarm, Profile::Swarm, Profile::Shards],
         Profile::Regions => &[Profile::Regions, Profile::Regions, Profile::Regions, Profile::Shards],
         other => return other,
@@ -287,6 +290,10 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     }
     if profile == Profile::Outage {
         add(Profile::Outage, "backups in outages", draw_backups_in_outage);
+    }
+    // A full disk ends a migration, and its model does not follow that.
+    if profile == Profile::Migrations {
+        add(Profile::Migrations, "migrations", draw_migrations);
     }
     add(Profile::Encryption, "vault", draw_vault);
     add(Profile::Erasure, "erasures", draw_erasures);
@@ -416,6 +423,12 @@ fn draw_erasures(draft: &mut Draft) {
         for step in [Erase, BackUp, Compact] {
             draft.add(at_ms, Operation::Erasure { step });
         }
+    }
+}
+
+fn draw_migrations(draft: &mut Draft) {
+    for _ in 0..4 {
+        draft.scatter(Operation::Migrate);
     }
 }
 

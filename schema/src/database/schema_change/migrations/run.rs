@@ -14,8 +14,10 @@ use crate::database::schema_change::module_change::ModuleChange;
 use crate::database::schema_change::runner::TRIES_MAX;
 use crate::database::schema_change::{Applied, ApplyOptions, Error, catalog_store};
 use crate::sdl::Exemption;
+use std::sync::atomic::AtomicBool;
 use vivarium_consensus::Consistency;
 use vivarium_storage::Version;
+use vivarium_storage::runtime::mutant;
 
 /// Why a run ends before the head.
 pub(super) enum Stop {
@@ -95,6 +97,11 @@ impl<'r> Run<'r> {
             }
         }
 
+        if mutant("migration-stops-before-head") {
+            self.edit(&self.read_unchanged().await?, MigrationRun::switch_off).await?;
+            self.finished.clear();
+        }
+
         let Command { sdl, module, options, .. } = self.command;
         let from = self.read_unchanged().await?.catalog.migrations;
         let step = Step { from, done: plan.done.clone(), run: None };
@@ -150,7 +157,14 @@ impl<'r> Run<'r> {
         }
 
         let Command { database, report, .. } = self.command;
-        let scan = Scan { database, report, name, collection: &collection, activated: seen.stored };
+        let scan = Scan {
+            database,
+            report,
+            name,
+            collection: &collection,
+            activated: seen.stored,
+            turn: AtomicBool::default(),
+        };
         self.records += scan.finish().await?;
         self.edit(&seen, |run| run.is_scanning = false).await
     }

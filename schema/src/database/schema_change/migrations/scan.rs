@@ -17,9 +17,10 @@ use crate::database::state::size;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use vivarium_consensus::{Error as NodeError, RangeCursor};
-use vivarium_storage::runtime;
+use vivarium_storage::runtime::{self, buggify, mutant};
 use vivarium_storage::{DocumentId, KeyRange, Space, Version, key};
 
 /// A larger batch saves nothing beside the cost of its calls, and conflicts more often.
@@ -41,6 +42,8 @@ pub(super) struct Scan<'s> {
     pub(super) collection: &'s Collection,
     /// The commit of the catalog in which the export is the last active one.
     pub(super) activated: Version,
+    /// Only for a planted bug.
+    pub(super) turn: AtomicBool,
 }
 
 /// What has become of a batch.
@@ -70,6 +73,9 @@ impl Scan<'_> {
             match self.commit_batch(&range, throttle.rows().min(rows_max), &tried).await {
                 Ok(Outcome::Superseded) => return Err(Stop::Superseded),
                 Ok(Outcome::Finished(records)) => return Ok(records),
+                Ok(Outcome::Advanced(_)) if buggify("buggify: a backfill is interrupted after a tiny batch") => {
+                    return Err(Stop::Superseded);
+                }
                 Ok(Outcome::Advanced(records)) => {
                     self.report.begin(&self.collection.name, SchemaChangeStep::Fill, records, of);
                     if logged.elapsed() >= LOG_INTERVAL {
@@ -130,9 +136,17 @@ impl Scan<'_> {
         let ids = found.iter().map(|(row, _)| key::document_id(row)).collect::<Result<Vec<_>, _>>()?;
         lock(tried).clone_from(&ids);
 
+        // Planted bug: one transaction migrates the records, and the next stores the position.
+        let is_second = mutant("migration-position-commits-separately").then(|| self.turn.fetch_not(Relaxed));
         let migration = schema.catalog.migrations.active().len() - 1;
         let function = MigrationFunction::new(self.database, &schema, migration, self.collection.id, deadline());
-        function.with_diagnostics().migrate(transaction, &ids).await?;
+        if is_second != Some(true) {
+            function.with_diagnostics().migrate(transaction, &ids).await?;
+        }
+        if is_second == Some(false) {
+            catalog_store::put_resume_point(transaction, id, &position);
+            return Ok(Outcome::Advanced(position.rows));
+        }
 
         let next = cursor.rest().map_or_else(|| range.end.clone(), |rest| rest.start.clone());
         let rows = position.rows + ids.len() as u64;

@@ -8,7 +8,7 @@ use crate::database::Database;
 use crate::database::functions::MigrationFunction;
 use crate::database::schema_change::{catalog_store, pairs, written_records};
 use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, Space};
 
 /// The step of a commit between its triggers and its dual write. `catalog` is that of the transaction's snapshot.
@@ -23,6 +23,10 @@ pub(in crate::database) fn migrate_writes<'f>(
     Box::pin(async move {
         // Only a batch of the scan stores a position, and it has called the last function itself.
         if transaction.is_read_only() || catalog_store::writes_resume_point(transaction, database.id()) {
+            return Ok(());
+        }
+
+        if mutant("migration-skips-concurrent-write") {
             return Ok(());
         }
 
