@@ -220,5 +220,41 @@ type Pet @collection @history(retain: "P30D")
       await button('Import now').click();
       await page.getByRole('gridcell', { name: 'Corner', exact: true }).waitFor();
     });
+
+    test('the form of a field states the defaults and the deletes that the server has', async () => {
+      await page.unroute('**/admin/graphql');
+      const types = `
+type Owner @collection { id: ID! name: String! @unique
+  badge: Badge @relation(inverse: "owner")
+  desk: Desk @relation(inverse: "owner")
+  ends: DateTime! @default(now: true, plus: "P7D") }
+type Badge @collection { id: ID! owner: Owner! @relation(inverse: "badge") }
+type Desk @collection { id: ID! owner: Owner @relation(inverse: "desk", holdsReference: true, onDelete: SET_NULL)
+  code: String @default(sql: "upper('a')") }`;
+      await server.apply((await applied()).sdl + types);
+      const { version } = await applied();
+      const inForm = async (type, name, read) => {
+        await page.evaluate(to => location.assign(to), `#/schema/${type}`);
+        await field(new RegExp(`^${name} `)).click();
+        const found = await read();
+        await button('Cancel').click();
+        return found;
+      };
+      const preset = () => input('Default').inputValue();
+      assert.equal(await inForm('Owner', 'ends', preset), 'now + P7D');
+      assert.equal(await inForm('Desk', 'code', preset), `sql: "upper('a')"`);
+      const onDelete = () => input('When the Owner is deleted').inputValue();
+      assert.equal(await inForm('Desk', 'owner', onDelete), 'SET_NULL');
+      assert.equal(await inForm('Owner', 'desk', onDelete), 'SET_NULL');
+
+      await field(/^badge /).click();
+      await input('When the Owner is deleted').selectOption({ label: 'Delete its Badge records too' });
+      await writeDraft();
+      await button(`Apply v${version + 1}`).click();
+      await page.getByText(`version ${version + 1} is live`, { exact: true }).waitFor();
+      await server.data('mutation { createOwner(data: { name: "Ann", badge: { create: {} } }) { __typename } }');
+      await server.data('mutation { deleteOwner(by: { name: "Ann" }) { __typename } }');
+      assert.equal((await server.data('{ badges { totalCount } }')).badges.totalCount, 0);
+    });
   });
 }

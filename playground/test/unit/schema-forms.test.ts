@@ -117,6 +117,9 @@ test('a new field follows the last one and its comment, indented like it', () =>
   expect(withField(BLOG, 'User', { name: 'bio', preset: 'say "hi"', description: 'About.' })).toBe(
     blogWith(['# theirs\n', '# theirs\n    "About."\n    bio: String @default(value: "say \\"hi\\"")\n']),
   );
+  const later = 'type A @collection { id: ID! at: Date @default(now: true, plus: "P7D") }';
+  expect(withField(later, 'A.at', { preset: 'now + P1D' })).toBe(later.replace('P7D', 'P1D'));
+  expect(withField(later, 'A.at', { preset: 'now' })).toBe(later.replace(', plus: "P7D"', ''));
   expect(withField('type A @collection { id: ID! }', 'A', { name: 'at', type: 'Date', preset: 'now' })).toBe(
     'type A @collection { id: ID! at: Date @default(now: true) }',
   );

@@ -19,6 +19,7 @@ import {
   type FieldValues,
   fieldProblems,
   fieldValues,
+  holdsReference,
   isRelation,
   isTime,
   NEW_ENUM,
@@ -110,11 +111,11 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
           Nothing writes this field. Edit <code>{sourceOf(computed)}</code> in the schema's text.
         </p>
       )}
-      {relates && type.isCollection && !computed && <RelationInputs form={form} owner={type.name} />}
+      {relates && type.isCollection && !computed && <RelationInputs form={form} place={place} />}
       {!relates && !computed && (
         <TextInput
           label="Default"
-          hint={isTime(values) ? 'A value, or now' : values.list ? 'A list, such as []' : undefined}
+          hint={isTime(values) ? 'A value, now, or now + P7D' : values.list ? 'A list, such as []' : undefined}
           suggestions={
             isTime(values) ? ['now'] : values.type === 'Boolean' ? ['true', 'false'] : outline.enums.get(values.type)
           }
@@ -152,10 +153,11 @@ function TypeOptions({ place: { outline, type, field } }: { place: FieldPlace })
   );
 }
 
-function RelationInputs({ form, owner }: { form: Form<FieldValues>; owner: string }) {
+function RelationInputs({ form, place }: { form: Form<FieldValues>; place: FieldPlace }) {
+  const owner = place.type.name;
   const { type, list, inverse, inverseList, onDelete } = form.values;
   const isManyToMany = list && (inverse === '' || inverseList);
-  const [target, holder] = list ? [owner, type] : [type, owner];
+  const [target, holder] = holdsReference(place, form.values) ? [type, owner] : [owner, type];
   return (
     <>
       <div class="sdl-pair">

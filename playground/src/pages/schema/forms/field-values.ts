@@ -12,6 +12,7 @@ import {
   namesIn,
   type Outline,
   wordOf,
+  wordsOf,
 } from '../outline';
 import { appliedName, dropRename, nameProblem, type Problems, renameField } from './names';
 import {
@@ -45,7 +46,7 @@ export interface FieldValues {
   /** Whether it keeps the `@rename` that it has. */
   renamed: boolean;
   /**
-   * As it is typed: a text without quotes, `now` for the time of the write. Any other default is its
+   * As it is typed: a text without quotes, `now` or `now + P7D` for a time. Any other default is its
    * argument, such as `uuid: true`. Empty for none.
    */
   preset: string;
@@ -119,11 +120,13 @@ export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
 
 const RANDOM_UUID = 'uuid: true';
 /** A default that is written as its argument. */
-const ARGUMENT = /^(uuid(?=: true$)|json|key): (.+)$/s;
+const ARGUMENT = /^(uuid(?=: true$)|json|key|sql): (.+)$/s;
+const NOW = /^now(?: *\+ *(\S+))?$/;
 /** A new default replaces all of these: `sql` is the old one in other words. */
 const NO_DEFAULT = {
   value: undefined,
   now: undefined,
+  plus: undefined,
   uuid: undefined,
   json: undefined,
   key: undefined,
@@ -133,9 +136,12 @@ const NO_DEFAULT = {
 function presetOf(field: DeclaredField): string {
   const directive = directiveOf(field, 'default');
   const value = argumentOf(directive, 'value');
+  if (argumentOf(directive, 'now')) return ['now', ...wordsOf(directive, 'plus')].join(' + ');
   if (!value) {
-    const other = directive?.arguments?.find(one => ARGUMENT.test(`${one.name.value}: ${sourceOf(one.value)}`));
-    return other ? `${other.name.value}: ${sourceOf(other.value)}` : directive ? 'now' : '';
+    // Beside another argument, `sql` only repeats it.
+    const name = ['uuid', 'json', 'key', 'sql'].find(one => argumentOf(directive, one));
+    const other = name && argumentOf(directive, name);
+    return other ? `${name}: ${sourceOf(other)}` : '';
   }
   if (value.kind !== Kind.STRING || !isText(field)) return sourceOf(value);
   // An empty input is no default.
@@ -145,9 +151,10 @@ function presetOf(field: DeclaredField): string {
 function defaultOf(values: FieldValues): Arguments | undefined {
   const { preset } = values;
   if (preset === '') return undefined;
-  if (preset === 'now' && isTime(values)) return { ...NO_DEFAULT, now: 'true' };
+  const now = NOW.exec(preset);
+  if (now && isTime(values)) return { ...NO_DEFAULT, now: 'true', plus: now[1] && quoted(now[1]) };
   const [, name, value] = ARGUMENT.exec(preset) ?? [];
-  if (name && (preset === RANDOM_UUID || !isText(values))) return { ...NO_DEFAULT, [name]: value };
+  if (name && (preset === RANDOM_UUID || name === 'sql' || !isText(values))) return { ...NO_DEFAULT, [name]: value };
   return { ...NO_DEFAULT, value: isText(values) && preset !== '""' ? quoted(preset) : preset.trim() };
 }
 
@@ -284,6 +291,21 @@ function changeType(outline: Outline, field: DeclaredField, values: FieldValues)
   // A list whose elements may be null stays one.
   const allowsNull = field.list && namedTypeOf(field.node.type).loc?.endToken.next?.kind !== '!';
   return replace(field.node.type, allowsNull && !isRelation(outline, values) ? text.replace('!]', ']') : text);
+}
+
+/** Whether the field, with these values, stores the reference. `onDelete` acts on the records of the side that does. */
+export function holdsReference({ outline, type, field }: FieldPlace, values: FieldValues): boolean {
+  if (values.list) return false;
+  const inverse = field?.type === values.type ? inverseOf(outline, type.name, field) : undefined;
+  if (!field || !inverse || values.inverse === '' || values.inverseList || values.required) return true;
+  if (inverse.list) return true;
+  if (inverse.required) return false;
+
+  const saysSo = (side: DeclaredField) => {
+    const value = argumentOf(directiveOf(side, 'relation'), 'holdsReference');
+    return value?.kind === Kind.BOOLEAN ? value.value : undefined;
+  };
+  return saysSo(field) ?? !(saysSo(inverse) ?? field.list);
 }
 
 /** A one-to-one relation with two optional sides says which holds the reference: the one that did so far. No other does. */
