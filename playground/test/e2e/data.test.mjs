@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages, handOver, takeOver } from './browser.mjs';
-import { open, SCHEMES, Server, SHOP, shot, shows } from './stage.mjs';
+import { open, SCHEMES, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -271,6 +271,42 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Run mutation/ }).click();
     await page.locator('.status .ok').waitFor();
     assert.equal(await count(), 2);
+    await leave(watched);
+  });
+
+  test('a shown mutation ends no pending change that it does not write', async () => {
+    const watched = await show();
+    const { page } = watched;
+    const button = name => page.getByRole('button', { name });
+    const visit = name => page.getByRole('link', { name, exact: true }).click();
+    const stored = async () =>
+      (await server.data('{ customer(by: { email: "shown@example.com" }) { name } }')).customer;
+    await button(/^New$/).click();
+    await page.getByLabel('email Email!').fill('shown@example.com');
+    await page.getByLabel('name String!').fill('First');
+    await button('Add to pending changes').click();
+    await button('Show mutation').click();
+    await shows(page, 'Operation', 'mutation Edit');
+
+    await visit('Data');
+    await button(/^create Customer/).click();
+    await page.getByLabel('name String!').fill('Corrected');
+    await visit('Query');
+    await button(/^Run mutation/).click();
+    await page.getByText(/^Not run: you have changed a new record/).waitFor();
+    assert.equal(await stored(), null);
+
+    await visit('Data');
+    await button('Show mutation').click();
+    await shows(page, 'Variables', 'Corrected');
+    await write(page, 'Variables', (await textOf(page, 'Variables')).replace('Corrected', 'Edited'));
+    await button(/^Run mutation/).click();
+    await page.getByText(/its changes are still pending in Data/).waitFor();
+    assert.deepEqual(await stored(), { name: 'Edited' });
+    await visit('Data');
+    await button(/^create Customer.*Corrected/).waitFor();
+    await button('Discard all').click();
+    await server.data('mutation { deleteCustomer(by: { email: "shown@example.com" }) { __typename } }');
     await leave(watched);
   });
 

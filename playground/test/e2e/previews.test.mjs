@@ -137,4 +137,19 @@ describe('previews', () => {
     assert.equal(await balance(), 200);
     await watched.clean();
   });
+
+  test('the preview of a change follows its record when another client writes another field', async () => {
+    await page.evaluate(() => location.assign('#/data/Account'));
+    await row(page, 'Ann').getByRole('button').first().click();
+    await page.getByLabel('name String').fill('Annabel');
+    await setBalance(7);
+    await page.reload();
+    await page.locator('.pending').getByText('Annabel').waitFor();
+    assert.match(await page.getByRole('button', { name: /^Preview:/ }).textContent(), /Preview: 1 record$/);
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await page.locator('.pending').waitFor({ state: 'detached' });
+    const { accounts } = await server.data('{ accounts { nodes { name balance } } }');
+    assert.deepEqual(accounts.nodes, [{ name: 'Annabel', balance: 7 }]);
+    await watched.clean();
+  });
 });

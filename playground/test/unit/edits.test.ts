@@ -13,9 +13,9 @@ import {
   pack,
   put,
   refused,
-  settle,
   unpack,
 } from '../../src/pages/data/edits';
+import { obstacleToShown, settleShown } from '../../src/pages/data/shown-mutation';
 import sdl from './shop.api.graphql?raw';
 
 const customer = collectionsOf(buildSchema(parseSdl(sdl))).find(one => one.name === 'Customer') as Collection;
@@ -28,6 +28,12 @@ const answer = (body?: object) =>
     if (!body) throw new TypeError('no network');
     return new Response(JSON.stringify(body));
   });
+
+/** The pending changes as Query shows them. */
+function shown() {
+  const { query, variables } = mutationOf(edits.value);
+  return { query, variables: JSON.stringify(variables, null, 2), operationName: 'Edit' };
+}
 
 beforeEach(() => {
   drop();
@@ -52,10 +58,10 @@ test('a commit whose answer was lost is sent again as it was, and nothing comes 
 
 test('what got no answer is settled by running its mutation elsewhere', async () => {
   put(create('new-1'));
-  const { query } = mutationOf(edits.value);
+  const operation = shown();
   answer();
   await commit();
-  expect(settle(query)).toBe(1);
+  expect(settleShown(operation)).toContain('Committed 1 change');
   expect(put(create('new-2'))).toBeUndefined();
 });
 
@@ -94,13 +100,31 @@ test('a commit is sent once, however often it is asked for', async () => {
 
 test('changes that ran by another way are pending no more; those that came after them are', () => {
   put(create('new-1'));
-  const { query } = mutationOf(edits.value);
-  put(create('new-1', 'Grace'));
+  const operation = shown();
   put(create('new-2'));
-  expect(settle(query)).toBe(1);
+  const query = `${operation.query.replaceAll('\n', ' ')} mutation Other { createCustomer }`;
+  expect(settleShown({ ...operation, query, operationName: 'Other' })).toBeUndefined();
+  expect(settleShown({ ...operation, query })).toContain('Committed 1 change');
   expect(edits.value.map(edit => edit.id)).toEqual(['new-2']);
-  expect(settle(query)).toBe(0);
-  expect(settle('mutation { createCustomer }')).toBe(0);
+  expect(settleShown(operation)).toBeUndefined();
+});
+
+test('a new record that was changed since its mutation was shown stays pending', () => {
+  put(create('new-1'));
+  const operation = shown();
+  expect(obstacleToShown(operation)).toBeUndefined();
+  put(create('new-1', 'Grace'));
+  expect(obstacleToShown(operation)).toContain('Not run');
+  settleShown(operation);
+  expect(edits.value).toEqual([create('new-1', 'Grace')]);
+});
+
+test('an edited mutation leaves its changes pending, under a new key', () => {
+  put(create('new-1'));
+  const operation = shown();
+  expect(settleShown({ ...operation, variables: operation.variables.replace('Ada', 'Grace') })).toContain('edited');
+  expect(edits.value).toEqual([create('new-1')]);
+  expect(shown().query).not.toBe(operation.query);
 });
 
 test('other changes are another mutation', () => {

@@ -283,17 +283,17 @@ export const nextTransaction = (): readonly Edit[] => transactionsOf(edits.value
 
 /** The edits as one mutation, whatever collections they are of. */
 export function mutationOf(list: readonly Edit[]): Mutation {
-  const { parameters, body, variables } = partsOf(list);
+  const { parameters, body, variables } = partsOf(list, 'seen');
   return { query: `mutation Edit(${parameters}) @idempotent(key: "${keyOf(list)}") ${body}`, variables };
 }
 
-/** The same mutation for a preview, which takes no key. */
+/** The same mutation for a preview. It takes no key, and no versions, because a commit follows a record to a newer one. */
 export function trialOf(list: readonly Edit[]): Operation {
-  const { parameters, body, variables } = partsOf(list);
+  const { parameters, body, variables } = partsOf(list, 'any');
   return { query: `mutation Trial(${parameters}) ${body}`, variables: JSON.stringify(variables) };
 }
 
-function partsOf(list: readonly Edit[]) {
+function partsOf(list: readonly Edit[], versions: 'seen' | 'any') {
   const declared: string[] = [];
   const fields: string[] = [];
   const variables: Record<string, unknown> = {};
@@ -310,7 +310,8 @@ function partsOf(list: readonly Edit[]) {
       );
       return;
     }
-    const by = `by: { id: ${variable(`id${at}`, 'ID!', edit.id)} }, ifVersion: ${variable(`version${at}`, 'CommitVersion', edit.version)}`;
+    let by = `by: { id: ${variable(`id${at}`, 'ID!', edit.id)} }`;
+    if (versions === 'seen') by += `, ifVersion: ${variable(`version${at}`, 'CommitVersion', edit.version)}`;
     if (edit.kind === 'delete') fields.push(`e${at}: ${writes.delete}(${by}) { ${COMMIT} }`);
     else {
       const { data, merge = {} } = edit;
@@ -326,20 +327,27 @@ function partsOf(list: readonly Edit[]) {
 /** Variables as they are sent and shown: the server knows a mutation again by its very text. */
 export const textOf = (variables: Record<string, unknown>): string => JSON.stringify(variables, null, 2);
 
-/** A mutation was carried out. Edits that it was made of are pending no more; answers how many. */
-export function settle(query: string): number {
-  const key = /@idempotent\(key: "(\w+)"\)/.exec(query)?.[1];
-  const done = key === undefined ? undefined : keys.get(key);
-  if (!key || !done) return 0;
+/** The edits that were given this key, until a mutation with the key has run. */
+export const editsOfKey = (key: string): readonly Edit[] | undefined => keys.get(key);
+
+/** A mutation with this key has run elsewhere, and has written these edits. Returns how many pending changes that ends. */
+export function settle(key: string, done: readonly Edit[]): number {
+  const wasSent = keys.get(key) === nextTransaction();
   keys.delete(key);
   noteCreated(done);
-  // One that was changed since is still to be made, but for a record that is there now.
-  const isDone = (edit: Edit) => done.some(one => one === edit || (one.kind === 'create' && one.id === edit.id));
-  const left = edits.value.filter(edit => !isDone(edit));
+
+  const left = edits.value.filter(edit => !done.some(one => isSameEdit(one, edit)));
   const settled = edits.value.length - left.length;
   if (settled > 0) written(left);
+  // The server takes a key for one mutation only, so a commit that was in doubt has not run.
+  else if (wasSent) isUnknown.value = false;
   return settled;
 }
+
+const contentOf = (edit: Edit): string => JSON.stringify([edit.kind === 'delete' || edit.data, edit.faults ?? {}]);
+
+export const isSameEdit = (one: Edit, other: Edit): boolean =>
+  one.id === other.id && contentOf(one) === contentOf(other);
 
 /** A root field and a variable both end with the place of their edit: `e1`, `data1.price`. */
 function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {

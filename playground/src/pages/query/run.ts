@@ -2,15 +2,14 @@
 
 import { signal } from '@preact/signals';
 import { type GraphQLFault, isCancelled, isUnanswered, messageOf, messageOfWrite } from '../../api/errors';
-import { type execute, isConclusive, type PlanNode, type Reply } from '../../api/http';
+import { type execute, isConclusive, type Operation, type PlanNode, type Reply } from '../../api/http';
 import { record } from '../../state/history';
 import { asOf, READ_ONLY } from '../../state/past';
 import { health } from '../../state/server';
 import { newId } from '../../state/store';
 import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
-import { counted } from '../../words';
-import { settle } from '../data/edits';
+import { obstacleToShown, settleShown } from '../data/shown-mutation';
 import { Feed } from '../live/feed';
 import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
@@ -70,12 +69,20 @@ export function cancel(): void {
   outcomes.value.get(activeTab()?.id ?? '')?.feed?.stop();
 }
 
+const operationOf = ({ query, variables }: Tab, { name }: Meant): Operation => ({
+  query,
+  variables,
+  operationName: name,
+});
+
 /** What is wrong before anything is sent. */
 function obstacle(tab: Tab, meant: Meant): string | undefined {
   if (tab.query.trim() === '') return 'There is no operation to run. Write one, or press Ctrl-Space for suggestions.';
   if (asOf.value && meant.kind === 'mutation') return READ_ONLY;
   if (asOf.value && meant.kind === 'subscription')
     return 'A subscription follows the present. Choose "Back to now" first.';
+  const outdated = obstacleToShown(operationOf(tab, meant));
+  if (outdated) return outdated;
   const headers = parseHeaders(headersOf(tab.id));
   if (headers.fault) return headers.fault;
   if (tab.variables.trim() === '') return undefined;
@@ -143,12 +150,13 @@ async function sendOrReplay(
 }
 
 /** A mutation was answered: changes that waited on the Data page may have happened by it. */
-function answered(tab: Tab, reply: Reply): void {
+function answered(tab: Tab, meant: Meant, reply: Reply): void {
   const fault = reply.body.errors?.[0];
   if (!isConclusive(reply.body)) return;
   unanswered.delete(tab.id);
-  const settled = fault || reply.body.extensions?.preview ? 0 : settle(tab.query);
-  if (settled > 0) toast(`Committed ${counted(settled, 'change')} from the Data page.`);
+  if (fault || reply.body.extensions?.preview) return;
+  const message = settleShown(operationOf(tab, meant));
+  if (message) toast(message);
 }
 
 /** Runs the operation under the cursor. */
@@ -198,16 +206,14 @@ async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[
   const writes = meant.kind === 'mutation' && options.explain !== 'plan';
   const reply = await executeAsOf(
     {
-      query: tab.query,
-      operationName: meant.name,
-      variables: tab.variables,
+      ...operationOf(tab, meant),
       // A remembered answer has no plan: what is measured has no key.
       headers: writes && !options.explain ? { 'idempotency-key': keyFor(tab, meant), ...headers } : headers,
     },
     asOf.value,
     options,
   );
-  if (writes) answered(tab, reply);
+  if (writes) answered(tab, meant, reply);
   return reply;
 }
 
