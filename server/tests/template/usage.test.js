@@ -163,10 +163,12 @@ async function changeElsewhere(page, text, data) {
   await row(page, `beside ${text}`).getByRole('checkbox', { checked: true }).waitFor();
 }
 
-test("a save without a change keeps another device's text", async t => {
+test("an open form shows another device's text, and a save without a change keeps it", async t => {
   const page = await signedIn(t, 'untouched@example.com', ['one', 'beside one']);
   await click(row(page, 'one'), 'Edit');
   await changeElsewhere(page, 'one', 'text: "uno"');
+  await page.getByRole('status').getByText('Changed elsewhere to “uno”').waitFor();
+  await screenshot(page, 'changed-elsewhere');
   await click(page, 'Save');
   await add(page, 'last');
   await shows(page, ['last', 'uno', 'beside one']);

@@ -15,6 +15,7 @@ interface Props {
 export function TaskRow({ task, report }: Props) {
   // The text at which editing began. Another device may change the task meanwhile.
   const [original, setOriginal] = useState<string>();
+  const [saved, setSaved] = useState<string>();
   // A task that was deleted or edited here keeps its row until the next reload, so that a delete can be undone.
   const [mayUndo, setMayUndo] = useState(false);
   const editButton = useRef<HTMLButtonElement>(null);
@@ -22,6 +23,7 @@ export function TaskRow({ task, report }: Props) {
   function startEditing() {
     setMayUndo(true);
     setOriginal(task.text);
+    setSaved(undefined);
   }
 
   function stopEditing() {
@@ -30,6 +32,7 @@ export function TaskRow({ task, report }: Props) {
   }
 
   async function save(text: string) {
+    setSaved(text);
     if (text !== original) await report(setText({ ...task, text }));
     stopEditing();
   }
@@ -44,6 +47,7 @@ export function TaskRow({ task, report }: Props) {
     return (
       <li>
         <TextForm label="Text of the task" action="Save" initial={original} onSave={save} onCancel={stopEditing} />
+        {task.text !== original && task.text !== saved && <p role="status">Changed elsewhere to “{task.text}”</p>}
       </li>
     );
   }
