@@ -35,11 +35,13 @@ pub fn grants(catalog: &Catalog) -> Vec<Grant> {
     for granted in catalog.collections.iter().flat_map(RuleOperation::all_of) {
         let field = granted.field.map(|field| field.name.as_str());
         let rule = Rule { operations: vec![granted.operation], ..granted.rule.clone() };
+        let obstacle = granted.obstacle(catalog, &anybody).map(|obstacle| obstacle.cause);
+        let cause = obstacle.or_else(|| granted.omission(catalog, &anybody));
         for mut grant in Grant::of(&granted.collection.name, field, &[rule]) {
             let own = callers.entry(grant.role.clone()).or_insert_with(|| roles_with(catalog, &grant.role));
-            grant.obstacle = match granted.obstacle(catalog, &anybody) {
+            grant.obstacle = match &cause {
                 _ if grant.role == ADMIN => None,
-                Some(obstacle) => Some(obstacle.cause),
+                Some(cause) => Some(cause.clone()),
                 None if granted.rule.roles.is_empty() => None,
                 None => {
                     granted.obstacle(catalog, own).map(|it| format!("{}, unless the caller has another role", it.cause))

@@ -4,7 +4,7 @@
 
 use super::roles::{Coverage, Roles};
 use crate::Input;
-use crate::catalog::AccessOperation::{self, Create, Link, Read, Update};
+use crate::catalog::AccessOperation::{self, Create, Delete, Link, Read, Subscribe, Update};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Rule};
 
 /// What keeps a caller from using a grant.
@@ -63,6 +63,32 @@ impl<'c> RuleOperation<'c> {
             (None, _) => None,
         }
     }
+
+    /// Why its type does not offer the operation at all, as a clause. Reports mark such a grant, but the schema is valid.
+    pub(super) fn omission(&self, catalog: &Catalog, anybody: &Roles) -> Option<String> {
+        let RuleOperation { collection, operation, .. } = *self;
+        let name = &collection.name;
+        if let Some(field) = self.field {
+            // The rules of a relation also govern its other side, and those of the login govern /auth/email.
+            let is_plain = field.relation().is_none() && catalog.login_of(collection.id) != Some(field.id);
+            let is_closed = operation != Read && anybody.coverage(&collection.rules, operation) == Coverage::None;
+            return (is_plain && is_closed).then(|| format!("no rule of {name} grants {}", operation.name()));
+        }
+
+        // Sign-ups and links need no mutation of this collection.
+        let has_users = catalog.users().is_some_and(|users| users.id == collection.id);
+        let has_inverse = |field: &Field| field.relation().is_some_and(|(_, inverse)| inverse.is_some());
+        let is_linked = is_link_target(catalog, collection) || collection.fields.iter().any(has_inverse);
+        let offered = &collection.operations;
+        let is_offered = match operation {
+            Create => offered.create || offered.upsert || has_users,
+            Update => offered.update || offered.upsert || has_users || is_linked,
+            Delete => offered.delete,
+            Subscribe => offered.subscribe,
+            _ => true,
+        };
+        (!is_offered).then(|| format!("@collection(operations:) of {name} omits {}", operation.name()))
+    }
 }
 
 /// A set of roles that writes to one collection.
@@ -95,14 +121,9 @@ impl Caller<'_> {
     fn closed_update(&self) -> Option<Obstacle> {
         let Caller { catalog, collection, .. } = *self;
         if catalog.login_of(collection.id).is_some()
+            || is_link_target(catalog, collection)
             || collection.fields.iter().any(|field| self.closed_field(field, Update).is_none())
         {
-            return None;
-        }
-
-        let is_link =
-            |field: &Field| matches!(field.kind, FieldKind::ManyToMany { target, .. } if target == collection.id);
-        if catalog.collections.iter().any(|other| other.fields.iter().any(is_link)) {
             return None;
         }
 
@@ -179,6 +200,11 @@ impl Caller<'_> {
             remedy: format!("Add LINK to the rules of {name}, as in @access(to: [READ, LINK])"),
         })
     }
+}
+
+fn is_link_target(catalog: &Catalog, collection: &Collection) -> bool {
+    let is_link = |field: &Field| matches!(field.kind, FieldKind::ManyToMany { target, .. } if target == collection.id);
+    catalog.collections.iter().any(|other| other.fields.iter().any(is_link))
 }
 
 fn is_null_unless_given(field: &Field) -> bool {

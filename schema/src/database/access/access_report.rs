@@ -114,8 +114,9 @@ impl Database {
 
 /// Why the caller's API has no update or delete of a collection, as a clause. `None` if it has.
 pub(super) fn unoffered(caller: &Authorization, collection: &Collection, operation: AccessOperation) -> Option<String> {
+    let offered = caller.api.catalog.collection(collection.id);
     let is_declared = match operation {
-        AccessOperation::Update => collection.operations.update,
+        AccessOperation::Update => collection.operations.update || offered.is_some_and(|it| it.operations.upsert),
         AccessOperation::Delete => collection.operations.delete,
         _ => true,
     };
@@ -123,8 +124,7 @@ pub(super) fn unoffered(caller: &Authorization, collection: &Collection, operati
         return Some(format!("@collection(operations:) of {} omits {}", collection.name, operation.name()));
     }
 
-    let offered = caller.api.catalog.collection(collection.id)?;
-    if operation != AccessOperation::Update || offered.fields.iter().any(Field::is_updated) {
+    if operation != AccessOperation::Update || offered?.fields.iter().any(Field::is_updated) {
         return None;
     }
     let closed = collection.fields.iter().filter(|field| field.is_written()).map(|field| field.name.as_str());

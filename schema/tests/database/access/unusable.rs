@@ -88,3 +88,18 @@ fn a_change_that_only_closes_access_is_accepted_and_the_next_one_must_fix_it() {
     apply(&closed).unwrap();
     assert!(plan(TEAMS).contains("The grant of CREATE to user now takes effect."));
 }
+
+#[test]
+fn a_grant_of_an_operation_that_the_type_lacks_is_valid_and_marked() {
+    let text = r#"
+        type Log @collection(operations: [GET, UPSERT]) @access(to: [READ, CREATE, UPDATE, DELETE], role: "user") {
+          id: ID!
+          line: String @access(to: [READ, UPDATE])
+        }
+        type Plan @collection @access(to: [READ], role: "user") { id: ID! name: String @access(to: [READ, UPDATE]) }"#;
+    let grants = access::grants(&sdl::declare(text, None).unwrap());
+    assert_eq!(
+        Vec::from_iter(grants.iter().filter_map(|grant| grant.obstacle.as_deref())),
+        ["@collection(operations:) of Log omits DELETE", "no rule of Plan grants UPDATE"]
+    );
+}

@@ -135,6 +135,28 @@ fn a_missing_operation_and_a_block_come_before_the_rules() {
 }
 
 #[test]
+fn an_upsert_counts_as_an_update() {
+    let app = open();
+    let with_rule = |operations: &str| {
+        app.apply(&format!(
+            r#"{SCHEMA} type Setting @collection(operations: [GET, UPSERT]) @access(to: [{operations}], role: "user") {{
+              id: ID! name: String! @unique size: Int
+            }}"#
+        ));
+    };
+    let upsert = r#"upsertSetting(by: { name: "a" }, create: { name: "a" }, update: { size: 2 })"#;
+
+    with_rule("READ, CREATE, UPDATE");
+    app.admin().write(upsert);
+    let id = id_of(&app, "setting", "a");
+    assert!(why(&app, "ann", &id).contains("UPDATE: allowed"));
+    assert_eq!(app.user("ann").values(&format!("mutation {{ {upsert} {{ setting {{ size }} }} }}")), "2");
+
+    with_rule("READ, UPDATE");
+    assert!(why(&app, "ann", &id).contains("UPDATE: denied, because @collection(operations:) of Setting omits UPDATE"));
+}
+
+#[test]
 fn only_an_admin_who_views_as_the_caller_gets_the_values() {
     let app = open();
     let plan = id_of(&app, "plan", "MARKER");
