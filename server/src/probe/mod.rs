@@ -23,6 +23,7 @@ mod lines;
 mod model;
 mod own;
 mod place;
+mod ranges;
 mod report;
 mod rights;
 mod scene;

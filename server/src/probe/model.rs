@@ -150,6 +150,14 @@ impl<'c> Model<'c> {
         choices
     }
 
+    /// The constants that rules compare a numeric field with. Empty for any other field.
+    pub fn numbers(&self, collection: &Collection, field: &Field) -> Vec<f64> {
+        let is_numeric =
+            matches!(field.kind, FieldKind::Scalar(Scalar::Int | Scalar::Float | Scalar::BigInt | Scalar::Decimal));
+        let tests = self.reads.tests(collection, field).filter(|_| is_numeric);
+        tests.into_iter().flat_map(|tests| &tests.constants).filter_map(|each| text_of(each)?.parse().ok()).collect()
+    }
+
     /// All values of an enum or a Boolean. Empty for any other field.
     pub fn closed_values(&self, field: &Field) -> Vec<Json> {
         match field.kind {

@@ -5,6 +5,7 @@ use super::alternatives::Alternatives;
 use super::findings::Findings;
 use super::model::{Choice, Model, referred};
 use super::place::Place;
+use super::ranges;
 use super::scene::Scene;
 use super::write::{Data, Given, Standing, Write, value_text};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +31,8 @@ pub struct Axis<'c> {
 enum Varied<'c> {
     /// Whether the record exists. With the second choice, it does not.
     Existence,
-    Value(&'c Field, Vec<Choice>),
+    /// A field, its choices, and the numbers that rules compare it with.
+    Value(&'c Field, Vec<Choice>, Vec<f64>),
     /// The fields that its checks tie together.
     Alternative(Alternatives<'c>),
 }
@@ -120,7 +122,7 @@ impl<'c> Variations<'c> {
                     deletes.push(Write::delete(placed.model, record));
                     continue;
                 }
-                Varied::Value(field, choices) => {
+                Varied::Value(field, choices, _) => {
                     let Choice::Is(value) = &choices[*choice] else {
                         unreachable!("only the first choice has no value")
                     };
@@ -187,11 +189,14 @@ impl Axis<'_> {
         }
         let collection = &self.collection.name;
         let owner = if self.standing == Standing::Anns { collection.clone() } else { format!("their {collection}") };
-        let (field, choices) = match &self.varied {
+        let (field, choices, numbers) = match &self.varied {
             Varied::Existence => return chosen.contains(&1).then(|| format!("Ann has no {collection}")),
             Varied::Alternative(tied) => return Some(tied.condition(&owner, chosen)),
-            Varied::Value(field, choices) => (field, choices),
+            Varied::Value(field, choices, numbers) => (field, choices, numbers),
         };
+        if let Some(ranges) = ranges::describe(choices, chosen, numbers) {
+            return Some(format!("{owner}.{} is {ranges}", field.name));
+        }
 
         let text = |at: usize| match &choices[at] {
             Choice::Is(value) => Some(value_text(field, value)),
@@ -206,7 +211,7 @@ impl Axis<'_> {
     fn count(&self) -> usize {
         match &self.varied {
             Varied::Existence => 2,
-            Varied::Value(_, choices) => choices.len(),
+            Varied::Value(_, choices, _) => choices.len(),
             Varied::Alternative(tied) => tied.valid.len(),
         }
     }
@@ -215,7 +220,7 @@ impl Axis<'_> {
     fn displaces(&self, place: &Place<'_>, choice: usize) -> bool {
         match &self.varied {
             Varied::Existence => false,
-            Varied::Value(field, _) => choice > 0 && self.names_bob(place, field),
+            Varied::Value(field, ..) => choice > 0 && self.names_bob(place, field),
             Varied::Alternative(tied) => {
                 tied.fields.iter().any(|it| self.names_bob(place, it) && !tied.sets(choice, it))
             }
@@ -234,7 +239,7 @@ impl Axis<'_> {
             |field: &Field| reads.tests(self.collection, field).is_some_and(|it| it.is_read_of_others || !is_joined);
         match &self.varied {
             _ if self.standing == Standing::Joined => false,
-            Varied::Value(field, _) => is_read(field),
+            Varied::Value(field, ..) => is_read(field),
             Varied::Alternative(tied) => tied.fields.iter().any(|field| is_read(field)),
             Varied::Existence => self.collection.fields.iter().any(|field| {
                 let FieldKind::ToOne { target, inverse: Some(inverse), .. } = field.kind else { return false };
@@ -259,7 +264,8 @@ fn axes<'c>(worlds: &Scene<'c>, joined: &BTreeSet<CollectionId>) -> Vec<Axis<'c>
             // His roles are places.
             let is_varied = |each: &&Standing| **each != Standing::Bobs || !model.is_role(collection, field);
             for &standing in standings.iter().filter(|each| choices.len() > 1 && is_varied(each)) {
-                axes.push(Axis { standing, collection, varied: Varied::Value(field, choices.clone()) });
+                let varied = Varied::Value(field, choices.clone(), model.numbers(collection, field));
+                axes.push(Axis { standing, collection, varied });
             }
         }
         if let Some(tied) = tied.filter(|tied| tied.valid.len() > 1 && !mutant("probe-builds-one-alternative")) {

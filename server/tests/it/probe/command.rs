@@ -25,7 +25,7 @@ fn project(sdl: &str) -> TestDir {
 #[test]
 fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
     let dir = project(&format!("{USERS}{POSTS}"));
-    let line = "sees    A stranger has READ of Post if Post.isDraft is false and Post.stars is not 3.";
+    let line = "sees    A stranger has READ of Post if Post.isDraft is false and Post.stars is at least 4.";
     let (printed, advice) = cli(&dir, "access probe").exit(1);
     assert!(printed.contains(&format!("NEW  {line}\n")), "{printed}");
     assert!(printed.contains("allowed by vivarium/schema.graphql:"), "{printed}");
@@ -38,11 +38,32 @@ fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
 
     dir.write("vivarium/schema.graphql", &format!("{USERS}{}", POSTS.replace(", isDraft: { eq: false }", "")));
     let printed = cli(&dir, "access probe").exit(1).0;
-    let changed = "changed: A stranger has READ of Post if [-Post.isDraft is false and-] Post.stars is not 3.\n";
+    let changed = "changed: A stranger has READ of Post if [-Post.isDraft is false and-] Post.stars is at least 4.\n";
     assert!(printed.contains(changed) && !printed.contains("GONE"), "{printed}");
 
     dir.write("vivarium/schema.graphql", "type Note @collection { id: ID! text: String }");
     assert!(cli(&dir, "access probe").succeed().contains(&format!("GONE {line}\n")));
+}
+
+#[test]
+fn a_numeric_condition_names_its_ranges() {
+    let cases = [
+        ("Int!", "{ n: { lt: 1000 } }", "less than 1000"),
+        ("Float!", "{ n: { gt: 4.5, lte: 20 } }", "greater than 4.5 but at most 20"),
+        ("Int", "{ or: [{ n: { eq: 1 } }, { n: { gte: 9 } }, { n: { isNull: true } }] }", "1 or at least 9 or null"),
+        ("Int!", "{ n: { ne: 500 } }", "not 500"),
+    ];
+    let mut sdl = USERS.to_owned();
+    for (at, (scalar, filter, _)) in cases.iter().enumerate() {
+        sdl += &format!(
+            r#"type T{at} @collection @access(to: [READ], role: "user", where: {filter}) {{ id: ID! n: {scalar} }} "#
+        );
+    }
+
+    let lines = lines(&report(&sdl));
+    for (at, (_, _, words)) in cases.iter().enumerate() {
+        assert!(lines.contains(&format!("sees A stranger has READ of T{at} if T{at}.n is {words}.")), "{lines:?}");
+    }
 }
 
 #[test]
