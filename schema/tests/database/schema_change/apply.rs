@@ -537,23 +537,23 @@ fn a_killed_change_continues_at_its_resume_point() {
 #[test]
 fn cleanup_does_not_rescan_deleted_rows() {
     run(async {
-        // With retained history, the entries are deleted in batches and not by a marker.
-        let plain = changed("type Person @collection", "type Person @collection @history(retain: \"P1D\")");
-        let indexed = plain.replace("  age: Int\n", "  age: Int @index\n");
-        let fixture = many_people(&indexed, 3_000).await;
+        // A marker would delete a larger index at once.
+        const ROWS: usize = 1_000;
+        let indexed = changed("  age: Int\n", "  age: Int @index\n");
+        let fixture = many_people(&indexed, ROWS).await;
         let entries = key::index(DATABASE, fixture.collection("Person").indexes[0].id);
         let all = fixture.rows(Space::Index, KeyRange::prefix(&entries)).await;
-        assert_eq!(all.len(), 3_000);
+        assert_eq!(all.len(), ROWS);
         // Interrupt it one step later each time, until it is half done.
         for steps in 1.. {
             let report = ProgressReport::default();
             let mut count = 0;
-            interrupted(apply(&fixture.node, DATABASE, &report, &plain, ApplyOptions::default()), || {
+            interrupted(apply(&fixture.node, DATABASE, &report, BEFORE, ApplyOptions::default()), || {
                 count += 1;
                 count >= steps
             })
             .await;
-            if left(&fixture, Space::Index, &entries).await < 3_000 {
+            if left(&fixture, Space::Index, &entries).await < ROWS {
                 break;
             }
         }
