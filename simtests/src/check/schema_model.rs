@@ -112,6 +112,7 @@ impl SchemaState {
                 let more =
                     [(renamed.is_some(), "title"), (*extra, "extra"), (*worth, "worth"), (several.is_some(), "near")];
                 shown.extend(more.into_iter().filter(|(is_shown, _)| *is_shown).map(|(_, field)| field));
+                shown.extend(extra.then_some("grade"));
                 shown.extend(["rate", "pack", "marks", "mood", "day"].iter().filter(|_| *rate));
                 self.list(*least, &shown)
             }
@@ -222,6 +223,7 @@ impl SchemaState {
             "size" => json!(thing.size),
             "title" => json!(thing.title),
             "extra" => json!(thing.extra),
+            "grade" => json!(7),
             "worth" => json!(self.revision.worth(thing.size).to_string()),
             "rate" => json!(rate()),
             "pack" => json!(rate().map(|rate| json!({ "rate": rate }))),
@@ -350,7 +352,7 @@ mod tests {
         state.run(&declare(2, &[Feature::Extra])).unwrap();
         state.run(&declare(3, &[Feature::Extra])).unwrap();
         let list = Task::List { least: 0, renamed: None, extra: true, worth: true, rate: false, several: None };
-        let node = json!({ "name": "a", "code": null, "size": 1, "extra": null, "worth": "2" });
+        let node = json!({ "name": "a", "code": null, "size": 1, "extra": null, "grade": 7, "worth": "2" });
         assert_eq!(state.run(&list), Ok(json!({ "things": { "nodes": [node] } })));
     }
 

@@ -12,7 +12,7 @@ const DECLARED: &str = "Declared as ";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Feature {
-    /// The field `extra`.
+    /// The field `extra`, and the required field `grade`, which always has its default.
     Extra,
     /// The field `title` is called `label`.
     Renamed,
@@ -149,7 +149,7 @@ impl Revision {
         if self.has(Feature::Back) {
             sdl += &self.relation("back", Feature::Backs, "near");
         }
-        sdl += on(Feature::Extra, "  extra: Int\n", "");
+        sdl += on(Feature::Extra, "  extra: Int\n  grade: Int! @default(value: 7)\n", "");
         sdl += &format!("}}\n\ntype Pack {{\n  rate: {number}\n}}\n");
         sdl += on(Feature::Worded, "", "\nenum Mood {\n  CALM\n  WILD\n}\n");
         let shop = "\ntype Shop @collection {\n  id: ID!\n  name: String! @unique\n  stock: Int!\n}\n";
@@ -183,7 +183,7 @@ impl Revision {
             self.title(),
             related("near", self.has(Feature::Several)),
             if self.has(Feature::Back) { related("back", self.has(Feature::Backs)) } else { String::new() },
-            if self.has(Feature::Extra) { "extra" } else { "" },
+            if self.has(Feature::Extra) { "extra grade" } else { "" },
         );
         if self.has(Feature::Shop) {
             document += "shops(first: 1000) { totalCount nodes { name stock } } ";

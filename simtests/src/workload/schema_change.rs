@@ -212,7 +212,7 @@ impl Task {
                 if let Some(several) = several {
                     let _ = write!(selection, " {}", related("near", *several));
                 }
-                selection += if *extra { " extra" } else { "" };
+                selection += if *extra { " extra grade" } else { "" };
                 selection += if *worth { " worth" } else { "" };
                 if *rate {
                     let _ = write!(selection, " {CONVERTED}");
