@@ -233,7 +233,8 @@ mod tests {
              worth: BigInt @computed(expr: \"size * 3\", stored: true) @index\n  rate: Decimal @index\n  pack: Pack\n  \
              marks: [Int!] @index\n  mood: String @index\n  day: DateTime @index\n  \
              near: [Thing!]! @relation(inverse: \"back\", onDelete: SET_NULL)\n  \
-             back: [Thing!]! @relation(inverse: \"near\", onDelete: SET_NULL)\n  extra: Int\n}\n\n\
+             back: [Thing!]! @relation(inverse: \"near\", onDelete: SET_NULL)\n  extra: Int\n  \
+             grade: Int! @default(value: 7)\n}\n\n\
              type Pack {\n  rate: Decimal\n}\n\ntype Shop @collection {\n  id: ID!\n  name: String! @unique\n  stock: Int!\n}\n"
         );
         assert_eq!(revision.toggled(15, &[Feature::Extra]).features.len(), 13);
