@@ -71,7 +71,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
     for (index, place) in places.iter().enumerate() {
         let Some(placed) = place.enter(&worlds, &mut findings) else { continue };
         for variation in variations.of(place, &mut findings) {
-            let Some(mut scene) = variations.apply((place, &placed), &variation, &mut findings) else { continue };
+            let Some(mut scene) = variations.apply(place, &placed, &variation, &mut findings) else { continue };
             if place.is_stranger() {
                 scene.sign_in(scene.user(Standing::Anns))?;
                 let rights = Rights::measure(&mut scene)?;
@@ -79,7 +79,7 @@ pub fn run(database: &Database, catalog: &Catalog, runtime: &Handle) -> Result<R
             }
             place.sign_in(&mut scene)?;
             for ownership in &ownerships {
-                ownership.examine((index, place), (&variations, &variation), &scene, &mut findings)?;
+                ownership.examine((index, place), &variations, &variation, &scene, &mut findings)?;
             }
             Search::new(index, &variation, &variations, &mut findings).run(scene, place.owned(&model))?;
         }

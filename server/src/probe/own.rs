@@ -72,7 +72,8 @@ impl<'c> Ownership<'c> {
     pub fn examine(
         &self,
         (index, place): (usize, &Place<'c>),
-        (variations, variation): (&Variations<'c>, &Variation),
+        variations: &Variations<'c>,
+        variation: &Variation,
         placed: &Scene<'c>,
         findings: &mut Findings<'c>,
     ) -> Result<(), ApiError> {

@@ -106,7 +106,8 @@ impl<'c> Variations<'c> {
     /// `None` if an admin cannot write these values.
     pub fn apply(
         &self,
-        (place, placed): (&Place<'c>, &Scene<'c>),
+        place: &Place<'c>,
+        placed: &Scene<'c>,
         variation: &Variation,
         findings: &mut Findings<'_>,
     ) -> Option<Scene<'c>> {

@@ -38,7 +38,7 @@ impl<'a> Builder<'a> {
             (_, links) => links.map(|links| links.field),
         };
         let field = field.and_then(|field| self.catalog.collection(here.collection)?.field(field));
-        field.and_then(|field| self.matched(table, (here, key), field)).map(Some).ok_or_else(|| {
+        field.and_then(|field| self.matched(table, here, key, field)).map(Some).ok_or_else(|| {
             let columns = here.column_list(&key.columns);
             format!(
                 "Its {}({columns}) is a relation to {}, but the source has no such foreign key.",
@@ -57,7 +57,7 @@ impl<'a> Builder<'a> {
     ) -> Option<Reference> {
         let collection = self.catalog.collection(here.collection)?;
         let hidden = collection.field_named(name)?;
-        let reference = self.matched(&self.source.tables[at], (here, key), hidden)?;
+        let reference = self.matched(&self.source.tables[at], here, key, hidden)?;
 
         let waiting = collection.optional_sources(self.catalog, hidden).first().copied();
         let field = waiting.or((reference.target < self.place(at)?).then_some(hidden))?;
@@ -81,7 +81,8 @@ impl<'a> Builder<'a> {
     fn matched(
         &self,
         table: &source::Table,
-        (here, key): (&tables::Table, &tables::ForeignKey),
+        here: &tables::Table,
+        key: &tables::ForeignKey,
         field: &Field,
     ) -> Option<Reference> {
         let name = |column: &usize| &here.columns[*column].sql.name;

@@ -256,7 +256,7 @@ impl<'v> Explainer<'v> {
         let mut example = None;
         let sought = if needs_one { of_caller(filter) } else { Some(filter.clone()) };
         if let Some(sought) = sought {
-            let met = self.meeting((collection, &records), &sought, demand).await?;
+            let met = self.meeting(collection, &records, &sought, demand).await?;
             example = met.iter().position(|is_met| *is_met == needs_one);
         }
         let is_cut = example.is_none() && count > records.len();
@@ -290,13 +290,14 @@ impl<'v> Explainer<'v> {
 
     async fn is_met(&mut self, place: &Place<'v>, filter: &Input) -> Result<bool, TransactionError> {
         let records = std::slice::from_ref(&place.record);
-        Ok(self.meeting((place.collection, records), filter, place.demand).await? == [true])
+        Ok(self.meeting(place.collection, records, filter, place.demand).await? == [true])
     }
 
     /// Whether each record meets a demand. A part that does not compile by itself is not blamed.
     async fn meeting(
         &mut self,
-        (collection, records): (&Collection, &[Record]),
+        collection: &Collection,
+        records: &[Record],
         filter: &Input,
         demand: Demand,
     ) -> Result<Vec<bool>, TransactionError> {

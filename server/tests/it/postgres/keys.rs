@@ -383,7 +383,8 @@ fn every_path_keeps_the_links_and_deletes_the_same_rows() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn a_follower_keeps_references_to_a_unique_column() {
-    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    let postgres = Postgres::start("logical");
+    let target = Target::start();
     postgres.run(
         "CREATE TABLE users (id int PRIMARY KEY, login text NOT NULL UNIQUE, boss text REFERENCES users (login) ON UPDATE CASCADE);
          CREATE TABLE notes (id int PRIMARY KEY, owner text NOT NULL REFERENCES users (login) DEFERRABLE INITIALLY DEFERRED);

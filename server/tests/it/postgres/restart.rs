@@ -55,7 +55,8 @@ fn a_strict_restart_refuses_what_the_schema_lacks_and_keeps_the_slot() {
     );
     let state =
         || (position(&target), postgres.run("SELECT slot_name, confirmed_flush_lsn FROM pg_replication_slots;"));
-    let (before, remarks) = (state(), "unique key (2), constraint (1), check (2), default (2), index (1).");
+    let before = state();
+    let remarks = "unique key (2), constraint (1), check (2), default (2), index (1).";
     Follower::start(&postgres, &target, &strict).end(4, remarks);
     assert_eq!(state(), before);
     let follower = Follower::following(&postgres, &target, &["--restart"]);
