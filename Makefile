@@ -34,14 +34,14 @@ check-web: ## The playground, the TypeScript client, the audits and the example 
 check-outside: ## As root: the manual, earlier releases, the Python client, PostgreSQL, instructions, real disks and networks
 	@./.ci/run outside
 
-planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected. Also requires the simulator's marks
-	@./.ci/long planted
+mutants: ## Mutation testing: the simulator, the Rust tests and the clients must detect every mutant. Also checks the simulator's coverage marks
+	@./.ci/long mutants
 
 prerequisites: ## As root on Debian 12: install what make explore needs, besides Rust and Node
 	@./.ci/prerequisites
 
 MINUTES ?= 30
-explore: ## For MINUTES=30, search with fresh seeds; prints the command that repeats a failure. SEARCH=laws selects
+explore: ## For MINUTES=30, search with fresh seeds; prints the command that repeats a failure. SEARCH=properties selects one search
 	@./.ci/explore '$(MINUTES)' '$(SEARCH)' '$(SEED)'
 
 long: ## Before a release, for hours, in parts of at most 45 minutes. PARTS='rust web' selects some; LIST=1 prints them
@@ -81,10 +81,10 @@ advisories: ## Known vulnerabilities of all crates. It fetches RustSec's databas
 # Tests
 
 NEXTEST = cargo nextest run --locked
-# The simulator's crate plants no bug in its own tests.
-PLANTED = (test(/planted_bug/) & not package(=vivarium-simtests))
+# The simulator's crate enables no mutant in its own tests.
+MUTANTS = (test(/planted_bug/) & not package(=vivarium-simtests))
 SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | \
-	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
+	binary(=database) & test(/^(properties|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
 	package(=vivarium-consensus) & test(/state_transfer::/)
 LONG = test(/(^|::)long_[^:]*$$/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
@@ -107,11 +107,11 @@ test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=
 heaviest-tests: nextest ## Run the Rust tests, and name the 30 that take the most CPU time. T, CRATE and EXE select as above
 	@./.ci/heaviest-tests $(SELECTION) $(T)
 
-test-planted: nextest
-	$(NEXTEST) --workspace --run-ignored all --filterset '$(PLANTED)'
+test-mutants: nextest
+	$(NEXTEST) --workspace --run-ignored all --filterset '$(MUTANTS)'
 
 test-long: nextest ## The Rust tests named long_...
-	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG) & not $(PLANTED)'
+	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG) & not $(MUTANTS)'
 
 test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
 	$(NEXTEST) --workspace --run-ignored only privileged_
@@ -119,11 +119,11 @@ test-privileged: nextest ## As root: the tests that fill real disks and cut real
 test-curl:
 	cargo test --workspace --locked --test it -- --ignored files::uploads::curl_
 
-test-postgres: test-postgres-server binary ## With PostgreSQL 15: imports from it, answers compared with it, SQL clients
+test-postgres: test-postgres-server binary ## With PostgreSQL 15: imports from it, results compared with it, SQL clients
 	sql/tests/clients/run.sh $(VIVARIUM_BINARY)
 
 test-postgres-server: nextest
-	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/) & not $(LONG) & not $(PLANTED)'
+	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/) & not $(LONG) & not $(MUTANTS)'
 	sql/engine/tests/postgres.sh compare
 
 test-tools: binary ## ORMs, migration tools and pg_dump on the SQL port. TOOLS='django prisma' selects some
@@ -132,7 +132,7 @@ test-tools: binary ## ORMs, migration tools and pg_dump on the SQL port. TOOLS='
 test-manual: binary ## Run the examples of the README, the tutorial and the guide, and check all links
 	python3 -B docs/check.py $(VIVARIUM_BINARY)
 
-test-released: binary ## Open the data folders and backups of the last release, and compare its answers
+test-released: binary ## Open the data directories and backups of the last release, and compare its responses
 	python3 -B server/tests/released/verify.py $(VIVARIUM_BINARY)
 
 test-deploy: binary ## As root: install the packages, and run the image and the manifests in namespaces
@@ -177,7 +177,7 @@ $(call release,%):
 	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target/releases/build" CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
 		cargo install --quiet --locked --debug --git "file://$(CURDIR)" --rev $* --root target/releases/$* vivarium-server
 
-tpch: ## TPC-H's queries beside PostgreSQL: equal answers, CPU time, and growth
+tpch: ## TPC-H's queries beside PostgreSQL: equal results, CPU time, and growth
 	cargo build --release --locked
 	PYTHONPATH=server/benches python3 -B -m suite $(or $(CARGO_TARGET_DIR),target)/release/vivarium --parts tpch
 

@@ -1,15 +1,15 @@
-# Keeps the gate's compiled dependencies between runs, in the folder that GATE_CACHE names. Where CI is set, the folder
-# has a default. The gate takes no result and no crate of this repository from the folder.
+# Keeps CI's compiled dependencies between runs, in the folder that CHECK_CACHE names. Where CI is set, the folder
+# has a default. CI takes no result and no crate of this repository from the folder.
 # shellcheck shell=bash disable=SC2034
 is_warm=""
-cache_state="The gate ran without a cache."
+cache_state="The checks ran without a cache."
 
 open_cache() {
-    local folder=${GATE_CACHE-${CI:+${XDG_CACHE_HOME:-$HOME/.cache}/vivarium-gate}}
+    local folder=${CHECK_CACHE-${CI:+${XDG_CACHE_HOME:-$HOME/.cache}/vivarium-gate}}
     [ -n "$folder" ] || return 0
-    # A second gate would delete the crates of the first. The lock ends with the gate's processes.
+    # A second run would delete the crates of the first. The lock ends with the run's processes.
     if ! { mkdir -p "$folder" && exec 7> "$folder/lock" && flock --nonblock 7; }; then
-        cache_state="The gate ran without a cache: $folder is in use, or cannot be written."
+        cache_state="The checks ran without a cache: $folder is in use, or cannot be written."
         return
     fi
     CARGO_BUILD_BUILD_DIR=$(realpath "$folder")

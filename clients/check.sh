@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# check.sh [--laws | --planted | --races] [typescript | python]: lints, packages and tests the client libraries against real servers.
-# --laws runs only the laws, and --planted only their planted bugs, which are otherwise left out.
+# check.sh [--properties | --mutants | --races] [typescript | python]: lints, packages and tests the client libraries against real servers.
+# --properties runs only the property tests, and --mutants only their mutants, which are otherwise left out.
 # --races runs only the long tests of `race` in TypeScript.
 # Needs Node 26 and npm, or Python 3.11 with venv. Builds the server unless VIVARIUM_BINARY names one.
-# VIVARIUM_LAW_CASES sets the number of cases of each law, and VIVARIUM_LAW_SEED its first seed.
+# VIVARIUM_LAW_CASES sets the number of cases of each property test, and VIVARIUM_LAW_SEED its first seed.
 set -euo pipefail
 tests=all
-case ${1:-} in --laws | --planted | --races) tests=${1#--} && shift ;; esac
-case ${1:-} in "" | typescript | python) ;; *) echo "usage: $0 [--laws | --planted | --races] [typescript | python]" >&2 && exit 2 ;; esac
+case ${1:-} in --properties | --mutants | --races) tests=${1#--} && shift ;; esac
+case ${1:-} in "" | typescript | python) ;; *) echo "usage: $0 [--properties | --mutants | --races] [typescript | python]" >&2 && exit 2 ;; esac
 binary="${VIVARIUM_BINARY:+$(realpath "$VIVARIUM_BINARY")}"
 cd "$(dirname "$0")"
 
@@ -31,8 +31,8 @@ check_typescript() (
     run() { node --enable-source-maps --test --test-reporter spec "build/clients/typescript/test/$1"; }
     case $tests in
         all) npm test --silent ;;
-        laws) run laws.test.js ;;
-        planted) run planted-bugs.js ;;
+        properties) run properties.test.js ;;
+        mutants) run mutants.js ;;
         races) LONG_TESTS=1 run race.test.js && run races/reports.js ;;
     esac
 )
@@ -60,8 +60,8 @@ check_python() (
     export PYTHONHASHSEED=0 VIVARIUM_BINARY=$binary
     case $tests in
         all) pytest --quiet -k 'not planted_bug' ;;
-        laws) pytest --quiet -k 'not planted_bug' tests/test_law_*.py ;;
-        planted) pytest --quiet -k planted_bug ;;
+        properties) pytest --quiet -k 'not planted_bug' tests/test_property_*.py ;;
+        mutants) pytest --quiet -k planted_bug ;;
     esac
 )
 

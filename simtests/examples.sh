@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # examples.sh: `vivarium sim` as a user meets it. Each application of examples/sim fails as its README says, and its
-# mend passes. `examples.sh mends FIRST-SEED SEEDS` runs only the mends, each on those seeds.
+# fix passes. `examples.sh fixes FIRST-SEED SEEDS` runs only the fixes, each on those seeds.
 # VIVARIUM_SIM names a simulator that is already built. What a failing check printed and saved stays in sim-failures/.
 # The single quotes keep the variables of GraphQL from the shell.
 # shellcheck disable=SC2016
 set -euo pipefail
 readonly FIRST_SEED=1001 SEEDS_PER_MEND=2
 only=${1:-}
-[[ $only =~ ^(mends)?$ ]] || { echo "usage: $0 [mends FIRST-SEED SEEDS]" >&2; exit 2; }
+[[ $only =~ ^(fixes)?$ ]] || { echo "usage: $0 [fixes FIRST-SEED SEEDS]" >&2; exit 2; }
 cd "$(dirname "$0")/.."
 [ -n "${VIVARIUM_SIM:-}" ] || simtests/sim --help > /dev/null
 sim=$(realpath -e "${VIVARIUM_SIM:-${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim}")
@@ -31,11 +31,11 @@ print(*(case.get("name") for case in x.parse("sim.xml").findall(".//testcase[fai
   [ "$failed" = "$1" ] || fail "the failed cases are '$failed', not '$1'"
 }
 
-example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many seeds, and its mend passes
+example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many seeds, and its fix passes
   local next=() fixed_next=()
   [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
   [ ! -f "$1/app.js" ] || { next+=(--functions "$1/app.js"); fixed_next+=(--functions "$1/fixed/app.js"); }
-  if [ "$only" != mends ]; then
+  if [ "$only" != fixes ]; then
     # On a busy machine, the default time could end the minimising early.
     exits 1 run "$1"/*.graphql "${next[@]}" "${length[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml \
       --from "${first:-1}" --minimise-s 600
@@ -47,7 +47,7 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
     says "${@:4}"
     exits 0 replay "$1"/failures/*.toml "$1"/fixed/*.graphql "${fixed_next[@]}"
   fi
-  # So few seeds may all switch a flow off, which is no fault of the mend.
+  # So few seeds may all switch a flow off, which is no fault of the fix.
   exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from "$from" --seeds "$seeds" "${length[@]}" "${excuses[@]}" --junit sim.xml
   tail -n 1 out
   junit ""
@@ -57,22 +57,22 @@ excuses=() length=()
 example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'Buy .*lost update: product.stock was'
 example views 3 lost-update '^FAIL lost-update:Count .*upsertPage.page.views was'
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
-only=mends example voucher
+only=fixes example voucher
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'answer +to user [0-9] org='
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*writes Show; breaks SeatsAddUp'
 # Seed 1 finds this bug too, but its shortest trace has a third flow.
 first=2 example hold 10 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
-[ "$only" = mends ] || length=(--time 3s)
-# The mend runs `chase` only after a 402, which few seeds may lack.
+[ "$only" = fixes ] || length=(--time 3s)
+# The fix runs `chase` only after a 402, which few seeds may lack.
 excuses=(--allow coverage:chase)
 example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
 excuses=()
-only=mends example gift
-only=mends example recharge
+only=fixes example gift
+only=fixes example recharge
 example alert 20 PostedOnce 'sent again under the same key .*ignores the key; breaks PostedOnce'
-only=mends example coupon
+only=fixes example coupon
 example topup 3 CreditedOnce '[(]repeated webhooks[)]' 'as provider +Paid +sent again' 'calls paymentEvent .*duplicate: '
 example member 3 AllEnded 'as provider +Started .* late' 'run +ends +breaks AllEnded'
 example invite 3 expect '^FAIL expect:InviteAgain .*refused with UNIQUE_VIOLATION'
@@ -81,7 +81,7 @@ length=()
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
 example phone 3 migration '^FAIL migration:'
-if [ "$only" = mends ]; then rm -rf "$work" && exit; fi
+if [ "$only" = fixes ]; then rm -rf "$work" && exit; fi
 
 short=(--seeds 1 --time 1s --nodes 1)
 echo 'mutation Never { updateProduct(by: { sku: "<none>" }, data: { stock: 1 }) { commit { version } } }' > never.graphql

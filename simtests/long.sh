@@ -5,10 +5,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 readonly FIRST_SEED=100001 SWARM_SEEDS=1000 PROFILE_SEEDS=200 MEND_SEEDS=1000
-declare -rA SHARES=([swarm]=2 [profiles]=4 [mends]=4 [rates]=3 [kills]=4)
+declare -rA SHARES=([swarm]=2 [profiles]=4 [fixes]=4 [rates]=3 [kills]=4)
 
 shares() { for name; do seq --format "$name-%g" "${SHARES[$name]}"; done; }
-stages() { shares swarm profiles && echo marks && shares mends rates kills; }
+stages() { shares swarm profiles && echo marks && shares fixes rates kills; }
 
 if [ "${1:-}" = --stages ]; then stages && exit; fi
 grep -qxF -- "${1:-}" <<< "$(stages)" || { echo "usage: $0 --stages | $(stages | xargs | sed 's/ / | /g')" >&2; exit 2; }
@@ -40,7 +40,7 @@ run() { # run OPTIONS...
 
 run_profiles() {
   [ "$share" != 1 ] || "$sim" replay simtests/48-nodes.toml
-  for profile in shards procedures databases backups upgrades encryption erasure functions search migrations drawn found recover rot machine clocks \
+  for profile in shards procedures databases backups upgrades encryption erasure functions search migrations generated found recover rot machine clocks \
     regions learners drills; do
     run --time 20s --images 2 --profile $profile
   done
@@ -76,7 +76,7 @@ case $kind in
   swarm) choose_seeds $SWARM_SEEDS; keep_reports run --images 10 ;;
   profiles) choose_seeds $PROFILE_SEEDS; keep_reports run_profiles ;;
   marks) require_marks ;;
-  mends) choose_seeds $MEND_SEEDS; ${LIST:+echo} simtests/examples.sh mends "$from" "$seeds" ;;
+  fixes) choose_seeds $MEND_SEEDS; ${LIST:+echo} simtests/examples.sh fixes "$from" "$seeds" ;;
   rates) choose_bugs; "$sim" mutants --rates "${planted[@]}" ;;
   kills) choose_bugs; "$sim" mutants --swarm --max-seeds 50 --images 10 "${planted[@]}" ;;
 esac

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # quick.sh [STAGE [FIRST-SEED]]: the simulation's quick set; without a stage, all stages.
-# `make planted` runs `marks`, and `make check-sim` the others.
+# `make mutants` runs `marks`, and `make check-sim` the others.
 # VIVARIUM_SIM names a simulator that is already built. A run that fails leaves its plan and a page in sim-failures/.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -39,7 +39,7 @@ stage_profiles() {
     procedures databases backups upgrades encryption erasure functions clocks lag outage; do
     short_runs 2 --profile $profile
   done
-  for profile in search migrations drawn learners drills; do short_runs 1 --profile $profile; done
+  for profile in search migrations generated learners drills; do short_runs 1 --profile $profile; done
   for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \
     past,expiry,kv interactive,ledger; do
     short_runs 2 --workload $workloads

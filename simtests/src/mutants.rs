@@ -54,7 +54,7 @@ impl Mutant {
     /// The plan of a seed with this bug.
     pub fn plan(&self, seed: u64, time_s: u64, images: u64) -> Plan {
         let (profile, mutants) = (self.profile, vec![self.id.clone()]);
-        let workload = (profile != Profile::Drawn).then_some(self.workload);
+        let workload = (profile != Profile::Generated).then_some(self.workload);
         let (images, black_box) = (self.images.unwrap_or(images), self.black_box);
         let options = RunOptions { profile, workload, time_s, mutants, images, black_box };
         let mut plan = match &self.file {

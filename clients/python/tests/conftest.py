@@ -4,7 +4,7 @@ from itertools import count
 from pathlib import Path
 
 import pytest
-from laws import Clients, open_clients
+from properties import Clients, open_clients
 from proxy import Proxy, open_proxy
 
 import vivarium_db

@@ -400,7 +400,7 @@ mod tests {
 
     #[test]
     #[cfg(all(not(madsim), debug_assertions))]
-    #[ignore = "make planted"]
+    #[ignore = "make mutants"]
     fn planted_bugs_are_detected() {
         for bug in ["window-write-hides-earlier-ones", "window-block-not-sorted"] {
             let test = "conflict_check::window::tests::the_window_agrees_with_a_list_of_all_writes";

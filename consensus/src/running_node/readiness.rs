@@ -273,7 +273,7 @@ mod tests {
 
     #[test]
     #[cfg(all(not(madsim), debug_assertions))]
-    #[ignore = "make planted"]
+    #[ignore = "make mutants"]
     fn planted_bugs_are_detected() {
         let bug = "ready-without-shards";
         let test = "paused_moves_hold_up_a_replacement_but_not_a_further_node";

@@ -197,7 +197,7 @@ fn every_step_is_safe_and_the_steps_end_in_balance() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in ["replica-released-before-copy-ends", "placement-ignores-zones", "cover-assigns-shard-twice"] {
         let test = "shards::tests::every_step_is_safe_and_the_steps_end_in_balance";

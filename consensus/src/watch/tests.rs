@@ -74,7 +74,7 @@ fn a_watch_fires_exactly_when_a_later_commit_writes_what_it_read() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in ["watch-misses-commit-before-register", "ranges-not-watched", "watched-range-end-truncated"] {
         let test = "watch::tests::a_watch_fires_exactly_when_a_later_commit_writes_what_it_read";

@@ -5,9 +5,9 @@
 mod backstop;
 mod credentials;
 mod documents;
-mod laws;
 mod peak;
 mod products;
+mod properties;
 #[path = "../worlds/rng.rs"]
 #[allow(dead_code, reason = "shared with `worlds`")]
 mod rng;

@@ -167,7 +167,7 @@ fn a_lone_sql_write_begins_at_its_node_and_answers_as_of_the_newest_state() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     let test = "regions::a_far_node_crosses_to_the_leader_once_and_serves_only_bounded_reads_when_it_is_cut_off";
     assert_killed("replay-skips-credential-check", test);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { after, test } from "node:test";
-import draw, { KINDS } from "./drawn/index.js";
+import draw, { KINDS } from "./generated/index.js";
 import { testEdges } from "./edges.js";
 import { start } from "./server.js";
 
@@ -22,8 +22,8 @@ for (const file of readdirSync(new URL("packages", import.meta.url))) {
   });
 }
 
-test("drawn inputs get the answers of Node", async (context) => {
-  await server.apply("drawn/index.js");
+test("generated inputs get the answers of Node", async (context) => {
+  await server.apply("generated/index.js");
   const scope = sharedScope(context);
   for (const kind of Object.keys(KINDS)) {
     await context.test(kind, async () => {

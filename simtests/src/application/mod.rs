@@ -4,9 +4,9 @@ pub mod built_in;
 #[cfg(madsim)]
 mod check;
 mod destination_fault;
-pub mod drawn;
 pub mod event;
 pub mod file;
+pub mod generated;
 pub mod init;
 mod module;
 mod plan;

@@ -1,7 +1,7 @@
 //! The phases of an application's run. It has no model, so its audit is that of `application/check/`.
 
 use super::{Cluster, RECOVERY_TIME_MAX};
-use crate::application::{ApplicationPlan, Run, drawn};
+use crate::application::{ApplicationPlan, Run, generated};
 use crate::check::{Violation, muted_checkers};
 use crate::node::NodeHandle;
 use crate::plan::Profile;
@@ -57,7 +57,7 @@ impl Cluster {
         let handle = self.member_handle(self.topology().leader_or_first())?;
         self.poll_during(run.check(&handle, base.join("replay"))).await?;
         run.verdict()?;
-        if drawn::has(plan) { self.poll_during(self.operators.clone().audit()).await } else { Ok(()) }
+        if generated::has(plan) { self.poll_during(self.operators.clone().audit()).await } else { Ok(()) }
     }
 
     /// Each of these nodes reads the newest version and commits.

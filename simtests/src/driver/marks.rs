@@ -29,7 +29,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Functions => &["functions"],
         Profile::Search => &["search"],
         Profile::Migrations => &["migrations"],
-        Profile::Drawn => &["drawn"],
+        Profile::Generated => &["generated"],
         Profile::Regions => &["regions"],
         Profile::Learners => &["feeds"],
         Profile::Clocks => &["clocks"],

@@ -3,7 +3,7 @@
 use super::command::Minimise;
 use super::process::{self, Outputs};
 use super::{campaign, print_failure, print_info, program};
-use crate::application::{built_in, drawn};
+use crate::application::{built_in, generated};
 use crate::check::Violation;
 use crate::minimise::{self, Size, Trial};
 use crate::plan::Plan;
@@ -28,7 +28,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     let Found { small, runs, .. } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
-    let is_of_user = plan.application.as_ref().is_some_and(|it| !built_in::has(&it.files) && !drawn::has(it));
+    let is_of_user = plan.application.as_ref().is_some_and(|it| !built_in::has(&it.files) && !generated::has(it));
     let trace = if is_of_user { "" } else { " --trace full" };
     print_info(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
     print_info(&format!("  before  {}", Size::of(&plan)));

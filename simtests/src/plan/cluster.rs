@@ -191,7 +191,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Search
         | Profile::Migrations
         | Profile::Regions
-        | Profile::Drawn => {
+        | Profile::Generated => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
             let enabled = FaultKinds {

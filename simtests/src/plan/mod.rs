@@ -24,7 +24,7 @@ pub use operations::{
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
-use crate::application::{ApplicationPlan, built_in, drawn};
+use crate::application::{ApplicationPlan, built_in, generated};
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
@@ -123,8 +123,10 @@ pub enum Profile {
     Search,
     /// Data migrations run while a client writes, and nodes crash or are cut off.
     Migrations,
-    /// A drawn schema has any features on the same collections, and changes under load.
-    Drawn,
+    /// A generated schema has any features on the same collections, and changes under load.
+    #[serde(alias = "drawn")]
+    #[value(alias = "drawn")]
+    Generated,
     /// Nodes in regions with delays of up to 300 ms between them; whole regions are lost, beside other faults.
     Regions,
     /// Four to twelve nodes of which three vote, some with shards or regions, under the faults of `shards`.
@@ -161,7 +163,7 @@ impl Profile {
             | Profile::Functions
             | Profile::Search
             | Profile::Migrations
-            | Profile::Drawn
+            | Profile::Generated
             | Profile::Regions
             | Profile::Learners
             | Profile::Cluster => true,
@@ -315,12 +317,12 @@ impl Plan {
         let (mut plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
         let is_free = options.profile == Profile::Swarm && options.workload.is_none() && !options.black_box;
         let is_free_cluster = is_free && plan.cluster.is_some();
-        let is_drawn = options.profile == Profile::Drawn && options.workload.is_none()
+        let is_drawn = options.profile == Profile::Generated && options.workload.is_none()
             || is_free_cluster && Rng::stream(seed, "has a drawn schema").chance(1, DRAWN_ONE_IN);
         if is_free_cluster && rng.chance(1, FILES_ONE_IN) {
             built_in::adopt(plan, &mut rng)
         } else if is_drawn {
-            drawn::adopt(plan, options.profile)
+            generated::adopt(plan, options.profile)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
             let may_have_regions =
@@ -615,7 +617,7 @@ mod tests {
         assert!(plans.iter().any(|plan| plan.application.is_some() && plan.knobs.sharding.is_some()));
         assert!(plans.iter().any(|plan| plan.knobs.geography.is_some()));
         assert!(plans.iter().any(|plan| plan.knobs.voters_max.is_some()));
-        let is_drawn = |plan: &&Plan| plan.application.as_ref().is_some_and(drawn::has);
+        let is_drawn = |plan: &&Plan| plan.application.as_ref().is_some_and(generated::has);
         assert!(plans.iter().filter(is_drawn).any(|plan| !plan.operations.is_empty()));
         let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();
         let sharded = plans.iter().filter(|plan| plan.knobs.sharding.is_some()).count();

@@ -256,7 +256,7 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
             &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
         }
         Profile::Migrations => &[Profile::Crash, Profile::ClusterCrash, Profile::ClusterCrash, Profile::Partition],
-        Profile::Drawn => &[Profile::Swarm, Profile::Swarm, Profile::Swarm, Profile::Shards],
+        Profile::Generated => &[Profile::Swarm, Profile::Swarm, Profile::Swarm, Profile::Shards],
         Profile::Regions => &[Profile::Regions, Profile::Regions, Profile::Regions, Profile::Shards],
         other => return other,
     };
@@ -285,8 +285,8 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     if profile == Profile::Backups && Rng::stream(seed, "databases in backups").chance(1, 3) {
         add(Profile::Backups, "databases", draw_databases);
     }
-    if profile == Profile::Drawn && Rng::stream(seed, "backups of drawn schemas").chance(1, 3) {
-        add(Profile::Drawn, "backups", draw_backups);
+    if profile == Profile::Generated && Rng::stream(seed, "backups of drawn schemas").chance(1, 3) {
+        add(Profile::Generated, "backups", draw_backups);
     }
     if profile == Profile::Outage {
         add(Profile::Outage, "backups in outages", draw_backups_in_outage);

@@ -6,7 +6,7 @@ use super::{describe, event_lines};
 use crate::application::event::EventKind;
 use crate::application::file::Application;
 use crate::application::record::{Attempt, MigrationRecord, Outcome, Record, StepKind, StepRecord};
-use crate::application::{ApplicationPlan, drawn};
+use crate::application::{ApplicationPlan, generated};
 use crate::verdict::Verdict;
 use serde::Serialize;
 use serde_json::Value;
@@ -105,7 +105,7 @@ impl PageData {
             let broken = story::verdict_of(violation, record).map(|verdict| verdict.micros);
             shown.at = broken.or(ended).or(refused.and_then(|migration| migration.ended_micros)).unwrap_or(shown.at);
             shown.calls = step.and_then(|step| steps.get(step)).map(|step| step.calls.clone()).unwrap_or_default();
-            let schema = drawn::schema_lines(plan).iter().map(|line| story::printable(line)).collect();
+            let schema = generated::schema_lines(plan).iter().map(|line| story::printable(line)).collect();
             story = Some(Story { schema, ..Story::new(violation, record, &self.faults) });
         }
         let (invariants, migration) = (invariants(record, files.as_ref()), record.migration.clone());

@@ -20,7 +20,7 @@ from psycopg import Connection
 
 import servers
 from drawing import ENUMS, TABLES, Drawing
-from drawn_sdl import draw_sdl
+from generated_sdl import draw_sdl
 
 FIRST_SEED = int(os.environ.get("SEED", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "6")))

@@ -142,7 +142,7 @@ def test_a_block_commits_beside_writers_of_other_rows(cluster: Cluster, oracle: 
     run_seeds(run_strangers, cluster, oracle, SEEDS // 3)
 
 
-@pytest.mark.planted
+@pytest.mark.mutant
 @pytest.mark.parametrize(
     "bug", ["changed-row-is-not-tested", "former-row-is-not-tested", "skip-locked-forgets-its-scan"]
 )

@@ -3,9 +3,9 @@
 mod catalog;
 mod ddl;
 mod directives;
-mod laws;
 mod mapping;
 mod migrations;
+mod properties;
 mod units;
 
 use std::path::Path;

@@ -94,7 +94,7 @@ fn the_formats_are_as_documented() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_die() {
     assert_killed("seal-repeats-its-salt", "cipher::tests::no_two_writes_share_a_salt");
     assert_killed("seal-ignores-the-cell", "cipher::tests::no_changed_byte_other_cell_or_other_key_opens");

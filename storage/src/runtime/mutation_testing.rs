@@ -25,7 +25,7 @@ pub fn ignore_planted_bug() {
     PLANTED.set(None).expect("a program decides this before it runs other code");
 }
 
-/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. `make planted` selects
+/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. `make mutants` selects
 /// the callers whose full names contain `planted_bug`, and those callers must be marked `#[ignore]`.
 ///
 /// # Panics
@@ -33,7 +33,7 @@ pub fn ignore_planted_bug() {
 pub fn assert_killed(id: &str, test: &str) {
     if std::thread::current().name().is_some_and(|caller| caller.contains("planted_bug")) {
         let is_ignored = std::env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
-        assert!(is_ignored, "a test of a planted bug needs the attribute #[ignore = \"make planted\"]");
+        assert!(is_ignored, "a test of a planted bug needs the attribute #[ignore = \"make mutants\"]");
     }
     let output = Command::new(std::env::current_exe().expect("a test has an executable"))
         .args(["--exact", test, "--color", "never"])

@@ -201,7 +201,7 @@ fn a_leader_that_returns_begins_with_appends() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     let bug = "learner-keeps-silent-leader";
     let test = "a_learner_that_is_cut_off_with_its_leader_forgets_it";

@@ -144,7 +144,7 @@ fn a_slow_answer_is_still_an_answer() {
 
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("leader-answers-from-older-round", "a_request_behind_a_round_in_flight_sees_the_commits_before_it"),

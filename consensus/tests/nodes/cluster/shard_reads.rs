@@ -183,7 +183,7 @@ async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     let bug = "replica-omits-a-field";
     let test = "scans_and_columns_are_complete_however_the_rows_are_spread";

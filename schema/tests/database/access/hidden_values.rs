@@ -1,4 +1,4 @@
-//! Hidden is not null: the cases at the edge of the law in `server/tests/it/laws/writeback`.
+//! Hidden is not null: the cases at the edge of the law in `server/tests/it/properties/writeback`.
 
 use crate::live::fixture::*;
 use vivarium_schema::bulk::Bulk;

@@ -13,7 +13,7 @@ pub async fn notes(database: &Database) -> u64 {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_are_detected() {
     assert_killed("key-opens-other-databases", "auth::databases::a_credential_is_unknown_in_other_databases");
     for bug in ["cached-credential-survives-revoke", "commit-ignores-revocation"] {

@@ -1,4 +1,4 @@
-//! What the first proof of an address keeps and drops. `laws::addresses` draws the ways together.
+//! What the first proof of an address keeps and drops. `properties::addresses` draws the ways together.
 
 use super::fixture::*;
 use super::ways::*;

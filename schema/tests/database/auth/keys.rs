@@ -217,7 +217,7 @@ fn a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_backup_keys_is_detected() {
     let test = "auth::keys::a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications";
     vivarium_storage::runtime::mutation_testing::assert_killed("backup-key-runs-operations", test);

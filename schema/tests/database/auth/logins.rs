@@ -113,7 +113,7 @@ fn a_row_of_another_file_is_a_stored_user_only_by_its_spelling_or_another_key() 
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn imports_of_logins_kill_their_planted_bug() {
     let test = "auth::logins::a_row_of_another_file_is_a_stored_user_only_by_its_spelling_or_another_key";
     vivarium_storage::runtime::mutation_testing::assert_killed("import-merges-two-spellings", test);

@@ -1,4 +1,4 @@
-//! Mailed codes, providers, passkeys and a new address. `laws::sign_ins` draws them together.
+//! Mailed codes, providers, passkeys and a new address. `properties::sign_ins` draws them together.
 
 use super::fixture::*;
 use super::ways::*;

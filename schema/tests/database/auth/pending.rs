@@ -1,4 +1,4 @@
-//! Pending sign-ups: their bounds, their mails and their cells. `laws::proved_sign_ups` has what they create.
+//! Pending sign-ups: their bounds, their mails and their cells. `properties::verified_sign_ups` has what they create.
 
 use super::fixture::*;
 use super::ways::*;

@@ -2,11 +2,11 @@
 
 mod cost;
 mod kept;
-mod law;
 mod live;
 mod model;
 mod order;
 mod overflow;
+mod properties;
 mod relations;
 mod repeats;
 mod rules;
@@ -56,10 +56,10 @@ fn of(name: &str, selection: &str) -> String {
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "derived::";
-        fold_includes_hidden_relatives: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
-        reach_passes_hidden_record: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
-        join_forgets_the_order: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
-        groups_show_hidden_relatives: "law::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        fold_includes_hidden_relatives: "properties::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        reach_passes_hidden_record: "properties::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        join_forgets_the_order: "properties::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
+        groups_show_hidden_relatives: "properties::answers_are_those_of_the_oracle_and_of_a_copy_without_the_hidden_records",
         kept_value_misses_a_relative: "kept::writes_during_the_change_reach_the_kept_values",
         response_has_value_of_rule: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",
         role_has_sum_of_closed_field: "rules::a_rule_reads_all_data_and_a_response_only_the_visible",

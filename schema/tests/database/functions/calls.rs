@@ -164,7 +164,7 @@ fn the_cause_of_a_violation_names_only_the_fields_of_the_callers_api() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_a_cause_is_detected() {
     let test = "functions::calls::the_cause_of_a_violation_names_only_the_fields_of_the_callers_api";
     vivarium_storage::runtime::mutation_testing::assert_killed("cause-names-hidden-fields", test);

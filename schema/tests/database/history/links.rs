@@ -53,7 +53,7 @@ async fn a_link_to_a_hidden_record_is_no_change() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_a_reported_hidden_link_is_found() {
     assert_killed("changed-links-include-hidden", "history::links::a_link_to_a_hidden_record_is_no_change");
 }

@@ -1,4 +1,4 @@
-//! The limits on cost count the records that an operation returns. `laws::costs` compares them with drawn responses.
+//! The limits on cost count the records that an operation returns. `properties::costs` compares them with drawn responses.
 
 use crate::functions::fixture::{call, field, public};
 use crate::functions::limits::limited;

@@ -20,7 +20,7 @@ use vivarium_storage::runtime::mutation_testing::assert_killed;
 const RECORDS: usize = 2;
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_killed() {
     assert_killed("why-reports-the-wrong-branch", "access::oracle::callers_read_and_write_what_the_model_allows");
 }

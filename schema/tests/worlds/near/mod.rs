@@ -8,7 +8,7 @@ mod vectors;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_killed() {
     for (bug, test) in [
         ("circle-ends-at-the-antimeridian", "places::regions_hold_what_the_oracle_finds"),

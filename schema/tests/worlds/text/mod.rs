@@ -10,7 +10,7 @@ mod trigrams;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_killed() {
     for (bug, test) in [
         ("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds"),

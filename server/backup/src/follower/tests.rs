@@ -534,7 +534,7 @@ async fn the_inspections_of_an_hour_are_cheap_and_find_what_finished_generations
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_a_follower_are_detected() {
     for (bug, test) in [
         ("backup-follows-diverged-writer", "a_cluster_that_lacks_stored_commits_is_refused"),

@@ -181,7 +181,7 @@ fn an_upload_takes_no_other_object_for_its_own() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_a_store_are_detected() {
     let bug = "backup-frame-assumed-stored";
     let test = "a_log_has_each_commit_once_whichever_request_fails";

@@ -50,7 +50,7 @@ def _fill(node: Node, count: int) -> None:
 
 
 def _requests() -> dict[str, bytes]:
-    """The multipliers of schema/tests/database/laws/bounded_requests.rs, each within the limits of one request."""
+    """The multipliers of schema/tests/database/properties/bounded_requests.rs, each within the limits of one request."""
     drawn = random.Random(1)
     words = ["".join(drawn.choices("bcdfghjklm", k=9)) for _ in range(20_000)]
     count = "query($w: PostWhere) { posts(where: $w) { totalCount } }"

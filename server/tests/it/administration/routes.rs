@@ -200,7 +200,7 @@ fn an_inferred_schema_takes_its_file() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_are_detected() {
     for (bug, test) in [
         ("read-only-script-writes", "sql_runs_as_one_simple_query_and_leaves_nothing_open"),

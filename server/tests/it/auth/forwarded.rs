@@ -65,7 +65,7 @@ fn only_a_forwarding_key_names_an_address_and_it_does_nothing_else() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_forwarded_addresses_is_detected() {
     let test = "auth::forwarded::only_a_forwarding_key_names_an_address_and_it_does_nothing_else";
     assert_killed("any-key-names-an-address", test);

@@ -218,7 +218,7 @@ fn a_passkey_signs_in_only_at_its_site_with_its_key_and_once_for_a_challenge() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_an_unchecked_origin_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "passkey-origin-is-not-checked",

@@ -401,7 +401,7 @@ fn unsafe_settings_stop_the_start() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_providers_are_detected() {
     assert_killed(
         "state-is-not-checked",

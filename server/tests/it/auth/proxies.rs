@@ -75,7 +75,7 @@ fn links_stay_under_the_path_prefix() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
     assert_killed("proxy-client-is-admin", "auth::proxies::without_a_key_the_client_of_a_proxy_is_a_visitor");

@@ -57,7 +57,7 @@ fn a_stranger_with_only_the_url_gets_nothing() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_an_open_export_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "export-needs-no-privilege",

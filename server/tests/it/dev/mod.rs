@@ -78,7 +78,7 @@ fn texts(server: &Server) -> Vec<Value> {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_found() {
     let bug = "program-of-a-project-is-admin";
     let test = "dev::files::rules_bind_every_caller_without_the_key";

@@ -192,7 +192,7 @@ fn a_picture_can_be_asked_for_as_an_attachment() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_downloads_are_detected() {
     assert_killed(
         "download-skips-field-rule",

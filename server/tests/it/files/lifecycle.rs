@@ -41,7 +41,7 @@ fn history_keeps_a_replaced_file_and_a_restore_brings_it_back() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_stored_files_are_detected() {
     let bug = "file-outlives-its-record";
     assert_killed(bug, "files::lifecycle::history_keeps_a_replaced_file_and_a_restore_brings_it_back");

@@ -147,7 +147,7 @@ fn a_form_of_another_site_cannot_upload() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_uploads_is_detected() {
     assert_killed("upload-needs-no-preflight", "files::uploads::a_form_of_another_site_cannot_upload");
 }

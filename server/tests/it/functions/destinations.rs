@@ -73,7 +73,7 @@ fn an_attempt_ends_at_the_timeout_of_its_destination() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bug_that_keeps_a_quoted_secret_is_detected() {
     let test = "functions::destinations::a_secret_reaches_its_destination_and_neither_the_queue_nor_the_log";
     vivarium_storage::runtime::mutation_testing::assert_killed("answer-keeps-quoted-secret", test);

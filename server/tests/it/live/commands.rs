@@ -99,7 +99,7 @@ fn watch_waits_for_the_server_whose_key_it_found() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_a_lost_key_is_detected() {
     let test = "live::commands::watch_waits_for_the_server_whose_key_it_found";
     vivarium_storage::runtime::mutation_testing::assert_killed("client-goes-on-without-its-key", test);

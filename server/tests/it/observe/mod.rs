@@ -10,7 +10,7 @@ pub mod slow_log;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_are_detected() {
     let bug = "operations-of-all-databases";
     let test = "observe::running::an_admin_sees_and_cancels_only_its_own_database";

@@ -361,7 +361,7 @@ fn delete(target: &Target, model: &str, id: u64) -> String {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bug_of_a_relation_on_the_wrong_side_is_found() {
     super::assert_killed(
         "converted-relation-is-held-by-its-first-side",

@@ -75,7 +75,7 @@ fn new_lines(types: &str, from: &str, to: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_the_probe_are_detected() {
     for (bug, test) in [
         ("probe-tries-only-strangers", "holes::an_invited_member_joins_as_an_owner"),

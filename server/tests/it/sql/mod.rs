@@ -46,7 +46,7 @@ mod write_statements;
 mod writes;
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("sql-block-forgets-earlier-reads", "sql::transactions::write_skew_aborts_the_second_commit"),

@@ -570,7 +570,7 @@ fn gauge_line(server: &Server, start: &str) -> String {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("refresh-skips-validation", "a_block_does_not_move_past_a_change_of_what_it_has_read"),

@@ -28,7 +28,7 @@ pub(super) use invariant::first_state;
 pub(super) use later_users::LATER_USERS_MAX;
 pub(super) use past::newest_version;
 
-use super::drawn;
+use super::generated;
 use super::run::Log;
 use crate::check::Violation;
 use crate::trace;
@@ -56,7 +56,7 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     coverage::note(&past, &mut log).await?;
     events::note(&past, &mut log).await?;
     exception::note(&mut log);
-    if drawn::has(&log.plan) {
+    if generated::has(&log.plan) {
         meetings::note(&past, &log).await?;
     }
     Ok(log)

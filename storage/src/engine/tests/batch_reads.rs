@@ -171,7 +171,7 @@ fn large_commits_keep_the_history_of_every_key() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in [
         "old-view-reads-later-files",

@@ -167,7 +167,7 @@ fn the_first_chunk_of_a_file_does_not_make_its_record_new() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in [
         "row-cached-after-its-eviction",

@@ -239,7 +239,7 @@ fn a_folder_that_takes_no_file_only_costs_time() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     let bug = "column-file-is-not-checked";
     let test = "files_change_no_answer_whatever_happens_to_them";

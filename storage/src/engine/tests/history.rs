@@ -187,7 +187,7 @@ fn the_past_is_read_exactly_or_refused() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in [
         "batched-changes-share-a-version",

@@ -138,7 +138,7 @@ fn a_long_list_is_read_once_its_readers_have_paid_for_it() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in [
         "posting-list-misses-writes",

@@ -240,7 +240,7 @@ fn an_erasure_reaches_a_retired_record() {
 }
 
 #[test]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     for bug in ["retirement-hides-own-writes", "compaction-drops-retired-rows-early", "marked-rows-stay-cached"] {
         assert_killed(bug, "engine::tests::prefix_markers::a_marker_reads_like_a_write_of_each_row");

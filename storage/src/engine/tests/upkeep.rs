@@ -445,7 +445,7 @@ fn no_block_is_too_large_for_a_small_cache_also_in_an_earlier_folder() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn the_planted_bugs_of_upkeep_are_detected() {
     let bug = "gap-hides-earlier-versions";
     let test = "gaps_hide_no_row_at_any_version";

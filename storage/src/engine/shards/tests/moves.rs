@@ -203,7 +203,7 @@ fn moved_shards_equal_those_of_a_store_with_all_shards() {
 
 #[test]
 #[cfg(debug_assertions)]
-#[ignore = "make planted"]
+#[ignore = "make mutants"]
 fn planted_bugs_are_detected() {
     let test = "engine::shards::tests::moves::moved_shards_equal_those_of_a_store_with_all_shards";
     let copying = [
