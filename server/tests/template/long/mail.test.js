@@ -8,7 +8,7 @@ import { freeAddress, until } from '../../../../tools/harness/process.mjs';
 import { BINARY, MANAGERS, User } from './user.js';
 
 const PAGE = readFileSync(new URL('../../../../docs/guide/smtp.md', import.meta.url), 'utf8');
-const CONFIG = PAGE.match(/^## Mail during development$.*?```toml\n(.*?)```/ms)?.[1] ?? assert.fail('no settings');
+const CONFIG = PAGE.match(/^## Email during development$.*?```toml\n(.*?)```/ms)?.[1] ?? assert.fail('no settings');
 
 test('a user signs in with a code that Mailpit has received', async t => {
   const user = new User(t, MANAGERS.npm);
