@@ -58,8 +58,8 @@ example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'B
 example views 3 lost-update '^FAIL lost-update:Count .*upsertPage.page.views was'
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
 only=fixes example voucher
-example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
-example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'answer +to user [0-9] org='
+example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'response +to user'
+example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'response +to user [0-9] org='
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*writes Show; breaks SeatsAddUp'
 # Seed 1 finds this bug too, but its shortest trace has a third flow.
@@ -75,8 +75,8 @@ example alert 20 PostedOnce 'sent again under the same key .*ignores the key; br
 only=fixes example coupon
 example topup 3 CreditedOnce '[(]repeated webhooks[)]' 'as provider +Paid +sent again' 'calls paymentEvent .*duplicate: '
 example member 3 AllEnded 'as provider +Started .* late' 'run +ends +breaks AllEnded'
-example invite 3 expect '^FAIL expect:InviteAgain .*refused with UNIQUE_VIOLATION'
-example secret 3 NoSecrets '^FAIL NoSecrets .*it is refused with '
+example invite 3 expect '^FAIL expect:InviteAgain .*rejected with UNIQUE_VIOLATION'
+example secret 3 NoSecrets '^FAIL NoSecrets .*it was rejected with '
 length=()
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
@@ -125,7 +125,7 @@ says '^FAIL EachChargeHasAnOrder .* at the end' 'run +ends +breaks EachChargeHas
 # A typing error that separates a read from its write is named, and does not pass.
 sed 's/as: "seen"/as: "lefy"/; s/ @draw(expr: "seen - n")//; /^query StockAddsUp/,$d' stock/workload.graphql > typo.graphql
 exits 1 run stock/schema.graphql typo.graphql "${calm[@]}"
-says '^typo.graphql:3:[0-9]+: warning: .*"lefy"' '^FAIL coverage: .*left of Buy gets drawn values.*--allow coverage:Buy'
+says '^typo.graphql:3:[0-9]+: warning: .*"lefy"' '^FAIL coverage: .*left of Buy gets generated values.*--allow coverage:Buy'
 
 # A new check refuses what a step writes, although no such record is left when the migration comes.
 booking() { echo "type Booking @collection { id: ID! slot: Int! @check(expr: { lte: $1 }) }"; }
@@ -135,7 +135,7 @@ mutation Book @step(flow: "b") { createBooking(data: { slot: 15 }) { booking { i
 mutation Drop($id: ID!) @step(flow: "b") { deleteBooking(by: { id: $id }) { deletedId } }
 END
 exits 1 run wide.graphql book.graphql --migrate narrow.graphql "${calm[@]}" --minimise-s 0 --failures late
-says "^FAIL migration:Book .*check of Booking.slot refuses"
+says "^FAIL migration:Book .*check of Booking.slot rejects"
 exits 0 run wide.graphql book.graphql --migrate wider.graphql "${calm[@]}"
 says 'the migration was applied in 1 seed'
 
@@ -193,7 +193,7 @@ junit migration
 
 # A module is needed, is checked, and its jobs run whatever their delay.
 exits 2 run booking/*.graphql
-says 'give its module with --functions'
+says 'pass its module with --functions'
 printf 'export function book() {}\nexport function cancel( {' > broken.js
 exits 2 run booking/*.graphql --functions broken.js
 says '^broken.js:2:'
@@ -237,7 +237,7 @@ refusing=(coupon/fixed/schema.graphql --functions coupon/fixed/app.js "${calm[@]
 exits 0 run USED_UP.graphql "${refusing[@]}"
 exits 0 run REJECTED.graphql "${refusing[@]}"
 exits 1 run OTHER.graphql "${refusing[@]}"
-says '^FAIL expect:Checkout .*refused with USED_UP'
+says '^FAIL expect:Checkout .*rejected with USED_UP'
 
 # A job and a trigger that throw are findings too, which --allow accepts.
 sed 's/await tx.admin(DELETE, { id });/if (id) throw new Error("no");/' booking/app.js > throwing.js
@@ -334,7 +334,7 @@ sign_up SignUp null > later.graphql && sign_up Appoint '"auditor"' > auditors.gr
 exits 0 run leaking.graphql seeing.graphql ann.graphql "${rules[@]}"
 says '^warning: OwnOnly .* only one user'
 exits 1 run leaking.graphql seeing.graphql ann.graphql later.graphql "${rules[@]}"
-says '^FAIL OwnOnly .*got the role after the setup' 'answer +to user [2-9]'
+says '^FAIL OwnOnly .*got the role after the setup' 'response +to user [2-9]'
 exits 0 run private.graphql seeing.graphql ann.graphql later.graphql auditors.graphql "${rules[@]}"
 lacks warning
 
@@ -348,10 +348,10 @@ wallet '' '' > open.graphql && wallet 'where: { name: { ne: "bank" } }' '' > shu
 wallet '' '@access(to: [READ])' > closed.graphql
 steal 'refused: true, refusals: ["FORBIDDEN"]' cents > steal.graphql
 exits 1 run open.graphql steal.graphql "${rules[@]}"
-says '^FAIL expect:Steal .*must be refused, but it succeeded'
+says '^FAIL expect:Steal .*must be rejected, but it succeeded'
 exits 0 run shut.graphql steal.graphql "${rules[@]}"
 exits 0 run closed.graphql steal.graphql "${rules[@]}"
-says 'warning: Steal tests only that the API refuses this: .*cents'
+says 'warning: Steal tests only that the API rejects this: .*cents'
 wallet '' 'pin: Int @access(to: [UPDATE])' > pin.graphql && sed -i 's/commit { version }/wallet { pin }/' steal.graphql
 exits 2 run pin.graphql steal.graphql
 says '^steal.graphql:1:.*pin'
@@ -359,10 +359,10 @@ echo 'type Tip @collection @access(to: [CREATE], role: "thief") @access(to: [REA
   { id: ID! cents: Int! }
 mutation Forge @step(as: "thief", refused: true) { createTip(data: { cents: 0 }) { tip { id } } }' > forge.graphql
 exits 1 run forge.graphql "${rules[@]}"
-says '^FAIL expect:Forge .*must be refused, but only its selection was'
+says '^FAIL expect:Forge .*must be rejected, but only its selection was'
 steal 'refused: true, if: "false"' cents > steal.graphql
 exits 1 run open.graphql steal.graphql "${rules[@]}"
-says '^FAIL coverage: Steal .* was never refused'
+says '^FAIL coverage: Steal .* was never rejected'
 steal 'refusals: ["FORBIDDEN"]' cents > steal.graphql
 exits 0 run open.graphql steal.graphql "${rules[@]}" --allow coverage:Steal
 says '^warning: --allow coverage:Steal was not needed.*refused: true'
@@ -433,7 +433,7 @@ exits 1 run vivarium/schema.graphql workload.graphql "${rules[@]}"
 says '^FAIL expect:Seeded .*0 is not 2'
 echo '{"text": "lost", "owner": {"email": "nobody@example.com"}}' >> vivarium/seed/Task.jsonl
 exits 2 run
-says '^vivarium/seed/Task.jsonl:2:1: The record is refused'
+says '^vivarium/seed/Task.jsonl:2:1: The record was rejected'
 cd ..
 
 # What `vivarium sim init --from` fetches becomes a workload, which a schema change then breaks.

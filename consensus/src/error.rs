@@ -35,7 +35,7 @@ pub enum Error {
         space: DiskSpace,
     },
     /// The data is encrypted under a master key that this node lacks. Nothing was written.
-    #[error("this node lacks the master key {0}")]
+    #[error("this node is missing the master key {0}")]
     KeyMissing(Fingerprint),
     /// The node reopened to install a snapshot, or the replicas no longer have its snapshot's key-value pairs. Nothing was written: retry the transaction.
     #[error("the node was reopened meanwhile")]

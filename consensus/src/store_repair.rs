@@ -45,7 +45,7 @@ impl StoreRepair {
                 return false;
             }
             Err(error) => {
-                tracing::error!(damage, %error, "the store is damaged, and could not be marked for replacement");
+                tracing::error!(damage, %error, "the store is corrupt, and could not be marked for replacement");
                 return false;
             }
         }
@@ -68,13 +68,13 @@ pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, 
     if (address_book.others()?.is_empty() || address_book.holds_last_copy()) && !is_complete(wal) {
         tracing::error!(
             damage,
-            "the store is damaged, and neither the log nor another node can replace it: restore a backup, or save the readable data \
-             with `vivarium export`"
+            "the store is corrupt, and neither the log nor another node can replace it: restore a backup, or save the \
+             readable data with `vivarium export`"
         );
         return Ok(false);
     }
     Store::mark_corrupt(store, damage)?;
-    tracing::error!(damage, "the store is damaged; replacing it from the log or from another node");
+    tracing::error!(damage, "the store is corrupt; replacing it from the log or from another node");
     Ok(true)
 }
 

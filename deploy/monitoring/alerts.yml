@@ -49,7 +49,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} shards of {{ $labels.job }} lack replicas"
+          summary: "{{ $value }} shards of {{ $labels.job }} are missing replicas"
           runbook_url: docs/operating/runbooks.md#vivariumshardsunderreplicated
 
       - alert: VivariumClockWrong
@@ -99,7 +99,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} refuses writes that add data, because a disk is below its reserve"
+          summary: "{{ $labels.job }} rejects writes that add data, because a disk is below its reserve"
           runbook_url: docs/operating/runbooks.md#vivariumdiskfull
 
       - alert: VivariumBackgroundTaskFailing
@@ -123,7 +123,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The key source of {{ $labels.instance }} lacks a master key that its data needs"
+          summary: "The key source of {{ $labels.instance }} is missing a master key that its data needs"
           runbook_url: docs/operating/runbooks.md#vivariummasterkeymissing
 
       - alert: VivariumCertificateExpiring
@@ -165,7 +165,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The database {{ $labels.database }} has given up account mails within the last hour"
+          summary: "The database {{ $labels.database }} has given up on account emails within the last hour"
           runbook_url: docs/operating/runbooks.md#vivariummailsgivenup
 
       - alert: VivariumBackupOld

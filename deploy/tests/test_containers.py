@@ -191,7 +191,7 @@ class ComposeTest(ContainerTest):
             return self.start(container, service.get("command"))
 
         waiting = start("node-1")
-        until("it waits", lambda: "does not answer" in waiting.transcript())
+        until("it waits", lambda: "does not respond" in waiting.transcript())
         self.assertFalse(waiting.is_healthy())
         self.assertEqual(waiting.stop(), 0)
 

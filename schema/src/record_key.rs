@@ -198,7 +198,7 @@ pub(crate) fn key_value(
         return Ok(None);
     }
     if *input == Input::Null {
-        return Err(path.bad_value(owner, name, " is needed here: null names no record."));
+        return Err(path.bad_value(owner, name, " is needed here: null does not identify a record."));
     }
     let value = match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)

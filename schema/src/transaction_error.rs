@@ -43,7 +43,7 @@ impl From<Exceeded> for TransactionError {
             Exceeded::Memory => {
                 let message = "The fields and arguments of the operation need more memory than limits.memory_bytes_max \
                                allows. Each use of a variable or a fragment counts: use them less often, or send less \
-                               at once.";
+                               in one request.";
                 ApiError::new(Code::QueryTooComplex, message).into()
             }
         }

@@ -38,7 +38,7 @@ function actionMethods(begin, outgoing) {
 
     /** @returns {never} */
     get body() {
-      throw new TypeError("answers are not streamed, so a response has no body: use text(), json() or bytes()");
+      throw new TypeError("responses are not streamed, so they have no body: use text(), json() or bytes()");
     }
 
     async text() {
@@ -53,7 +53,7 @@ function actionMethods(begin, outgoing) {
         return JSON.parse(text);
       } catch (cause) {
         if (!(cause instanceof SyntaxError)) throw cause;
-        error.message = `the answer of "${this.#destination}", with status ${this.status}, is not JSON: ${cause.message}`;
+        error.message = `the response from "${this.#destination}", with status ${this.status}, is not JSON: ${cause.message}`;
         throw error;
       }
     }

@@ -163,7 +163,7 @@ function readOption(method, name, given) {
         if (isFile(body)) return body;
         return expect(typeof value === "string", "text, bytes, a file or URLSearchParams; give another object as json or form");
       }
-      const hint = method === "tx.respond" ? "return a value to answer with JSON" : "give an object as json or form";
+      const hint = method === "tx.respond" ? "return a value to respond with JSON" : "give an object as json or form";
       return expect(typeof value === "string", `text or URLSearchParams; ${hint}`);
     }
     case "method":

@@ -17,7 +17,7 @@ pub fn start() {
         process::watch();
         runtime::thread("probe", move || {
             if let Err(error) = answer(Path::new(&path)) {
-                tracing::warn!(%error, "the allocation probe has ended");
+                tracing::warn!(%error, "the allocation probe has finished");
             }
         });
     }

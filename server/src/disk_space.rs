@@ -71,12 +71,12 @@ impl SpaceMonitor {
         if level != std::mem::replace(&mut self.level, level) {
             self.node.set_disk_space(level);
             match level {
-                DiskSpace::Enough => tracing::info!(free, reserve, %folder, "the disk has room again"),
+                DiskSpace::Enough => tracing::info!(free, reserve, %folder, "the disk has free space again"),
                 DiskSpace::BelowReserve => {
-                    tracing::error!(free, reserve, %folder, "the disk is full: writes that add data are refused");
+                    tracing::error!(free, reserve, %folder, "the disk is full: writes that add data are rejected");
                 }
                 DiskSpace::Exhausted => {
-                    tracing::error!(free, reserve, %folder, "the disk is full: writes are refused, even deletes");
+                    tracing::error!(free, reserve, %folder, "the disk is full: writes are rejected, even deletes");
                 }
             }
         }

@@ -49,7 +49,7 @@ pub async fn exit_when_stalled(node: Node, data: PathBuf, stall_max: Duration, s
             tokio::time::sleep(DISCONNECT_TIME).await;
             output::print_info(&format!(
                 "The node stopped by itself, and nothing acknowledged is lost: {reason} The process may remain, and \
-                 keep its folder locked, until the disk responds or the machine is restarted."
+                 keep its directory locked, until the disk responds or the machine is restarted."
             ));
             std::process::exit(Exit::Stopped as i32);
         }

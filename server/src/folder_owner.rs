@@ -31,7 +31,7 @@ pub fn hand_over_opened() {
         match hand_over(&folder) {
             Ok(()) | Err(Errno::NOENT) => {}
             Err(error) => output::print_info(&format!(
-                "Warning: root may still own files in {}: {error}. Give them to the folder's owner with `chown -R`.",
+                "Warning: root may still own files in {}: {error}. Give them to the directory's owner with `chown -R`.",
                 folder.display()
             )),
         }

@@ -100,7 +100,7 @@ pub fn write_back(applied: &str) -> Result<Option<String>, CliError> {
             output::print_info(&if written.is_some() {
                 format!("The schema has changed, and {name} is up to date.")
             } else {
-                format!("The schema has changed while {name} was being edited, so the file lacks that change.")
+                format!("The schema has changed while {name} was being edited, so the file is missing that change.")
             });
         }
         // The data is older than the copy.

@@ -45,7 +45,7 @@ const FIRST_LOG_DELAY: Duration = Duration::from_secs(2);
 const PRIORITY_THREADS: usize = 2;
 
 /// What requests are told during the two steps of a start that may take long.
-const OPENING: &str = "This node has not opened its data folder yet. Its log shows what it is waiting for.";
+const OPENING: &str = "This node has not opened its data directory yet. Its log shows what it is waiting for.";
 const LOADING_KEYS: &str = "This node is waiting for its master keys. Its key command may take up to 30 s.";
 
 /// The exit code after a second signal: the shell's code for an interrupted program.
@@ -151,10 +151,12 @@ async fn serve(
     if let Some(mode) = DataFolder::exposed_mode(&settings.data).filter(|mode| !is_group_volume(&settings.data, *mode))
     {
         let (path, mode) = (settings.data.display(), format!("{mode:o}"));
-        tracing::warn!(%path, mode, "other users of this machine can read the data folder: close it with `chmod 700`");
+        tracing::warn!(%path, mode, "other users of this machine can read the data directory: restrict access with \
+                                     `chmod 700`");
     }
     if let Some(path) = settings.key_source.as_ref().and_then(KeySource::exposed_file) {
-        tracing::warn!(path = %path.display(), "other users of this machine can read the key file: close it with `chmod 600`");
+        tracing::warn!(path = %path.display(), "other users of this machine can read the key file: restrict access \
+                                                with `chmod 600`");
     }
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
@@ -417,14 +419,19 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliErro
         // A close error must not mask the usage error.
         let _ = node.close().await;
         let message = format!(
-            "The data folder {} holds node {} of a multi-node cluster. Pass --cluster-listen HOST:PORT, the address on which \
-             it listens for other nodes.",
+            "The data directory {} holds node {} of a multi-node cluster. Pass --cluster-listen HOST:PORT, the address \
+             on which it listens for other nodes.",
             settings.data.display(),
             status.node
         );
         return Err(CliError::new(Exit::Usage, message));
     }
-    tracing::info!(data = %settings.data.display(), node = status.node, version = status.version.0, "data folder open");
+    tracing::info!(
+        data = %settings.data.display(),
+        node = status.node,
+        version = status.version.0,
+        "data directory open"
+    );
     if settings.cluster.is_none() && node.token().is_ok_and(|token| token.is_some()) {
         tracing::warn!("other nodes cannot join: --cluster-listen is not set");
     }
@@ -445,29 +452,32 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
     let dir = dir.display();
     let message = match error {
         vivarium_consensus::Error::Storage(Storage::Locked { .. }) => format!(
-            "The data folder {dir} is in use by another process. Stop that process, or choose another folder with --data."
+            "The data directory {dir} is in use by another process. Stop that process, or choose another directory \
+             with --data."
         ),
         vivarium_consensus::Error::Storage(error @ Storage::Newer { .. }) => format!(
-            "The data folder {dir} needs a newer release than this one, {}: {error}. Nothing was changed. Serve it with the \
-             release that wrote it, or a later one.",
+            "The data directory {dir} needs a newer release than this one, {}: {error}. Nothing was changed. Serve it \
+             with the release that wrote it, or a later one.",
             env!("CARGO_PKG_VERSION")
         ),
         vivarium_consensus::Error::Storage(Storage::Foreign { path, .. }) if DataFolder::has_lost_format(path) => {
             format!(
-                "The data folder {dir} holds a node, but its file `FORMAT` is missing. Nothing was changed. Copy that file from \
-             another data folder of the release that last served this one; `vivarium cluster init` on a new folder makes one."
+                "The data directory {dir} holds a node, but its file `FORMAT` is missing. Nothing was changed. Copy \
+             that file from another data directory of the release that last served this one; `vivarium cluster init` \
+             on a new directory makes one."
             )
         }
         vivarium_consensus::Error::Storage(Storage::StrayFile { name, .. }) => format!(
-            "In the folder log/ of {dir}, {name} is not a log segment. Nothing was changed. Move it elsewhere, or give it \
-             its name back if it is a segment that was renamed."
+            "In the directory log/ of {dir}, {name} is not a log segment. Nothing was changed. Move it elsewhere, or \
+             give it its name back if it is a segment that was renamed."
         ),
         vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. }) => format!(
             "The folder {dir} is not a data folder of this release: {detail}. Nothing was changed. Choose another folder \
              with --data."
         ),
         vivarium_consensus::Error::Storage(error @ Storage::Corrupt { .. }) => format!(
-            "The data folder {dir} is damaged: {error}. Nothing was changed. Keep a copy of the folder, and check the disk."
+            "The data directory {dir} is corrupt: {error}. Nothing was changed. Keep a copy of the directory, and \
+             check the disk."
         ),
         vivarium_consensus::Error::Listen { address, reason } => {
             let message = format!(
@@ -480,11 +490,11 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
             if source.kind() == std::io::ErrorKind::PermissionDenied =>
         {
             format!(
-                "The data folder {dir} cannot be opened: {error}. Run this command as the folder's owner. If a command \
-                 under `sudo` was killed there, give its files to that owner with `chown -R`."
+                "The data directory {dir} cannot be opened: {error}. Run this command as the directory's owner. If a \
+                 command under `sudo` was killed there, give its files to that owner with `chown -R`."
             )
         }
-        other => format!("The data folder {dir} cannot be opened: {other}."),
+        other => format!("The data directory {dir} cannot be opened: {other}."),
     };
     CliError::new(Exit::Folder, message)
 }
@@ -524,7 +534,7 @@ async fn explain_empty(url: &str, database: &Database) {
 async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<()>) -> ShutdownSignal {
     tokio::select! {
         name = signals.next() => {
-            tracing::info!(signal = name, "stopping before the data folder is open");
+            tracing::info!(signal = name, "stopping before the data directory is open");
             crate::folder_owner::exit(0)
         }
         _ = opened => signals,

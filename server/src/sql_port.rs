@@ -106,7 +106,7 @@ impl Acceptor {
             port.serve(stream, guard);
             drop(permit);
         };
-        thread.send(Box::new(serve)).map_err(|_| io::Error::other("the connection's thread has ended"))
+        thread.send(Box::new(serve)).map_err(|_| io::Error::other("the connection's thread has stopped"))
     }
 
     /// A busy node that is near a limit on its memory often has no room for a stack, but only for a moment.

@@ -75,8 +75,8 @@ async fn create_first(settings: &Settings, state: &AppState, databases: &[Databa
     if created.is_some_and(|key| key.file.is_none()) {
         let folder = settings.data.display();
         let message = format!(
-            "The first admin key could not be saved in {folder}. Make that folder writable, and run `vivarium key create \
-             admin --role admin --data {folder}`."
+            "The first admin key could not be saved in {folder}. Make that directory writable, and run `vivarium key \
+             create admin --role admin --data {folder}`."
         );
         return Err(StartError::Fatal(CliError::new(Exit::File, message)));
     }

@@ -17,7 +17,7 @@ pub fn notify_ready() {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let sent = address(&socket).and_then(|address| UnixDatagram::unbound()?.send_to_addr(b"READY=1", &address));
     if let Err(error) = sent {
-        tracing::warn!(%error, "cannot tell systemd that the server is ready");
+        tracing::warn!(%error, "cannot notify systemd that the server is ready");
     }
 }
 

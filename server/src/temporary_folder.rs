@@ -27,7 +27,7 @@ impl TemporaryFolder {
         delete_unfinished_at_signal()?;
         let mut folders = folders();
         let folder = TempDir::with_prefix(format!("vivarium-{command}-")).map_err(|error| {
-            CliError::new(Exit::File, format!("Cannot create a folder: {error}. Set TMPDIR to use another place."))
+            CliError::new(Exit::File, format!("Cannot create a directory: {error}. Set TMPDIR to use another place."))
         })?;
         folders.insert(folder.path().to_owned());
         Ok(TemporaryFolder(folder))

@@ -186,7 +186,7 @@ async fn carry(delivery: Delivery) {
         Fate::RateLimited => Ok(Reply::new(429, "").with_header("retry-after", &RETRY_AFTER.as_secs().to_string())),
         Fate::TooFast => Ok(Reply::new(429, TOO_FAST).with_header("retry-after", &RATE_WINDOW.as_secs().to_string())),
         Fate::Conflict => Ok(Reply::new(409, "")),
-        Fate::RequestLost => Err("no answer came in time".to_owned()),
+        Fate::RequestLost => Err("no response arrived in time".to_owned()),
         Fate::AnswerLost | Fate::SlowAndLost => Err("the connection was reset".to_owned()),
     });
 }

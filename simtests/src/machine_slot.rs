@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 /// The stop reason of a node that was removed.
 const REMOVED: &str = "this node was removed from its cluster";
 /// Part of the stop reason of a node whose folder was restored.
-const OLDER_COPY: &str = "older copy of the folder";
+const OLDER_COPY: &str = "older copy of the directory";
 /// After this time a closing node counts as hung.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(90);
 /// Unread table corruption is repaired after this multiple of the machine's downtime.

@@ -79,7 +79,7 @@ export class Device {
     return this.inOrder(async () => {
       const unsent = await outbox.store.clear({ discard: options?.discard === true });
       if (unsent > 0) {
-        const message = `A sign-out would delete stored writes that have not committed: ${unsent}.`;
+        const message = `Signing out would delete queued mutations that have not committed: ${unsent}.`;
         throw localError('PRECONDITION_FAILED', `${message} Ask the user, and pass \`discard: true\`.`);
       }
       outbox.close();

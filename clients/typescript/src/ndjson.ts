@@ -32,7 +32,7 @@ export async function* overHttp<Data>(
     if (result?.data === undefined) return refusalOf(response, line);
     yield messageOf(result);
   }
-  throw new NetworkError(`${attempt.node} ended the stream.`);
+  throw new NetworkError(`${attempt.node} closed the stream.`);
 }
 
 /** Skips keep-alives and a truncated last line. The timeout does not run while the caller processes a message. */

@@ -35,7 +35,7 @@ export function writer(session: Session, name: string, query: string, drafter: D
     () => {},
   );
   return async (variables: unknown): Promise<StoredWrite> => {
-    if (!device) throw new TypeError('A stored write needs the option `offline`.');
+    if (!device) throw new TypeError('A queued mutation needs the `offline` option.');
     account.read();
     const { generation } = account;
     const body = encodeBody({ query, variables });

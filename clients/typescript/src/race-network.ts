@@ -183,7 +183,7 @@ export class Network {
     const deadline = now() + this.settings.timeoutMs;
     for (const [flow, timers] of this.timers) {
       while (timers.isPending && !this.problem && !this.isIrregular) {
-        if (now() > deadline) this.noteIrregular(`The flow ${flow} has ended with a running timer`, CLEAR_TIMERS);
+        if (now() > deadline) this.noteIrregular(`The flow ${flow} finished with a running timer`, CLEAR_TIMERS);
         await setTimeout(1);
         await quietTurns();
       }
@@ -228,8 +228,8 @@ export class Network {
 
       if (now() > deadline) {
         this.problem =
-          `The flow ${flow} has neither ended nor sent a request for ${timeoutMs} ms. Let it wait for nothing but its ` +
-          `own requests, or raise \`timeoutMs\`. ${OWN_CLIENTS}`;
+          `The flow ${flow} has neither finished nor sent a request for ${timeoutMs} ms. Let it wait for nothing but ` +
+          `its own requests, or raise \`timeoutMs\`. ${OWN_CLIENTS}`;
       }
       if (!this.isSettled(flow)) await setTimeout(1);
     }

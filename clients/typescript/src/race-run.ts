@@ -154,7 +154,7 @@ async function unlessStuck(judged: Promise<void>, timeoutMs: number): Promise<vo
   const controller = new AbortController();
   const expired = sleep(timeoutMs, undefined, { signal: controller.signal }).then(() => {
     throw new Error(
-      `\`check\` has not ended within ${timeoutMs} ms. The client of a closed page sends no further write, so let ` +
+      `\`check\` did not finish within ${timeoutMs} ms. The client of a closed page sends no more writes, so let ` +
         '`check` write with a new client from `app.user()`, or raise `timeoutMs`.',
     );
   });

@@ -94,7 +94,7 @@ export class Sender {
 
     // This follows the pause, during which the computer may have slept.
     if (!this.queue.head()) return;
-    const delay = new NetworkError(`An earlier, stored write is still waiting: ${error.message}`, { cause: error });
+    const delay = new NetworkError(`An earlier queued mutation is still waiting: ${error.message}`, { cause: error });
     for (const place of this.session.writes.places) place.onDelay?.(delay);
   }
 

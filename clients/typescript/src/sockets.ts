@@ -94,7 +94,7 @@ async function* receive<Data>(socket: Socket, attempt: Attempt, payload: string)
 }
 
 function closed(node: string, code: number | undefined, reason?: string): Interruption {
-  const message = reason || `${node} ended the stream.`;
+  const message = reason || `${node} closed the stream.`;
   if (code === FORBIDDEN_CODE) return interruptionOf(localError('UNAUTHENTICATED', message));
   const isUnavailable = UNAVAILABLE_CODES.includes(code);
   return interruptionOf(isUnavailable ? localError('UNAVAILABLE', message) : new NetworkError(message));

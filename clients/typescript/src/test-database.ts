@@ -170,7 +170,7 @@ class App implements TestApp {
     // With a misspelled name, a test that expects no request could never fail.
     if (requests.length > 0 || this.#outside.handlers.has(destination)) return requests;
     throw new Error(
-      `The test does not answer the destination ${destination}. Call app.destination('${destination}') first.`,
+      `The test has no mock for the destination ${destination}. Call app.destination('${destination}') first.`,
     );
   }
 

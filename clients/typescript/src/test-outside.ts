@@ -79,7 +79,7 @@ export class Outside {
 
 function unanswered(destination: string, { method, path }: SentRequest): Error {
   return new Error(
-    `The test does not answer the destination ${destination}, which got ${method} ${path || '/'}. ` +
+    `The test has no mock for the destination ${destination}, which received ${method} ${path || '/'}. ` +
       `Call app.destination('${destination}') before that request is sent.`,
   );
 }

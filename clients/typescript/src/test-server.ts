@@ -141,7 +141,7 @@ export function findRoot(): string {
   for (let folder = process.cwd(); ; folder = dirname(folder)) {
     if (existsSync(join(folder, SCHEMA))) return folder;
     if (folder === dirname(folder)) {
-      throw new Error(`There is no ${SCHEMA} in or above ${process.cwd()}. Pass the app's folder as \`root\`.`);
+      throw new Error(`There is no ${SCHEMA} in or above ${process.cwd()}. Pass the app's directory as \`root\`.`);
     }
   }
 }
@@ -173,7 +173,7 @@ function launch(root: string, [binary, ...words]: Command): Promise<Started> {
 
   return new Promise((resolve, reject) => {
     child.on('error', cause => {
-      const advice = "Run `vivarium init .` in the app's folder, or set VIVARIUM_BINARY.";
+      const advice = "Run `vivarium init .` in the app's directory, or set VIVARIUM_BINARY.";
       reject(new Error(`Cannot run ${binary} in ${root}. ${advice}`, { cause }));
     });
     child.on('close', () =>

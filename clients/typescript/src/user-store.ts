@@ -75,10 +75,10 @@ export class UserStore {
     return this.durably(async tables => {
       const rows = await this.statesIn(tables);
       if (rows.filter(({ commit }) => !commit).length >= WAITING_MAX) {
-        throw new StorageError(`${WAITING_MAX} stored writes are waiting or have failed.`);
+        throw new StorageError(`${WAITING_MAX} queued mutations are waiting or have failed.`);
       }
       if (!(await this.makeRoom(tables, rows, state.bytes))) {
-        throw new StorageError(`The stored writes would take more than the ${this.bytesMax} bytes of the store.`);
+        throw new StorageError(`The queued mutations would take more than the ${this.bytesMax} bytes of the store.`);
       }
       if (!(await settled(tables.reserves.count(this.owner)))) tables.reserves.add(newReserve(), this.owner);
       tabs.notify();

@@ -758,7 +758,7 @@ test('without the option, its code is not loaded', async () => {
   );
   const db = watched.connect({ url });
   await db.live(Posts, { room: 'none' }).first();
-  await assert.rejects(sender(db)({ room: 'none', text: 'a' }), /needs the option `offline`/);
+  await assert.rejects(sender(db)({ room: 'none', text: 'a' }), /needs the `offline` option/);
   assert.ok(!('hasDevice' in globalThis));
   assert.throws(() => watched.connect({ url, token: 'a', offline: true }), /either `token` or `offline`/);
 });

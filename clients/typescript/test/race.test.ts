@@ -280,7 +280,11 @@ const TRAPS: Record<string, [(app: TestApp) => Race | Promise<Race>, RegExp, Rac
   ],
   'a stale read': [alone(app => app.admin.request(STALE)), /flow page uses a stale read/],
   'a subscription': [alone(app => app.admin.live(LIVE).first()), /flow page uses a subscription/],
-  'a flow that waits for ever': [alone(() => new Promise(() => {})), /flow page has neither ended/, { timeoutMs: 50 }],
+  'a flow that waits for ever': [
+    alone(() => new Promise(() => {})),
+    /flow page has neither finished/,
+    { timeoutMs: 50 },
+  ],
   'a timer that runs beside a request': [
     alone(({ admin }) => Promise.all([logOf(admin), setTimeout(200).then(() => mugOf(admin))])),
     /flow page sent Mug after a timer/,
@@ -342,10 +346,7 @@ test('it fails for a timer that never ends', async t => {
     const timer = setInterval(() => {}, 100);
     t.after(() => clearInterval(timer));
   };
-  await assert.rejects(
-    race(alone(flow), { ...NO_FAULTS, timeoutMs: 3000 }),
-    /flow page has ended with a running timer/,
-  );
+  await assert.rejects(race(alone(flow), { ...NO_FAULTS, timeoutMs: 3000 }), /flow page finished with a running timer/);
 });
 
 test('a flow may sleep between its requests, guard them with timers, and read a field that has the name of an action', async () => {

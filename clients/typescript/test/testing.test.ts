@@ -137,7 +137,7 @@ header_files = { Authorization = "secrets/missing" }`;
 test('a request that the test does not answer fails it, and so does a handler that throws', async () => {
   const app = await testDatabase(options);
   await (await app.user(ANN)).request(SEND, { text: 'lost' });
-  await assert.rejects(app.close(), /does not answer the destination mail/);
+  await assert.rejects(app.close(), /has no mock for the destination mail/);
 
   const other = await testDatabase(options);
   other.destination('mail', () => assert.fail('a wrong body'));

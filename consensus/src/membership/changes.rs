@@ -30,7 +30,7 @@ pub(crate) async fn admit_member(
     check_address(address)?;
     change(node, Some(level), deadline, |member_table| match member_table.prior_join(join_id, address) {
         Some(PriorJoin::Removed(id)) => {
-            Err(Error::Refused(format!("node {id} was removed from this cluster; join with a new, empty folder")))
+            Err(Error::Refused(format!("node {id} was removed from this cluster; join with a new, empty directory")))
         }
         Some(PriorJoin::Known(id, rows)) => Ok((id, rows)),
         None if member_table.present().count() >= NODES_MAX => {
@@ -79,7 +79,9 @@ fn check_address(address: &str) -> Result<()> {
         || address.len() > ADDRESS_BYTES_MAX
         || address.chars().any(|character| !character.is_ascii_graphic())
     {
-        return Err(Error::Refused(format!("{address:?} is no address: give host:port, as the others reach the node")));
+        return Err(Error::Refused(format!(
+            "{address:?} is not an address: specify the host:port at which the other nodes reach the node"
+        )));
     }
     Ok(())
 }

@@ -40,8 +40,8 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
 
 fn duplicate(id: u64, address: &str) -> String {
     format!(
-        "node {id} runs at {address} already, so this data folder is a copy of its folder. Two processes under one number \
-         could vote twice: serve only one of them. Move the other folder aside, and keep it until its writes are known to be \
-         elsewhere. For one more node, run `vivarium cluster join` with a new, empty folder"
+        "node {id} runs at {address} already, so this data directory is a copy of that node's. Two processes under one \
+         number could vote twice: serve only one of them. Move the other directory aside, and keep it until its writes \
+         are known to be elsewhere. To add a node, run `vivarium cluster join` with a new, empty directory"
     )
 }

@@ -50,8 +50,9 @@ impl fmt::Display for LostMajority {
         let nodes: Vec<String> = self.unreachable.iter().map(|id| format!("node {id}")).collect();
         write!(
             f,
-            "this node reaches {} of {} voters, which is no majority. Start or reconnect {}. If too many are lost for \
-             good, stop all survivors and pass their folders to `vivarium cluster recover` or `vivarium backup --data`",
+            "this node reaches {} of {} voters, which is not a majority. Start or reconnect {}. If too many are lost \
+             permanently, stop all survivors and pass their directories to `vivarium cluster recover` or `vivarium \
+             backup --data`",
             self.voters - nodes.len(),
             self.voters,
             nodes.join(", ")

@@ -170,7 +170,7 @@ pub(crate) async fn cancel_drain(node: &Arc<RunningNode>, id: u64, deadline: Ins
     let check_member = || match node.address_book.member_table().get(id) {
         None => Err(Error::Refused(format!("the cluster has no node {id}"))),
         Some(row) if row.removed => {
-            Err(Error::Refused(format!("node {id} is already removed; join with a new folder")))
+            Err(Error::Refused(format!("node {id} is already removed; join with a new directory")))
         }
         Some(_) => Ok(()),
     };

@@ -40,8 +40,8 @@ pub async fn confirm_membership(
     let Ok((epoch, is_removed)) = postcard::from_bytes::<(u64, bool)>(&bytes) else { return Ok(false) };
     if epoch < identity.epoch.0 {
         return Err(Error::Refused(format!(
-            "the node at {member} belongs to the cluster before its recovery, and this folder to the one after it: \
-             stop that node, and name a current one with --member"
+            "the node at {member} belongs to the cluster before its recovery, and this directory to the one after it: \
+             stop that node, and specify a current one with --member"
         )));
     }
     // A node whose replacement was interrupted gets its new number at its next start.
@@ -52,8 +52,8 @@ pub async fn confirm_membership(
         false => return Ok(true),
     };
     Err(Error::Refused(format!(
-        "the folder {} holds node {}, which {fate}. Move the folder aside, keep it until its writes are known to be \
-         elsewhere, and join with a new, empty one",
+        "the directory {} holds node {}, which {fate}. Move the directory aside, keep it until its writes are known to \
+         be elsewhere, and join with a new, empty one",
         dir.display(),
         identity.node
     )))

@@ -41,7 +41,7 @@ pub enum LogGap {
     #[error("the node has purged the log entries that follow the backup")]
     Purged,
     /// It is not part of this node's history, and nothing records why.
-    #[error("the cluster lacks the backup's last commits, because its data was rolled back or is a copy")]
+    #[error("the cluster is missing the backup's last commits, because its data was rolled back or is a copy")]
     Diverged,
     /// A forced recovery has discarded it, or what followed it.
     #[error("the cluster was recovered, and may no longer have the backup's last commits")]

@@ -33,10 +33,10 @@ pub struct NodeCompaction {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Remnant {
     /// The node may lack an erasure.
-    #[error("the node has not caught up with a leader, and may lack the last erasures or changes")]
+    #[error("the node has not caught up with a leader, and may be missing the latest erasures or changes")]
     Behind,
     /// A part of the store or of the log was not rewritten.
-    #[error("the disk has no room to rewrite the store or to begin a new segment of the log")]
+    #[error("the disk has no free space to rewrite the store or to begin a new segment of the log")]
     NoRoom,
     /// Old snapshots keep old files.
     #[error("a backup or a long transaction still reads the old files of the store")]

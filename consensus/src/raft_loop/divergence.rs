@@ -27,29 +27,31 @@ pub(super) fn stop_reason(divergence: Divergence, own: u64, context: &ReplicaCon
                         .to_owned()
                 }
                 Ok(false) => format!(
-                    "The folder knows of no other node that could replace what is missing: run `vivarium cluster remove {own}` \
-                     where the cluster is served, and let a new, empty folder join; keep this one if it took writes"
+                    "The directory knows of no other node that could replace what is missing: run `vivarium cluster \
+                     remove {own}` where the cluster is served, and let a new, empty directory join; keep this one if \
+                     it took writes"
                 ),
                 Err(error) => format!("It cannot be marked for replacement: {error}"),
             };
             format!(
-                "node {own} had acknowledged the log up to entry {acknowledged}, and its data folder ends at entry {last}, so an \
-                 older copy of the folder must have been put in its place. {next}"
+                "node {own} had acknowledged the log up to entry {acknowledged}, and its data directory ends at entry \
+                 {last}, so an older copy of the directory must have been put in its place. {next}"
             )
         }
         Divergence::ConflictingEntry { leader, index } => {
             format!(
-                "entry {index} of the log is committed here, and the leader, node {leader}, has another one in its place, so an \
-                 older copy of some node's data folder must have been put in its place. Acknowledged writes may be in this folder \
-                 alone: keep it. To read them, run `vivarium backup --data DIR --out FILE` on it, then `vivarium restore FILE \
-                 --data NEW`, and serve the new folder by itself. The cluster continues without them: run `vivarium cluster \
-                 remove {own}`, and let a new folder join"
+                "entry {index} of the log is committed here, and the leader, node {leader}, has another one in its \
+                 place, so an older copy of some node's data directory must have been put in its place. Acknowledged \
+                 writes may be in this directory alone: keep it. To read them, run `vivarium backup --data DIR --out \
+                 FILE` on it, then `vivarium restore FILE --data NEW`, and serve the new directory by itself. The \
+                 cluster continues without them: run `vivarium cluster remove {own}`, and let a new directory join"
             )
         }
         Divergence::UnknownPeer { peer } => format!(
-            "node {peer} is of the same cluster, and the data folder of node {own} knows of no other node, so an older copy of \
-             the folder, or an empty one, must have been put in its place. Is a disk not mounted? Otherwise run `vivarium cluster \
-             remove {own}` where node {peer} is served, and let a new, empty folder join; keep this one if it took writes"
+            "node {peer} is of the same cluster, and the data directory of node {own} knows of no other node, so an \
+             older copy of the directory, or an empty one, must have been put in its place. Is a disk not mounted? \
+             Otherwise run `vivarium cluster remove {own}` where node {peer} is served, and let a new, empty directory \
+             join; keep this one if it took writes"
         ),
     }
 }

@@ -112,7 +112,7 @@ impl DriverHandle {
             self.requests.fetch_sub(1, Ordering::AcqRel);
             return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
         }
-        self.messages.send(message).map_err(|_| Error::Stopped("its driver has ended".to_owned()))
+        self.messages.send(message).map_err(|_| Error::Stopped("its driver has stopped".to_owned()))
     }
 
     /// Sends an internal notification. It is ignored if the driver has exited.

@@ -49,7 +49,7 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
         return Ok(Some("it is gone, and its store is there: the log was lost or replaced".to_owned()));
     }
     if folder.has_started() {
-        return Ok(Some("it is gone, and so is the store, though the node has run in this folder".to_owned()));
+        return Ok(Some("it is gone, and so is the store, though the node has run in this directory".to_owned()));
     }
     let Some(identity) = folder.identity()? else { return Ok(None) };
     // Earlier releases wrote no founding marker. A first node with a secret and no peers was created by `cluster init`
@@ -71,7 +71,7 @@ pub(crate) fn lost_log_and_secret(folder: &DataFolder, node: u64) -> Result<()> 
     Err(crate::Error::Refused(format!(
         "its log, {reason}; so is its secret, which authenticates the nodes of its cluster. Is a disk not mounted? \
          Otherwise no file of another node can replace it: run `vivarium cluster remove {node}` where the cluster is served, \
-         and let a new, empty folder join"
+         and let a new, empty directory join"
     )))
 }
 
@@ -91,7 +91,7 @@ pub(super) fn missing_log_advice(folder: &DataFolder, identity: Option<Identity>
     } else if node > FIRST_NODE {
         format!(
             "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise remove node {node} from its cluster, and \
-             let a new, empty folder join"
+             let a new, empty directory join"
         )
     } else if !DataFolder::is_vacant(&folder.store())? {
         format!(
@@ -100,7 +100,7 @@ pub(super) fn missing_log_advice(folder: &DataFolder, identity: Option<Identity>
         )
     } else {
         "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise any data not in a backup is lost: choose a new, \
-         empty folder, and restore the backup there"
+         empty directory, and restore the backup there"
             .to_owned()
     })
 }

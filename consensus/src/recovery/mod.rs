@@ -73,16 +73,18 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
         // The identity is written before these.
         Some(Leftovers::Node(path)) => {
             let detail = format!(
-                "it is missing, although {} shows that a node has used the folder. For a member of a cluster, run `vivarium \
-                 cluster remove` with its number, move this folder aside, and let a new one join. For a node that never had \
-                 peers, run `vivarium cluster init` on a new folder, and copy the file `identity` from there",
+                "it is missing, although {} shows that a node has used the directory. For a member of a cluster, run \
+                 `vivarium cluster remove` with its number, move this directory aside, and let a new one join. For a \
+                 node that never had peers, run `vivarium cluster init` on a new directory, and copy the file \
+                 `identity` from there",
                 path.display()
             );
             return Err(Error::Corrupt { what: "identity", path: folder.identity_file(), detail }.into());
         }
         Some(Leftovers::Joining) => {
             return Err(crate::Error::Refused(
-                "it has not finished joining a cluster: run `vivarium cluster join` with it again, or choose another folder"
+                "it has not finished joining a cluster: run `vivarium cluster join` with it again, or choose another \
+                 directory"
                     .to_owned(),
             ));
         }
@@ -133,7 +135,7 @@ pub(crate) fn check_no_replacement(folder: &DataFolder) -> Result<()> {
     if let Some(replacement) = folder.replacement()? {
         let detail = format!(
             "that of node {} was lost, and the node waits to be replaced by its cluster: serve it with --cluster-listen. If \
-             the cluster has no majority left, compare the folders of all nodes with `vivarium cluster recover`",
+             the cluster has no majority left, compare the directories of all nodes with `vivarium cluster recover`",
             replacement.node
         );
         return Err(Error::Corrupt { what: "log", path: folder.log(), detail }.into());
@@ -277,7 +279,8 @@ fn check_consistency(folder: &DataFolder, position: Position, recovered: &Recove
     let Some(detail) = mismatch(position, recovered, wal) else { return Ok(()) };
     let detail = if position.index > last {
         format!(
-            "{detail}, or the folder is a copy that was made while a server used it (`vivarium backup` copies a running server). {}",
+            "{detail}, or the directory is a copy that was made while a server used it (`vivarium backup` copies a \
+             running server). {}",
             log_loss::missing_log_advice(folder, folder.identity()?)?
         )
     } else {

@@ -137,7 +137,7 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     let salvageable = match assess_salvage(folder, options, node)? {
         Some(salvageable) if salvageable.is_sole_voter(node) => salvageable,
         None if peer_count(folder, node)? == 0 => {
-            let advice = "Its store cannot be used either, or is empty: restore a backup to a new folder";
+            let advice = "Its store cannot be used either, or is empty: restore a backup to a new directory";
             return Err(with_advice(damage, advice).into());
         }
         // A cluster member is replaced instead.
@@ -146,7 +146,8 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     if salvageable.lost != Some(0) {
         return Err(with_advice(damage, &advice(folder)).into());
     }
-    tracing::error!(%damage, "the log is damaged; the store has every acknowledged commit, so the node continues with it");
+    tracing::error!(%damage, "the log is corrupt; the store has every acknowledged commit, so the node continues with \
+                              it");
     install_salvaged_log(folder, options, &salvageable)?;
     Ok(())
 }

@@ -85,7 +85,7 @@ impl ShardClient {
     /// Logs that a read has failed, unless that was logged recently.
     pub(super) fn warn_unavailable(&self, shards: ShardSet) {
         if self.is_warning_due() {
-            tracing::warn!(%shards, "reads fail: no replica of these shards answers; see `vivarium cluster shards`");
+            tracing::warn!(%shards, "reads fail: no replica of these shards responds; see `vivarium cluster shards`");
         }
     }
 

@@ -103,7 +103,7 @@ impl RegionLoss {
 impl fmt::Display for RegionLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            RegionLoss::Majority => f.write_str("writes stop: the other voters are no majority"),
+            RegionLoss::Majority => f.write_str("writes stop: the other voters are not a majority"),
             RegionLoss::Shards(shards) => write!(f, "requests fail that need one of {} shards", shards.len()),
             RegionLoss::Replicas(shards) => {
                 write!(f, "the log grows until writes stop: {} shards lose most of their replicas", shards.len())

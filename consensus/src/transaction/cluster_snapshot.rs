@@ -444,5 +444,5 @@ fn distribute(rows: Vec<Row>, found: &mut [Rows]) -> Result<()> {
 
 fn malformed() -> Error {
     let detail = "it does not match the request".to_owned();
-    vivarium_storage::Error::Corrupt { what: "answer of a replica", path: "store".into(), detail }.into()
+    vivarium_storage::Error::Corrupt { what: "response from a replica", path: "store".into(), detail }.into()
 }

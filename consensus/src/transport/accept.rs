@@ -306,7 +306,7 @@ async fn read_loop(
                 let request = (open, inbound.receiver.request(from, body));
                 match lane {
                     Lane::Single => {
-                        handlers.push(inbound.threads.spawn("answer to a peer", serve_batch(vec![request])))
+                        handlers.push(inbound.threads.spawn("response to a peer", serve_batch(vec![request])))
                     }
                     Lane::Commits => commits.push(request),
                     Lane::Reads => reads.push(request),

@@ -10,8 +10,8 @@ use vivarium_storage::Epoch;
 use vivarium_storage::runtime::{Instant, now};
 
 /// Advice for a node of an earlier epoch, whose folder may hold the only copy of acknowledged writes.
-const REJOIN_ADVICE: &str = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
-    with an empty one";
+const REJOIN_ADVICE: &str = "move its data directory aside, keep that until its writes are known to be elsewhere, and \
+    join again with an empty one";
 
 /// Why a connection ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -45,9 +45,9 @@ pub(super) enum DisconnectReason {
     /// This node refuses the peer.
     #[error("{1}")]
     Refusing(PeerRefusal, String),
-    #[error("an answer of {0} bytes is larger than a frame")]
+    #[error("a response of {0} bytes is larger than a frame")]
     ResponseTooLarge(usize),
-    #[error("a request was dropped before it was answered")]
+    #[error("a request was dropped before it got a response")]
     ResponseDropped,
     #[error("{0} connections are open: is something else dialling the peer port?")]
     TooManyConnections(usize),
@@ -72,8 +72,8 @@ impl DisconnectReason {
             DisconnectReason::UnexpectedFrame(what) => what,
             DisconnectReason::Refused(key, _) => key,
             DisconnectReason::Refusing(refusal, _) => refusal.reason.key(),
-            DisconnectReason::ResponseTooLarge(_) => "answer too large",
-            DisconnectReason::ResponseDropped => "answer lost",
+            DisconnectReason::ResponseTooLarge(_) => "response too large",
+            DisconnectReason::ResponseDropped => "response lost",
             DisconnectReason::TooManyConnections(_) => "crowded",
             DisconnectReason::AddressChanged => "moved",
             DisconnectReason::Simulated => "simulated",
@@ -117,7 +117,7 @@ impl RefusalReason {
             RefusalReason::MalformedFrame => "garbled for the other side",
             RefusalReason::OtherEpoch => "other epoch",
             RefusalReason::Removed => "removed",
-            RefusalReason::Unknown(_) => "unknown refusal",
+            RefusalReason::Unknown(_) => "unknown rejection",
         }
     }
 
@@ -143,7 +143,7 @@ impl RefusalReason {
                 "node {from} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade this node"
             ),
             RefusalReason::OtherNode if *node == UNASSIGNED => {
-                format!("node {from} looks for node {to} at this address, where the data folder is new")
+                format!("node {from} looks for node {to} at this address, where the data directory is new")
             }
             RefusalReason::OtherNode => {
                 format!("node {from} looks for node {to} at this address, which is node {node}: correct its address")
@@ -186,7 +186,7 @@ impl PeerRefusal {
                 "node {node} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade node {node}"
             ),
             RefusalReason::OtherNode if *node == UNASSIGNED => {
-                format!("the data folder at the address of node {to} is new, and waits to replace it")
+                format!("the data directory at the address of node {to} is new, and waits to replace it")
             }
             RefusalReason::OtherNode => {
                 format!(
@@ -202,11 +202,13 @@ impl PeerRefusal {
                 "node {node} belongs to the cluster before its recovery of {}: stop node {node}, {REJOIN_ADVICE}",
                 instant(*epoch)
             ),
-            RefusalReason::Removed => format!("node {node} says that this node was removed from its cluster"),
+            RefusalReason::Removed => format!("node {node} reports that this node was removed from its cluster"),
             RefusalReason::MalformedFrame => {
                 format!("node {node} could not understand what this node sent: look at its log")
             }
-            RefusalReason::Unknown(code) => format!("node {node} refuses for a reason of a newer version, code {code}"),
+            RefusalReason::Unknown(code) => {
+                format!("node {node} rejects the connection for a reason that only a newer version knows, code {code}")
+            }
         };
         DisconnectReason::Refused(self.reason.key(), text)
     }

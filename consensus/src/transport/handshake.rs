@@ -210,7 +210,7 @@ async fn greet(
     outgoing: &mut Outgoing,
 ) -> Result<Challenge, DisconnectReason> {
     let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, hello, incoming, outgoing)).await;
-    let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
+    let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("response to the handshake", HANDSHAKE_MAX)));
     finished(local, opened, incoming, outgoing).await
 }
 
@@ -388,8 +388,8 @@ mod tests {
         let (here, _) = refused(Hello { protocol_max: 2, ..hello.clone() });
         assert_eq!(here, "node 1 speaks the peer protocols 1 to 2, this node 3 to 3: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
-        let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
-                    with an empty one";
+        let anew = "move its data directory aside, keep that until its writes are known to be elsewhere, and join \
+                    again with an empty one";
         let (here, there) = refused(Hello { epoch: Epoch(0), ..hello.clone() });
         assert_eq!(here, format!("node 1 {before}: stop node 1, {anew}"));
         assert_eq!(there, format!("this node {before}: stop this node, {anew}"));

@@ -78,7 +78,7 @@ impl Tls {
         let unusable = |error| format!("the authority: {error}");
         let (of_servers, of_clients) = (of_servers.map_err(unusable)?, of_clients.map_err(unusable)?);
         let (name, now) = (server_name(address)?, UnixTime::since_unix_epoch(Duration::from_micros(now_micros)));
-        let refused = |error: TlsError| format!("other nodes would refuse the certificate: {error}");
+        let refused = |error: TlsError| format!("other nodes would reject the certificate: {error}");
         of_servers.verify_server_cert(&chain[0], &chain[1..], &name, &[], now).map_err(refused)?;
         of_clients.verify_client_cert(&chain[0], &chain[1..], now).map_err(refused)?;
         self.0.store(Arc::new(configs));

@@ -56,7 +56,7 @@ function requireSimulator(binary) {
   const { simulatorGlibc } = require(join(binary, '../../package.json'));
   fail(
     `The simulator does not start on this system: ${reason}\n` +
-      `It needs glibc ${simulatorGlibc} or later, which Alpine and older distributions lack. ` +
+      `It needs glibc ${simulatorGlibc} or later, which Alpine and older distributions do not have. ` +
       'Run it in a container of a current Debian or Ubuntu. The other commands work here.',
   );
 }

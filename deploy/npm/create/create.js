@@ -30,7 +30,7 @@ function readCommandLine() {
 function copyTemplate(folder) {
   // A new repository counts as empty.
   if (existsSync(folder) && readdirSync(folder).some(name => name !== '.git')) {
-    fail(`The folder ${folder} is not empty. Nothing was changed. Choose another name.`, 2);
+    fail(`The directory ${folder} is not empty. Nothing was changed. Choose another name.`, 2);
   }
   cpSync(fileURLToPath(new URL('template', import.meta.url)), folder, { recursive: true });
   // npm leaves files named .gitignore out of packages.
@@ -60,7 +60,7 @@ if (values.help) {
   process.exit(0);
 }
 const [folder] = positionals;
-if (!folder || positionals.length > 1) fail(`Name one folder.\n\n${USAGE}`, 2);
+if (!folder || positionals.length > 1) fail(`Specify one directory.\n\n${USAGE}`, 2);
 try {
   copyTemplate(folder);
 } catch (error) {

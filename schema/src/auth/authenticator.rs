@@ -148,7 +148,7 @@ impl Authenticator {
                     Bearer::Token(token) => match token.kind {
                         TokenKind::Key => verifier.api_key(digest)?,
                         TokenKind::Session => Box::pin(verifier.session(digest, session)).await?,
-                        TokenKind::Mail => return Err(Refusal::invalid("a mailed token is not a bearer token")),
+                        TokenKind::Mail => return Err(Refusal::invalid("an emailed token is not a bearer token")),
                     },
                     Bearer::Jwt(jwt) => Box::pin(verifier.jwt(jwt)).await?,
                 });

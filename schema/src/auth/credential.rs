@@ -103,7 +103,7 @@ impl Verifier<'_> {
         let (token, account) = SessionToken::resolve(self.transaction, database, digest)
             .await?
             .filter(|(_, account)| self.directory.methods().is_some() && self.directory.covers(account.user.id))
-            .ok_or_else(|| Refusal::invalid("the session is unknown or has ended"))?;
+            .ok_or_else(|| Refusal::invalid("the session is unknown or no longer valid"))?;
         let (user, grace_until) = (account.user.id, token.grace_until.unwrap_or(u64::MAX));
         if self.now >= grace_until {
             if claimed.is_established {
@@ -111,7 +111,7 @@ impl Verifier<'_> {
             }
             self.activity.push(Activity::Reused(database, digest));
             return Err(Refusal::invalid(format!(
-                "a replaced token of user {user} was reused, which ends its session"
+                "a replaced token of user {user} was reused, which revokes its session"
             )));
         }
         let expires_at = account.session_expiry(self.transaction, token.session)?;

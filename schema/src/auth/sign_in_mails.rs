@@ -147,7 +147,7 @@ impl SignInMails {
     /// Uses a token, and with it all links and codes of the address.
     pub(crate) fn redeem(mut self, transaction: &mut Transaction, token: Digest) -> Result<(), ApiError> {
         if !self.state.mails.iter().any(|mail| mail.token == token) {
-            return Err(invalid_proof("the mail is unknown, was used or has expired"));
+            return Err(invalid_proof("the emailed token is unknown, was used or has expired"));
         }
         if !mutant("code-is-redeemed-twice") {
             self.state.mails.clear();

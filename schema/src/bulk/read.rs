@@ -124,8 +124,8 @@ impl<'f> Bulk<'f> {
                 None => present = Some(newest),
                 Some(master) => {
                     warning = Some(format!(
-                        "The export of {collection} does not say who is blocked, and has no identities: the node lacks \
-                         the master key {master} of the accounts."
+                        "The export of {collection} does not show which users are blocked, and has no identities: the \
+                         node is missing the master key {master} of the accounts."
                     ));
                 }
             }
@@ -268,8 +268,12 @@ impl BulkRead {
         for field in &collection.fields {
             let stored = field.is_file().then(|| File::of(Document::trusted(&cell.value).field(field.id)));
             let Some(file) = stored.flatten() else { continue };
-            let missing =
-                || ApiError::new(Code::InternalServerError, format!("a file of {} lacks its bytes", collection.name));
+            let missing = || {
+                ApiError::new(
+                    Code::InternalServerError,
+                    format!("the content of a file of {} is missing", collection.name),
+                )
+            };
             let content = view.file((collection.id, id, field.id), &file).await?.ok_or_else(missing)?;
             files.insert(field.id, (file, content));
         }

@@ -216,7 +216,7 @@ impl Attempt<'_> {
     pub(super) fn admit(&mut self, account: Account) -> Result<SignedIn, TransactionError> {
         refuse_blocked(&account)?;
         if account.user.verified(&self.catalog) == Some(false) {
-            let message = "This address is not verified yet: follow the link in the mail, or request a new one.";
+            let message = "This email address is not verified yet: follow the link in the email, or request a new one.";
             return Err(ApiError::new(Code::Forbidden, message).into());
         }
         self.start_session(account)

@@ -24,7 +24,7 @@ impl<'f> Accounts<'f> {
     ) -> BoxFuture<'f, Result<Entered, TransactionError>> {
         Box::pin(async move {
             let link = SignInMails::parse_link(token).filter(|(login, _)| check_address(login).as_ref() == Ok(login));
-            let (login, token) = link.ok_or_else(|| invalid_proof("the mailed token is malformed"))?;
+            let (login, token) = link.ok_or_else(|| invalid_proof("the emailed token is malformed"))?;
             self.redeem_mail(&login, token, data_json).await
         })
     }

@@ -276,5 +276,5 @@ pub(super) fn invalid_verification() -> ApiError {
 
 /// The error for every other mailed token that is not valid.
 pub(super) fn invalid_mail() -> ApiError {
-    ApiError::new(Code::Unauthenticated, "This token is not valid: request a new mail.")
+    ApiError::new(Code::Unauthenticated, "This token is not valid: request a new email.")
 }

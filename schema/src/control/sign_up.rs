@@ -273,7 +273,8 @@ impl Attempt<'_> {
                 self.prove_address(holder, Proof::Mailbox { data_json }).await?.account
             }
             Some(_) => {
-                let message = "This address has got an account meanwhile: sign in, or reset the password.";
+                let message =
+                    "An account was created for this email address in the meantime: sign in, or reset the password.";
                 return Err(ApiError::new(Code::UniqueViolation, message).into());
             }
         };

@@ -37,11 +37,12 @@ pub fn failure(abort: TransactionError) -> ApiError {
             .with("retryAfterMs", REOPENING_MS),
         Error::DiskFull { node, space: vivarium_consensus::DiskSpace::Exhausted } => ApiError::new(
             Code::DiskFull,
-            format!("The disk of node {node} is too full even for deletes. Make room on it."),
+            format!("The disk of node {node} is too full even for deletes. Free up space on it."),
         ),
-        Error::DiskFull { node, .. } => {
-            ApiError::new(Code::DiskFull, format!("The disk of node {node} is full. Delete data, or make room on it."))
-        }
+        Error::DiskFull { node, .. } => ApiError::new(
+            Code::DiskFull,
+            format!("The disk of node {node} is full. Delete data, or free up space on it."),
+        ),
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",
@@ -61,14 +62,14 @@ pub fn failure(abort: TransactionError) -> ApiError {
             Code::QueryTooComplex,
             format!(
                 "The operation reads more than {limit} records and index entries (limits.rows_read_max): \
-                 filter and sort by what an index serves, or ask for less at once."
+                 filter and sort by what an index serves, or request less data."
             ),
         )
         .with("limit", limit),
         Error::HoldsTooMuch => ApiError::new(
             Code::QueryTooComplex,
             "The node is short of memory: the operation holds more than twice what limits.memory_bytes_max allows, or \
-             the process has nearly used up its memory. Ask for less at once, or try again later.",
+             the process has nearly used up its memory. Request less data, or try again later.",
         ),
         Error::VersionGone { version, oldest } => ApiError::new(
             Code::InvalidCursor,
@@ -97,7 +98,7 @@ pub fn failure(abort: TransactionError) -> ApiError {
         Error::Stopped(_) => {
             ApiError::new(Code::Unavailable, "This node has stopped serving requests. See its log for the reason.")
         }
-        Error::Refused(reason) => ApiError::new(Code::BadUserInput, format!("Refused: {reason}.")),
+        Error::Refused(reason) => ApiError::new(Code::BadUserInput, format!("Rejected: {reason}.")),
         // The last two occur only at node startup, never in an operation.
         error @ (Error::Storage(_) | Error::Listen { .. } | Error::Peer { .. }) => {
             ApiError::new(Code::InternalServerError, error.to_string())

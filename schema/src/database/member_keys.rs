@@ -22,8 +22,8 @@ pub(super) async fn require_on_members(node: &Node) -> Result<Fingerprint, Trans
         };
         let problem = |(id, keys): (u64, Option<Vec<Fingerprint>>)| match keys {
             Some(keys) if keys.contains(&master) => None,
-            Some(_) => Some(format!("node {id} lacks it")),
-            None => Some(format!("node {id} does not answer")),
+            Some(_) => Some(format!("node {id} is missing it")),
+            None => Some(format!("node {id} does not respond")),
         };
         let problems = Vec::from_iter(members.into_iter().filter_map(problem));
         if problems.is_empty() {

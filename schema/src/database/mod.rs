@@ -438,7 +438,7 @@ impl Database {
                 tracing::warn!(database = self.id().0, warning, "the stored schema needs a correction");
             }
             for warning in compiled_schema.catalog.analyzer_warnings() {
-                tracing::warn!(database = self.id().0, warning, "an index of words can be rebuilt");
+                tracing::warn!(database = self.id().0, warning, "a full-text index can be rebuilt");
             }
         }
         self.inner.compiled_schema.store(compiled_schema.clone());

@@ -204,7 +204,7 @@ impl Waking {
                 }
                 Err(error @ TransactionError::Consensus(Error::Reopened | Error::Stopped(_))) => return Err(error),
                 Err(error) => {
-                    tracing::debug!(database = database.0, ?error, "cannot tell when a database has work");
+                    tracing::debug!(database = database.0, ?error, "cannot determine when a database has work");
                     self.retry_later(database);
                     let mut agenda = Agenda::default();
                     agenda.add(Some(AT_ONCE));

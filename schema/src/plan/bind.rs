@@ -37,7 +37,7 @@ pub(crate) const AFFECTED_MAX: usize = 10_000;
 
 /// Credentials are deleted with their record, and have no history.
 const RESTORED_USERS: &str = "A deleted user comes back unblocked, without its password and sessions. Set a password \
-    with `vivarium user set-password`, or let the user reset it by mail.";
+    with `vivarium user set-password`, or let the user reset it by email.";
 
 /// Binds the plan of one request.
 pub(crate) struct Binder<'a> {
@@ -425,7 +425,7 @@ impl Binder<'_> {
         match template.bind(self.variables).as_deref() {
             Some(Input::List(list)) if list.len() > limit => {
                 let setting = if limit < IDS_MAX { " (limits.page_max)" } else { "" };
-                let message = format!("At most {limit} records can be asked for by id at once{setting}.");
+                let message = format!("At most {limit} records can be requested by id in one field{setting}.");
                 Err(ApiError::new(Code::PageTooLarge, message).with("limit", limit))
             }
             Some(Input::List(list)) => Ok(list.iter().map(id).collect()),

@@ -45,7 +45,7 @@ pub(crate) fn bind<'a>(
     let creates = matches!(plan.action, Action::Create | Action::CreateMany | Action::Upsert);
     let data = creates.then(|| value(&plan.data)).flatten().map(records).unwrap_or_default();
     if plan.action == Action::CreateMany && data.len() > limits.page_max {
-        let message = format!("At most {} records are created at once (limits.page_max).", limits.page_max);
+        let message = format!("At most {} records can be created in one field (limits.page_max).", limits.page_max);
         return Err(ApiError::new(Code::PageTooLarge, message).with("limit", limits.page_max));
     }
     let edits = &plan.edits;

@@ -158,7 +158,7 @@ impl PreparedDocument {
 /// The error for an exceeded limit, naming its setting if there is one.
 fn too_many(what: &str, limit: usize, setting: &str) -> ApiError {
     let setting = if setting.is_empty() { String::new() } else { format!(" ({setting})") };
-    let message = format!("The document has more than {limit} {what}{setting}: ask for less at once.");
+    let message = format!("The document has more than {limit} {what}{setting}: request less in one operation.");
     ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 

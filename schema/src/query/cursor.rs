@@ -76,7 +76,7 @@ impl Cursor {
         };
         let Some(length) = order.key_length(&position).filter(|length| order.is_of_search || *length == position.len())
         else {
-            return Err(invalid("The cursor is damaged: start again from the first page."));
+            return Err(invalid("The cursor is malformed: start again from the first page."));
         };
         let carried = position.split_off(length);
         let position = if order.has_ranks() { order.with_enums_as(&position, EnumKeys::Ranks) } else { Some(position) };

@@ -61,7 +61,7 @@ impl<'f> Restores<'f> {
         Box::pin(async move {
             let is_damaged = |row: &Row| Document::open(&row.document).is_err() || row.written == Version::UNCOMMITTED;
             if page.records.len() + page.links.len() > ROWS_MAX || page.records.iter().any(is_damaged) {
-                return Err(ApiError::new(Code::BadUserInput, "The page is too long, or has a damaged record.").into());
+                return Err(ApiError::new(Code::BadUserInput, "The page is too long, or has a corrupt record.").into());
             }
             let mut taken = page.records.len();
             loop {
@@ -110,10 +110,10 @@ async fn write(
     let (near, name) = subject(&plan, task, position.member);
     if matches!(page.rest, Rest::NotRetained) {
         if matches!(task, Task::Records { .. }) {
-            return Err(stuck(&format!("The history of {name} has ended")));
+            return Err(stuck(&format!("The history of {name} has expired")));
         }
         job.report.fall_short(format!(
-            "The history of {name} has ended, so some of its data is missing: restore it from a backup."
+            "The history of {name} has expired, so some of its data is missing: restore it from a backup."
         ));
         job.has_gaps = true;
         return Ok(position.after_range(&plan));

@@ -48,7 +48,7 @@ impl Restores<'_> {
                     Error::VersionMismatch { .. } => {
                         refusal(Code::PreconditionFailed, "The schema has just changed: try again.")
                     }
-                    error => refusal(Code::BadUserInput, &format!("The schema change was refused: {error}")),
+                    error => refusal(Code::BadUserInput, &format!("The schema change was rejected: {error}")),
                 });
             }
         }

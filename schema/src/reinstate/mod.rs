@@ -333,7 +333,7 @@ async fn current(attempt: &mut Attempt<'_>, session: &Session) -> Result<Job, Tr
 }
 
 fn ended() -> ApiError {
-    ApiError::new(Code::PreconditionFailed, "This restore was cancelled, or another run has ended it.")
+    ApiError::new(Code::PreconditionFailed, "This restore was cancelled, or another run has finished it.")
 }
 
 /// The refusal of a choice, before anything is written.

@@ -90,7 +90,7 @@ impl Plan {
         let exposures = exposures(selection, then, &open);
         if !(exposures.is_empty() || choice.accept_access || mutant("restore-ignores-wider-rules")) {
             let reason = format!(
-                "Today's schema may show this data to callers that could not read it then:\n  {}\nChange the rules \
+                "The current schema may show this data to callers that could not read it then:\n  {}\nChange the rules \
                  first, or accept this with --accept-access.",
                 exposures.join("\n  ")
             );
@@ -98,7 +98,7 @@ impl Plan {
         }
         let mut notes = Redeclaration::new(selection, then, before).map_err(|errors| invalid(&errors))?.omissions();
         for field in selection.omitted_fields(then, &closed) {
-            notes.push(format!("Today's schema has no field that takes the data of {field}."));
+            notes.push(format!("The current schema has no field that takes the data of {field}."));
         }
         let (names, declared) = (choice.names.clone(), selection.declared_names(then, &closed));
         plan.tasks = plan.list_tasks(&closed);
@@ -250,5 +250,5 @@ fn has_cycle(tasks: &[Task], holder: CollectionId, target: CollectionId) -> bool
 /// The refusal of declarations that do not compile.
 pub(super) fn invalid(errors: &[SchemaError]) -> TransactionError {
     let lines: String = errors.iter().map(|error| format!("\n  {}", error.message)).collect();
-    refusal(Code::BadUserInput, &format!("The earlier declarations do not fit today's schema:{lines}"))
+    refusal(Code::BadUserInput, &format!("The earlier declarations do not fit the current schema:{lines}"))
 }

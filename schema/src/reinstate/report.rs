@@ -63,7 +63,7 @@ impl Cause {
 
     pub(super) fn unfit(detail: &str) -> Cause {
         let detail = Some(detail.chars().take(DETAIL_CHARS_MAX).collect());
-        Cause { reason: "it does not fit today's schema".to_owned(), detail }
+        Cause { reason: "it does not fit the current schema".to_owned(), detail }
     }
 }
 

@@ -54,9 +54,9 @@ impl View<'_> {
         Box::pin(async move {
             let claim = self.transaction.claim();
             if claim.exceeds_limit(bytes) {
-                let message = "The related records, computed values and sort keys that the operation holds at once need \
-                               more memory than limits.memory_bytes_max allows: read fewer records, follow fewer \
-                               relations, or sort by shorter values.";
+                let message = "The related records, computed values and sort keys that the operation holds at the same \
+                               time need more memory than limits.memory_bytes_max allows: read fewer records, follow \
+                               fewer relations, or sort by shorter values.";
                 return Err(ApiError::new(Code::QueryTooComplex, message).into());
             }
             Ok(claim.hold(Holding::Relations, bytes).await?)

@@ -53,7 +53,7 @@ impl View<'_> {
     pub(super) fn hold_documents(&mut self, bytes: usize) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             if self.transaction.claim().exceeds_limit(bytes) && !mutant("long-documents-are-not-limited") {
-                let message = "The records that the operation reads at once need more memory than \
+                let message = "The records that the operation reads at the same time need more memory than \
                                limits.memory_bytes_max allows: ask for smaller pages, or use a narrower filter.";
                 return Err(ApiError::new(Code::QueryTooComplex, message).into());
             }

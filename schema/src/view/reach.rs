@@ -247,7 +247,7 @@ impl Graph {
 fn too_many() -> ApiError {
     let message = format!(
         "A relation that is computed with reach() leads from one record to more than {REACHED_MAX}: begin further down, \
-         give reach() a most number of steps, or list the collection with a filter on the opposite relation."
+         give reach() a maximum number of steps, or list the collection with a filter on the opposite relation."
     );
     ApiError::new(Code::QueryTooComplex, message).with("limit", REACHED_MAX)
 }

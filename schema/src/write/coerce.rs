@@ -40,7 +40,7 @@ impl DefaultsMeter {
             Exceeded::Memory => {
                 let message = format!(
                     "The defaults of the omitted fields take more than {} bytes: write fewer records or list \
-                     elements at once.",
+                     elements in one request.",
                     Default::BYTES_MAX
                 );
                 ApiError::new(Code::QueryTooComplex, message).with("limit", Default::BYTES_MAX).into()
@@ -416,8 +416,8 @@ impl<'a> Coercer<'a> {
             FieldKind::Scalar(Scalar::Id)
                 if self.origin == Origin::Application && record_key::is_missing_user(self.catalog, input) =>
             {
-                let rest = ": this caller is no user, so it has no $user.id. In the variables of a function that text \
-                            names no caller at all: pass tx.user.id.";
+                let rest = ": this caller is not a user, so it has no $user.id. In the variables of a function, that \
+                            text never refers to the caller: pass tx.user.id.";
                 Err(path.bad_value(owner, &field.name, rest))
             }
             FieldKind::Scalar(scalar) => {

@@ -185,7 +185,7 @@ async fn first_step(
 
 fn erase_first(excess: &str, collection: &Collection, ids: &[DocumentId]) -> ApiError {
     let message = format!(
-        "The erasure would take along {excess}: erase those of {} in `records` first, \
+        "The erasure would cascade to {excess}: erase those of {} in `records` first, \
          and try again. `vivarium erase` does that in steps.",
         collection.name
     );

@@ -98,8 +98,8 @@ impl WorkingSet<'_> {
                 format!("An expired {} has this key and is not deleted yet: try again later.", collection.name)
             } else {
                 format!(
-                    "A deleted {} keeps its id and its unique values until its cascade has ended. Commit that delete by \
-                     itself, and try again later.",
+                    "A deleted {} keeps its id and its unique values until its cascade has finished. Commit that \
+                     delete by itself, and try again later.",
                     collection.name
                 )
             };
@@ -113,6 +113,6 @@ impl WorkingSet<'_> {
 /// It names no record, because the caller may not be allowed to read it.
 fn held() -> ApiError {
     let message = "This write would delete an expired record, which a restored database keeps for a day so that a wrong \
-                   @ttl can be corrected. To end that hold, an admin runs `vivarium jobs resume`.";
+                   @ttl can be corrected. To release that hold, an admin runs `vivarium jobs resume`.";
     ApiError::new(Code::PreconditionFailed, message)
 }

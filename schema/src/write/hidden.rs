@@ -145,8 +145,8 @@ impl Hidden<'_> {
         };
         if !lost.is_empty() && (0..new.len()).any(may_be_lost) {
             let message = format!(
-                "The elements of {} may have members that you cannot read, and this list does not tell which of them \
-                 to keep. Change one element at a time, or remove elements and add others in separate writes.",
+                "The elements of {} may have members that you cannot read, and this list does not specify which of \
+                 them to keep. Change one element at a time, or remove elements and add others in separate writes.",
                 field.name
             );
             return Err(ApiError::new(Code::BadUserInput, message));

@@ -242,7 +242,7 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputP
 
 fn deletes_in_upsert(path: &InputPath<'_>) -> ApiError {
     let message =
-        "The update of connectOrCreate cannot delete records: delete them in a further field of the mutation.";
+        "The update of connectOrCreate cannot delete records: delete them in a separate field of the mutation.";
     path.fail(Code::BadUserInput, message)
 }
 
@@ -257,7 +257,7 @@ fn updated(
     let given = fields_of(&type_name, input, path)?;
     refuse_unknown(&type_name, given, |name| matches!(name, "by" | "data"), || ["by", "data"].into_iter(), path)?;
     let (Some(by), Some(data)) = (input.field("by"), input.field("data")) else {
-        let message = format!("{type_name} takes by, which names the record, and data.");
+        let message = format!("{type_name} takes by, which identifies the record, and data.");
         return Err(path.fail(Code::BadUserInput, message));
     };
     let target = coercer.target(related.target.id, by, &path.name("by"))?;

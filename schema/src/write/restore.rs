@@ -136,7 +136,7 @@ impl<'a> Restorer<'_, 'a> {
         if let Err(reason) =
             conformance::fits(working_set.catalog, collection, Document::trusted(&revision.cell().value))
         {
-            let reason = if working_set.is_restricted() { "does not fit today's schema" } else { &reason };
+            let reason = if working_set.is_restricted() { "does not fit the current schema" } else { &reason };
             let message = format!("At this version the {} {reason}: restore a later one.", collection.name);
             return Err(path.fail(Code::CheckViolation, message).into());
         }

@@ -154,7 +154,8 @@ impl Reviver<'_> {
             return Ok(Some(Rejection::Unfit(broken.message.clone())));
         }
         if let Some(field) = self.working_set.missing_file(revision) {
-            let message = format!("Its files are too large for one transaction, or {} lacks its bytes.", field.name);
+            let message =
+                format!("Its files are too large for one transaction, or the content of {} is missing.", field.name);
             return Ok(Some(Rejection::Unfit(message)));
         }
         let (working_set, collection) = (&mut self.working_set, revision.collection.id);

@@ -38,7 +38,7 @@ impl Upsert {
         refuse_unknown(MEMBER, given, |name| PARTS.contains(&name), || PARTS.into_iter(), path)?;
         let (Some(by), Some(create)) = (input.field("by"), input.field("create")) else {
             return Err(
-                path.fail(Code::BadUserInput, format!("{MEMBER} takes by, which names the record, and create."))
+                path.fail(Code::BadUserInput, format!("{MEMBER} takes by, which identifies the record, and create."))
             );
         };
         let target = coercer.target(related.target.id, by, &path.name("by"))?;

@@ -122,7 +122,7 @@ tag({ Crypto, CryptoKey, SubtleCrypto });
 function hmac(usage, algorithm, key, data) {
   requireHmac(algorithm);
   const { hash, bytes, usages } = secretOf(key);
-  if (!usages.includes(usage)) throw new DOMException(`the usages of the key lack "${usage}"`, "InvalidAccessError");
+  if (!usages.includes(usage)) throw new DOMException(`the key's usages omit "${usage}"`, "InvalidAccessError");
   return native("hmac", hash, charged(bytes), charged(toBytes(data)));
 }
 
@@ -154,7 +154,7 @@ function fromJwk({ kty, k, alg, use = "sig", ext, key_ops: operations }, { hash,
   const isKey = kty === "oct" && typeof k === "string" && /^[\w-]*$/.test(k) && k.length % 4 !== 1;
   const fits = (alg ?? jwkAlgorithm(hash)) === jwkAlgorithm(hash) && use === "sig" && !(ext === false && extractable);
   if (!isKey || !fits || !usages.every((usage) => operations?.includes(usage) ?? true)) {
-    throw new DOMException("the JWK is no key for this algorithm and these usages", "DataError");
+    throw new DOMException("the JWK is not a key for this algorithm and these usages", "DataError");
   }
   return Uint8Array.fromBase64(k, { alphabet: "base64url" });
 }

@@ -24,7 +24,7 @@ const ABSENT: [(&[&str], &str); 3] = [
         &["setTimeout", "setInterval", "setImmediate"],
         "functions have no timers; use tx.later for later work, which an action reaches through ctx.call",
     ),
-    (&["Buffer", "process", "require"], "functions lack Node's own API; bundle with --platform=browser"),
+    (&["Buffer", "process", "require"], "Node's own API is not available in functions; bundle with --platform=browser"),
 ];
 
 /// Defines the globals. `ask` is the prelude's function for questions to the host.
@@ -123,7 +123,7 @@ fn native<'js>(context: Ctx<'js>, operation: String, Rest(values): Rest<Value<'j
 
 fn decode<'js>(context: &Ctx<'js>, bytes: &[u8]) -> Result<Value<'js>> {
     if bytes.len() > DECODED_BYTES_MAX {
-        return Err(Exception::throw_range(context, "too many bytes at once"));
+        return Err(Exception::throw_range(context, "too many bytes in one call"));
     }
     rquickjs::String::from_str(context.clone(), &String::from_utf8_lossy(bytes)).map(rquickjs::String::into_value)
 }

@@ -37,7 +37,7 @@ pub struct Cluster {
     leader: Option<BigInt>,
     /// The Raft term.
     term: BigInt,
-    /// Whether its nodes keep what they say to each other private by certificates.
+    /// Whether its nodes encrypt their connections to each other with TLS certificates.
     peer_tls: bool,
     /// How many nodes vote at most, by the leader's settings.
     voters_max: usize,
@@ -58,7 +58,7 @@ pub struct Member {
     address: Option<String>,
     /// What it is in the group.
     part: Part,
-    /// The node whose place it took by itself, because that one's log was damaged.
+    /// The node that it replaced automatically, because that node's log was corrupt.
     replaces: Option<BigInt>,
     /// What it does there; null when the node that was asked does not know.
     role: Option<Role>,
@@ -93,7 +93,7 @@ pub enum Part {
 
 #[ComplexObject]
 impl Cluster {
-    /// The nodes that answer, and whose configuration lacks a master key under which a database encrypts.
+    /// The nodes that respond, and whose configuration is missing a master key under which a database encrypts.
     #[graphql(complexity = "SURVEY_COMPLEXITY")]
     async fn nodes_missing_keys(&self, context: &Context<'_>) -> async_graphql::Result<Vec<BigInt>> {
         let nodes = context.data::<AppState>()?.databases().members_missing_keys().await.map_err(refused)?;
@@ -310,7 +310,7 @@ pub(super) fn audit_refusal<'a>(
 ) -> BoxFuture<'a, RefusedChange> {
     Box::pin(async move {
         if let Err(error) = audit(context, action, &format!("refused: {reason}")).await {
-            tracing::warn!(action, reason, error = error.message, "a refusal is missing from the audit log");
+            tracing::warn!(action, reason, error = error.message, "a denied request is missing from the audit log");
         }
         RefusedChange::new(reason)
     })

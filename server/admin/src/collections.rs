@@ -97,7 +97,7 @@ impl Index {
 /// How often an index was read.
 #[derive(SimpleObject)]
 pub struct Usage {
-    /// Operations that were executed and read it, however many of its entries. To keep values unique is no use.
+    /// Operations that were executed and read it, however many of its entries. Uniqueness checks do not count.
     operations: BigInt,
     /// When the last of them was, in microseconds since 1970; null before the first.
     last_micros: Option<BigInt>,

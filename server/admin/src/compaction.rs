@@ -19,11 +19,11 @@ pub struct Compaction {
     log_bytes_before: BigInt,
     /// The size of the log afterwards.
     log_bytes_after: BigInt,
-    /// False if a part of the store was left as it is, because the disk has no room for its new copy.
+    /// False if a part of the store was left as it is, because the disk has no free space for its new copy.
     complete: bool,
     /// The version of the last erasure that this node had applied when it began; null if there was none.
     last_erasure: Option<BigInt>,
-    /// Why the data folder may still hold values of erased records; empty if it holds none.
+    /// Why the data directory may still hold values of erased records; empty if it holds none.
     remnants: Vec<String>,
     /// The collections of all databases whose history is older than one of their encrypted fields.
     clear_history: Vec<ClearHistory>,
@@ -34,7 +34,7 @@ pub struct CompactionMutation;
 
 #[Object]
 impl CompactionMutation {
-    /// Frees the disk space of deleted data and ended history on this node, and answers when that is done.
+    /// Frees the disk space of deleted data and expired history on this node, and returns when that is done.
     async fn compact(
         &self,
         context: &Context<'_>,

@@ -24,7 +24,7 @@ pub struct DatabaseCopy {
     failure: Option<String>,
     /// It serves only admins and its own API keys, until `openDatabase`.
     closed: bool,
-    /// The fields that it got in clear, although its source encrypted them by then.
+    /// The fields that it received in plaintext, although its source encrypted them by then.
     unencrypted_fields: Vec<String>,
     #[graphql(skip)]
     id: DatabaseId,
@@ -107,7 +107,7 @@ impl DatabaseCopy {
 
 #[ComplexObject]
 impl DatabaseCopy {
-    /// Null once it has ended.
+    /// Null once it has finished.
     async fn progress(&self, context: &Context<'_>) -> Result<Option<CopyProgress>> {
         if self.state != CopyState::Unfinished {
             return Ok(None);

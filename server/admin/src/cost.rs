@@ -18,7 +18,7 @@ pub struct OperationCost {
     mutation: bool,
     /// How often it was executed.
     calls: BigInt,
-    /// How often its answer had errors.
+    /// How often its response had errors.
     failures: BigInt,
     /// What all executions took together, in microseconds.
     total_micros: BigInt,
@@ -28,7 +28,7 @@ pub struct OperationCost {
     p99_micros: BigInt,
     /// What the slowest took, in microseconds.
     longest_micros: BigInt,
-    /// Bytes of all answers together.
+    /// Bytes of all responses together.
     answer_bytes: BigInt,
 }
 

@@ -126,7 +126,7 @@ impl DatabaseMutation {
         Ok(registry(context)?.drop_database(session_of(context)?, &name).await.map_err(refused)?.into())
     }
 
-    /// Brings back a dropped database, unless a node lacks its master key.
+    /// Restores a dropped database, unless a node is missing its master key.
     async fn undrop_database(
         &self,
         context: &Context<'_>,

@@ -10,9 +10,9 @@ pub enum DiskAlarm {
     LogStalled,
     /// A write of the store does not return.
     StoreStalled,
-    /// Free space is below the reserve: writes that add data are refused.
+    /// Free space is below the reserve: writes that add data are rejected.
     Full,
-    /// Free space is below a third of the reserve: deletes are refused too.
+    /// Free space is below a third of the reserve: deletes are rejected too.
     Exhausted,
 }
 

@@ -32,7 +32,7 @@ pub struct Encryption {
 pub struct MemberKeys {
     /// Its number.
     node: BigInt,
-    /// Its configured keys, of which the first encrypts; null if it does not answer.
+    /// Its configured keys, of which the first encrypts; null if it does not respond.
     keys: Option<Vec<String>>,
 }
 
@@ -83,7 +83,7 @@ impl EncryptionMutation {
         status(context).await
     }
 
-    /// Gives up a lost master key that no current record needs, so that it leaves `neededKeys`. It destroys nothing.
+    /// Abandons a lost master key that no current record needs, so that it leaves `neededKeys`. It destroys nothing.
     async fn abandon_master_key(
         &self,
         context: &Context<'_>,

@@ -37,7 +37,7 @@ pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
             format!("Too few replicas of {shards} are reachable. Check `vivarium cluster shards` and try again."),
         ),
         Node::DiskFull { node, .. } => {
-            (Code::DiskFull, format!("The disk of node {node} is full. Nothing was changed: make room on it."))
+            (Code::DiskFull, format!("The disk of node {node} is full. Nothing was changed: free up space on it."))
         }
         Node::UnknownOutcome => {
             let message = "It is not known whether the request took effect. Check that before retrying.";

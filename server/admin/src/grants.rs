@@ -24,7 +24,7 @@ pub struct Caller {
 /// One operation that one `@access` rule allows one role.
 #[derive(SimpleObject)]
 pub struct Grant {
-    /// The role; `public` for a rule that names none.
+    /// The role; `public` for a rule that specifies none.
     role: String,
     /// The collection's type name.
     collection: String,

@@ -69,7 +69,7 @@ pub enum JobKind {
     Schedule,
     /// From `tx.send`.
     Delivery,
-    /// Unknown, because this node lacks its master key. So are its attempts, and when it was queued.
+    /// Unknown, because this node is missing its master key. So are its attempts, and when it was queued.
     Unreadable,
 }
 
@@ -150,7 +150,7 @@ impl JobMutation {
         database_of(context)?.pause_jobs(session_of(context)?).await.map_err(refused)
     }
 
-    /// Ends the pause of `pauseJobs` or of a restore, and a restore's hold on expired data. False if there was none.
+    /// Lifts the pause of `pauseJobs` or of a restore, and a restore's hold on expired data. False if there was none.
     async fn resume_jobs(&self, context: &Context<'_>) -> Result<bool> {
         database_of(context)?.resume_jobs(session_of(context)?).await.map_err(refused)
     }

@@ -127,9 +127,11 @@ impl KeyMutation {
         if is_saved {
             match std::fs::remove_file(key_file(context)?) {
                 Ok(()) => {
-                    tracing::warn!("deleted the revoked admin key from the data folder: local commands need a new key")
+                    tracing::warn!(
+                        "deleted the revoked admin key from the data directory: local commands need a new key"
+                    )
                 }
-                Err(error) => tracing::warn!(%error, "cannot delete the revoked admin key from the data folder"),
+                Err(error) => tracing::warn!(%error, "cannot delete the revoked admin key from the data directory"),
             }
         }
         Ok(true)

@@ -9,12 +9,12 @@ use vivarium_http::functions::{FunctionServices, TestMail};
 use vivarium_schema::Code;
 use vivarium_schema::javascript::SettingKind;
 
-/// What became of a test mail.
+/// The outcome of a test email.
 #[derive(SimpleObject)]
 pub struct TestMailOutcome {
     /// Whether the destination has accepted it.
     accepted: bool,
-    /// The destination's answer, or why there was none.
+    /// The destination's response, or why there was none.
     answer: String,
 }
 
@@ -23,7 +23,7 @@ pub struct MailMutation;
 
 #[Object]
 impl MailMutation {
-    /// Sends a test mail from this node, in one attempt.
+    /// Sends a test email from this node, in one attempt.
     async fn send_test_mail(
         &self,
         context: &Context<'_>,

@@ -6,10 +6,10 @@ use super::module::ModuleInput;
 use async_graphql::{Context, InputObject, Object, Result};
 use vivarium_schema::database::MigrationSource;
 
-/// One folder of a project's data migrations.
+/// One directory of a project's data migrations.
 #[derive(InputObject)]
 pub struct MigrationInput {
-    /// The folder: "0001-schedules".
+    /// The directory: "0001-schedules".
     name: String,
     /// A digest of its code, by which a later edit is noticed.
     digest: String,

@@ -33,7 +33,7 @@ impl CoreMutation {
             default
         )]
         accept: Vec<String>,
-        #[graphql(desc = "Refuse when the schema is at another version.")] expected_version: Option<u32>,
+        #[graphql(desc = "Rejects the change if the schema is at another version.")] expected_version: Option<u32>,
         #[graphql(desc = "The module of its functions. Without it the applied one stays.")] functions: Option<
             ModuleInput,
         >,
@@ -74,8 +74,8 @@ impl CoreMutation {
         }
     }
 
-    /// Lets a node leave the cluster for good. Its number is never given again. A node with shards hands them over first:
-    /// the answer waits for that, and the removal goes on if the client does not.
+    /// Lets a node leave the cluster permanently. Its number is never reused. A node with shards hands them over first:
+    /// the response waits for that, and the removal continues if the client disconnects.
     async fn remove_member(
         &self,
         context: &Context<'_>,

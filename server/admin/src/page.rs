@@ -21,7 +21,7 @@ impl Warnings {
 /// The first `size` of `rows`, which have at least one more if the list goes on.
 pub fn page<T>(context: &Context<'_>, mut rows: Vec<T>, size: usize) -> Vec<T> {
     if let Some(Warnings(warnings)) = context.data_opt::<Warnings>().filter(|_| rows.len() > size) {
-        let warning = format!("\"{}\" ends after {size} rows, and there are more.", context.field().name());
+        let warning = format!("\"{}\" is truncated after {size} rows, and there are more.", context.field().name());
         warnings.lock().unwrap_or_else(PoisonError::into_inner).push(Value::String(warning));
     }
     rows.truncate(size);

@@ -207,10 +207,10 @@ pub struct Explanation {
     plan: String,
 }
 
-/// An operation that would be refused.
+/// An operation that would be rejected.
 #[derive(SimpleObject)]
 pub struct RefusedOperation {
-    /// What the data plane would answer.
+    /// What the data plane would return.
     errors: Vec<RefusedError>,
 }
 

@@ -18,7 +18,7 @@ pub struct Region {
     nodes: Vec<BigInt>,
     /// Those of them that vote.
     voters: Vec<BigInt>,
-    /// What its loss would cost, as a sentence fragment; null when the other regions go on.
+    /// What its loss would cost, as a sentence fragment; null when the other regions keep working.
     loss: Option<String>,
     /// The shortest round trip to each region, in the order of the list; null where no connected nodes have measured one.
     round_trips_seconds: Vec<Option<f64>>,

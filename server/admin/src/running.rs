@@ -9,7 +9,7 @@ use vivarium_http::{Caller, Description, Privilege, RunningOperations};
 /// The most operations in one response.
 const OPERATIONS_MAX: usize = 500;
 
-/// A query, a mutation or an SQL statement that has not ended.
+/// A query, a mutation or an SQL statement that has not finished.
 #[derive(SimpleObject)]
 pub struct RunningOperation {
     /// Identifies it for `cancelOperation`.
@@ -30,7 +30,7 @@ pub struct RunningOperation {
     text: String,
     /// How long it has run, in microseconds.
     elapsed_micros: BigInt,
-    /// It was told to stop, and has not yet.
+    /// It was asked to stop, and has not stopped yet.
     cancelled: bool,
 }
 
@@ -61,7 +61,7 @@ pub struct RunningMutation;
 
 #[Object]
 impl RunningMutation {
-    /// Tells an operation on this node to stop. False if there is none with this id. A commit in flight is completed.
+    /// Asks an operation on this node to stop. False if there is none with this id. A commit in flight is completed.
     async fn cancel_operation(&self, context: &Context<'_>, id: String) -> Result<bool> {
         Ok(context.data::<Arc<RunningOperations>>()?.cancel(context.data::<Caller>()?, &id))
     }

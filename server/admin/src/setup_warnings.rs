@@ -123,11 +123,12 @@ impl SetupWarnings {
             let setting = format!("{section}.secret_files.{}", hook.secret);
             if !self.functions.has_secret(database, &hook.secret) {
                 hooks.push(format!(
-                    "This node lacks the secret of the hook {name}, so it accepts no request to it: set {setting}."
+                    "This node is missing the secret of the hook {name}, so it rejects all requests to it: set \
+                     {setting}."
                 ));
             } else if self.functions.shares_secret(database, &hook.secret) {
                 hooks.push(format!(
-                    "Other databases share the secret of the hook {name}, so this node accepts no request to it: put \
+                    "Other databases share the secret of the hook {name}, so this node rejects all requests to it: put \
                      {PLACEHOLDER} into the path of {setting}."
                 ));
             }
@@ -148,7 +149,7 @@ impl SetupWarnings {
                 SettingKind::Value => ("tx.env.", "env"),
             };
             let Place { file, line, .. } = place;
-            format!("{file}:{line} uses {what}{name}, which this node lacks: set {section}.{table}.{name}.")
+            format!("{file}:{line} uses {what}{name}, which this node does not have: set {section}.{table}.{name}.")
         };
         let is_set = |kind: SettingKind, name: &str| self.functions.has_setting(database, kind, name);
         missing_settings(file, source, &is_set).into_iter().map(text).collect()
@@ -190,8 +191,8 @@ impl SetupWarnings {
         let section = self.auth.serving_section(database);
         (verifies && !self.auth.has_mail_hook(database)).then(|| {
             format!(
-                "@account has verified, but this node sends no mail, so no new user can sign in: set {section}.mail_hook. \
-                 Or name a function in @account(mail:)."
+                "@account has verified, but this node cannot send email, so no new user can sign in: set \
+                 {section}.mail_hook. Or specify a function in @account(mail:)."
             )
         })
     }

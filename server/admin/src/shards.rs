@@ -41,7 +41,7 @@ pub struct ShardNode {
     zone: Option<String>,
     /// Whether it hands over its shards in order to be removed.
     leaving: bool,
-    /// Whether it answered. A node of a release without shards does not.
+    /// Whether it responded. A node of a release without shards does not.
     reachable: bool,
     /// The shards that are assigned to it now.
     holds: Vec<u8>,
@@ -51,13 +51,14 @@ pub struct ShardNode {
     copying: Vec<u8>,
     /// The shards whose rows it deletes.
     deleting: Vec<u8>,
-    /// Bytes of its store on disk; null when it did not answer.
+    /// Bytes of its store on disk; null when it did not respond.
     store_bytes: Option<BigInt>,
-    /// Bytes of its current or last copy that have arrived, before compression; null when it did not answer.
+    /// Bytes of its current or last copy that have arrived, before compression; null when it did not respond.
     copied_bytes: Option<BigInt>,
-    /// Documents, index entries and pairs that commits have written there since it started; null when it did not answer.
+    /// Documents, index entries and pairs that commits have written there since it started; null when it did not
+    /// respond.
     written_rows: Option<BigInt>,
-    /// The last entry that it has applied; null when it did not answer.
+    /// The last entry that it has applied; null when it did not respond.
     applied_index: Option<BigInt>,
 }
 

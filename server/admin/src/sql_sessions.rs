@@ -50,7 +50,7 @@ pub struct SqlSessionMutation;
 
 #[Object]
 impl SqlSessionMutation {
-    /// Ends an SQL session on this node, and rolls its transaction back. False if there is none with this id.
+    /// Terminates an SQL session on this node, and rolls back its transaction. False if there is none with this id.
     async fn end_sql_session(&self, context: &Context<'_>, id: String) -> Result<bool> {
         Ok(context.data::<Arc<SqlSessions>>()?.end(context.data::<Caller>()?, &id))
     }

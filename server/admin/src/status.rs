@@ -97,7 +97,7 @@ pub struct Verification {
     entries: BigInt,
     /// What is wrong, one sentence each; empty when all is well.
     problems: Vec<String>,
-    /// What was not read because this node lacks its master key, one sentence each.
+    /// What was not read because this node is missing its master key, one sentence each.
     skipped: Vec<String>,
 }
 

@@ -37,7 +37,7 @@ pub struct RestoreReport {
     values: BigInt,
     /// Links that came back.
     links: BigInt,
-    /// What could not come back.
+    /// What could not be restored.
     losses: Vec<RestoreLoss>,
     /// Data is missing that `losses` cannot count, or the declarations stay closed. `notes` has the reasons.
     incomplete: bool,
@@ -45,7 +45,7 @@ pub struct RestoreReport {
     notes: Vec<String>,
 }
 
-/// Records, values or links that could not come back for one reason.
+/// Records, values or links that could not be restored for one reason.
 #[derive(SimpleObject)]
 pub struct RestoreLoss {
     /// A collection for records, a field for values and links.
@@ -96,7 +96,7 @@ impl UndropMutation {
         context: &Context<'_>,
         #[graphql(desc = "Names that `dropped` lists.")] names: Vec<String>,
         #[graphql(desc = "The schema version that dropped them, if several did.")] schema_version: Option<u32>,
-        #[graphql(desc = "Go on although today's rules may show the data to more callers.", default)]
+        #[graphql(desc = "Continues even if the current access rules may show the data to more callers.", default)]
         accept_access: bool,
     ) -> Result<RestoreReport> {
         let choice = Choice { names, accept_access };
@@ -107,7 +107,7 @@ impl UndropMutation {
         Ok(report.into())
     }
 
-    /// Gives up the unfinished undrop or restore. What it has declared stays closed. False if there is none.
+    /// Cancels the unfinished undrop or restore. What it has declared stays closed. False if there is none.
     async fn cancel_restore(&self, context: &Context<'_>) -> Result<bool> {
         Restores::of(database_of(context)?).cancel(session_of(context)?).await.map_err(refused)
     }

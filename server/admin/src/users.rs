@@ -105,7 +105,7 @@ pub struct UserMutation;
 
 #[Object]
 impl UserMutation {
-    /// Ends a user's sessions, refuses further sign-ins, and returns true. `user` is an id, a login or a JWT subject.
+    /// Revokes a user's sessions, rejects future sign-ins, and returns true. `user` is an id, a login or a JWT subject.
     async fn block_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
         Users::of(database_of(context)?).block(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
@@ -115,12 +115,12 @@ impl UserMutation {
         Users::of(database_of(context)?).unblock(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
 
-    /// Ends a user's sessions, refuses the JWTs issued for the user so far, and returns true.
+    /// Revokes a user's sessions, rejects the JWTs issued for the user so far, and returns true.
     async fn sign_out_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
         Users::of(database_of(context)?).sign_out(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
 
-    /// Refuses the JWTs issued so far for a subject, which needs no record, and returns true.
+    /// Rejects the JWTs issued so far for a subject, which needs no record, and returns true.
     async fn sign_out_subject(&self, context: &Context<'_>, subject: String) -> Result<bool> {
         Users::of(database_of(context)?)
             .sign_out_subject(session_of(context)?, &subject)
@@ -129,7 +129,8 @@ impl UserMutation {
             .map_err(refused)
     }
 
-    /// Sets a user's password to a bcrypt hash, or an argon2 hash in the PHC format, ends the user's sessions, and returns true.
+    /// Sets a user's password to a bcrypt hash, or an argon2 hash in the PHC format, revokes the user's sessions, and
+    /// returns true.
     async fn set_password_hash(&self, context: &Context<'_>, user: String, hash: String) -> Result<bool> {
         let hash = Secret::new(hash);
         check_password_hash(&hash).map_err(|failure| coded(failure.message, failure.code))?;
@@ -140,7 +141,7 @@ impl UserMutation {
             .map_err(refused)
     }
 
-    /// Removes an identity or a passkey of a user, ends the user's sessions, and returns true.
+    /// Removes an identity or a passkey of a user, revokes the user's sessions, and returns true.
     async fn unlink_credential(&self, context: &Context<'_>, user: String, id: String) -> Result<bool> {
         Users::of(database_of(context)?).unlink(session_of(context)?, &user, &id).await.map(|()| true).map_err(refused)
     }

@@ -29,7 +29,7 @@ impl AtomicFile {
         // Replace a symbolic link's target, not the link.
         let target = if to.exists() { to.canonicalize().map_err(failed)? } else { to.to_path_buf() };
         let name = target.file_name().filter(|_| !target.is_dir()).ok_or_else(|| {
-            Error::new(ErrorKind::Usage, format!("{} is a folder. Specify an output file.", to.display()))
+            Error::new(ErrorKind::Usage, format!("{} is a directory. Specify an output file.", to.display()))
         })?;
         let mut unfinished = name.to_os_string();
         unfinished.push(".unfinished");

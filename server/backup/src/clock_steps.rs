@@ -34,8 +34,9 @@ pub fn check_time(dir: impl Into<Location>, time: Version) -> Result<()> {
         return logs.failure.take().map_or(Ok(()), Err);
     };
     let message = format!(
-        "{} cannot tell the state at {}, so nothing was restored: the server's clock was set back, or a copy of the \
-         cluster has continued the backup, and the commits between {} and {} do not carry their times. Choose a commit version:\n{}",
+        "{} cannot determine the state at {}, so nothing was restored: the server's clock was set back, or a copy of \
+         the cluster has continued the backup, and the commits between {} and {} do not carry their times. Choose a \
+         commit version:\n{}",
         dir.display(),
         timestamp(time),
         timestamp(period.from),

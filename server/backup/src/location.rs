@@ -115,7 +115,7 @@ impl Location {
         }
         if is_claimed(object)? {
             let message = format!(
-                "{} is both an object and a folder of backups. Move that object away: it hides the folder.",
+                "{} is both an object and a directory of backups. Move that object away: it hides the directory.",
                 self.display()
             );
             return Err(Error::new(ErrorKind::File, message));

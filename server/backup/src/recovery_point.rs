@@ -54,7 +54,8 @@ pub fn generations(dir: impl Into<Location>) -> Result<Vec<Generation>> {
     let file = dir.list()?.into_iter().rfind(|name| name.ends_with(".backup") || name.ends_with(".backup.age"));
     let example = file.map(|name| format!(" such as {}", dir.join(&name).display())).unwrap_or_default();
     let message = format!(
-        "{} is a folder without a continuous backup. Specify a backup file{example}, or the folder of `backup --follow`.",
+        "{} is a directory without a continuous backup. Specify a backup file{example}, or the directory of `backup \
+         --follow`.",
         dir.display()
     );
     Err(Error::new(ErrorKind::File, message))
@@ -215,7 +216,7 @@ pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeErro
     let mut failure = Error::unusable(&generation.log(), fault);
     if matches!(fault, DecodeError::Damaged { .. }) {
         failure.message +=
-            &format!(" `restore --at {}` restores the commits before the damage.", timestamp(log.last_version()));
+            &format!(" `restore --at {}` restores the commits before the corruption.", timestamp(log.last_version()));
     }
     failure
 }
@@ -235,7 +236,8 @@ pub fn cut_warning(generation: &Generation, log: &LogReader) -> Option<String> {
 pub fn missing_commit_warning(generation: &Generation, log: &LogReader, commit: Version) -> Option<String> {
     (log.last_version() < commit).then(|| {
         format!(
-            "Warning: {} has no commit of version {}; its last is {}. If that version names a commit, it is missing from the restore.",
+            "Warning: {} has no commit of version {}; its last is {}. If that version identifies a commit, it is \
+             missing from the restore.",
             generation.log().display(),
             commit.0,
             log.last_version().0

@@ -22,7 +22,8 @@ pub enum BackupRefusal {
     ShardsUnavailable(ShardSet),
     /// A continuous backup connected to the wrong server, or with a key of another scope.
     #[error(
-        "The backup was started for another cluster or database. Use the same server, --database and kind of key, or a new folder."
+        "The backup was started for another cluster or database. Use the same server, --database and kind of key, or a \
+         new directory."
     )]
     OtherSource,
     /// The log does not continue a continuous backup.

@@ -128,14 +128,14 @@ fn folder_failure(dir: &Path, error: &NodeError) -> Error {
     match error {
         NodeError::Storage(Storage::Foreign { detail, .. }) => {
             let message = format!(
-                "A restore needs a new or empty folder, and {name} is neither: {detail}. Nothing was changed. Choose \
-                 another folder with --data."
+                "A restore needs a new or empty directory, and {name} is neither: {detail}. Nothing was changed. \
+                 Choose another directory with --data."
             );
             Error::new(ErrorKind::Folder, message)
         }
         NodeError::Storage(Storage::Locked { .. }) => Error::new(
             ErrorKind::Folder,
-            format!("The folder {name} is in use by another process. Nothing was changed."),
+            format!("The directory {name} is in use by another process. Nothing was changed."),
         ),
         error => {
             let message = format!("Cannot restore to {name}: {error}. The partial restore was deleted.");

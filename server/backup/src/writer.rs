@@ -34,7 +34,7 @@ impl BackupWriter {
     pub(crate) fn begin(to: &Location, existing: Existing, encryption: &dyn Encryption) -> Result<BackupWriter> {
         let path = to.path();
         if to.names_folder() {
-            let message = format!("{} is a folder. Specify an output file.", path.display());
+            let message = format!("{} is a directory. Specify an output file.", path.display());
             return Err(Error::new(ErrorKind::Usage, message));
         }
         if let Some(object) = to.object() {

@@ -62,8 +62,9 @@ pub fn save(state: &AppState, token: Secret) -> BoxFuture<'static, Option<String
     Box::pin(async move {
         let write_token = move || write(&path, token.expose()).and_then(|()| path.canonicalize());
         let saved = tokio::task::spawn_blocking(write_token).await.ok()?;
-        let path =
-            saved.inspect_err(|error| tracing::warn!(%error, "cannot save the admin key in the data folder")).ok()?;
+        let path = saved
+            .inspect_err(|error| tracing::warn!(%error, "cannot save the admin key in the data directory"))
+            .ok()?;
         Some(path.display().to_string())
     })
 }

@@ -28,7 +28,7 @@ pub(crate) fn bundle(path: &Path) -> Result<Bundle, Error> {
     let unreadable = |error| Error::Unreadable(path.to_owned(), error);
     let folder = folder_of(path).canonicalize().map_err(unreadable)?;
     let failure = |reason: String| Error::Bundler(format!("Cannot bundle {}: {reason}", path.display()));
-    let output = tempfile::tempdir().map_err(|error| failure(format!("there is no temporary folder: {error}.")))?;
+    let output = tempfile::tempdir().map_err(|error| failure(format!("there is no temporary directory: {error}.")))?;
     let code = output.path().canonicalize().map_err(unreadable)?.join("bundle.js");
     let metadata = code.with_file_name("metadata.json");
     let program = program(&folder);

@@ -32,8 +32,8 @@ impl BackupThread {
     pub fn check(settings: &BackupSettings) -> Result<(), CliError> {
         let Some(target) = &settings.target else { return Ok(()) };
         if !Location::is_url(target) {
-            let message =
-                "The setting backup.target must be s3://BUCKET/PREFIX. For a folder, run `vivarium backup --follow`.";
+            let message = "The setting backup.target must be s3://BUCKET/PREFIX. For a directory, run `vivarium backup \
+                           --follow`.";
             return Err(CliError::new(Exit::Usage, message));
         }
         Recipients::of_setting(&settings.recipients)?;
@@ -71,7 +71,7 @@ impl BackupThread {
     pub async fn finish(self) {
         drop(self.stop);
         if tokio::time::timeout(STOP_TIME_MAX, self.ended).await.is_err() {
-            tracing::warn!("stopping without the backup's last commits: its store does not answer");
+            tracing::warn!("stopping without the backup's latest commits: its store does not respond");
         }
     }
 }

@@ -24,7 +24,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Verify every checksum and index in a stopped server's data folder.
 #[derive(Args)]
 pub struct Check {
-    /// The data folder
+    /// The data directory
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
     /// Print JSON
@@ -64,7 +64,7 @@ impl Check {
     /// `Exit::Found` if there are problems, `Exit::Folder` if the folder is locked or is not a data folder.
     pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
-            let message = format!("The data folder {} does not exist.", self.data.display());
+            let message = format!("The data directory {} does not exist.", self.data.display());
             return Err(CliError::new(Exit::Folder, message));
         }
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
@@ -93,7 +93,7 @@ impl Check {
                     format!("{rows} read; {documents} compared with {entries}.")
                 }
                 Some(shards) => format!(
-                    "{rows} read. The folder holds {shards} of {} shards, so documents were not compared with their \
+                    "{rows} read. The directory holds {shards} of {} shards, so documents were not compared with their \
                      indexes. The query `{{ verify {{ problems }} }}` at /admin/graphql of a running node does that.",
                     Shard::COUNT
                 ),
@@ -105,7 +105,7 @@ impl Check {
             return Ok(());
         }
         let message = format!(
-            "{} is damaged: {}. Nothing was changed. Keep a copy of the folder, and check the disk. {}",
+            "{} is corrupt: {}. Nothing was changed. Keep a copy of the directory, and check the disk. {}",
             self.data.display(),
             counted(report.problems.len(), "problem"),
             report.advice
@@ -128,7 +128,7 @@ impl Check {
         let copy = TemporaryFolder::new("check")?;
         folder.shadow(copy.path()).map_err(|error| {
             let message =
-                format!("Cannot copy to {}: {error}. Set TMPDIR to use another folder.", copy.path().display());
+                format!("Cannot copy to {}: {error}. Set TMPDIR to use another directory.", copy.path().display());
             CliError::new(Exit::File, message)
         })?;
         let options = NodeOptions { dir: copy.path().into(), ..settings.node() };
@@ -186,9 +186,11 @@ impl Check {
         if !report.problems.is_empty() {
             let is_repaired = node.store().is_ok_and(|store| store.snapshot().verify().is_intact());
             report.advice = if is_repaired {
-                "On startup, the server repairs what it can from the log and the store, and sets the damaged part aside.".to_owned()
+                "On startup, the server repairs what it can from the log and the store, and sets the corrupt part \
+                 aside."
+                    .to_owned()
             } else {
-                "Restore a backup; a cluster node fetches the damaged data from its peers.".to_owned()
+                "Restore a backup; a cluster node fetches the corrupt data from its peers.".to_owned()
             };
         }
         node.close().await.map(|()| report).map_err(|error| failed(&error))
@@ -239,13 +241,13 @@ fn report(
         problems.extend(table.examples.iter().map(|example| format!("Table {}: {example}.", table.name)));
         let unnamed = table.damaged.saturating_sub(table.examples.len() as u64);
         if unnamed > 0 {
-            problems.push(format!("Table {}: {unnamed} more are damaged.", table.name));
+            problems.push(format!("Table {}: {unnamed} more are corrupt.", table.name));
         }
     }
     let compared = match database {
         Ok(compared) => compared,
         Err(database::Error::Consensus(Error::Storage(error @ Storage::Corrupt { .. }))) => {
-            problems.push(format!("The comparison of documents and indexes ended early: {error}."));
+            problems.push(format!("The comparison of documents and indexes stopped early: {error}."));
             VerifyReport::default()
         }
         Err(error) => return Err(error),

@@ -58,7 +58,8 @@ impl Compact {
         compact.clear_history.iter().for_each(ClearHistory::warn);
         if !compact.remnants.is_empty() {
             let message = format!(
-                "The data folder may still hold values that were erased, removed or encrypted, or retired keys: {}. Run the command again once that has changed.",
+                "The data directory may still hold values that were erased, removed or encrypted, or retired keys: {}. \
+                 Run the command again once that has changed.",
                 compact.remnants.join("; ")
             );
             return Err(CliError::new(Exit::Refused, message));
@@ -69,8 +70,8 @@ impl Compact {
         if compact.complete {
             return Ok(());
         }
-        let message = "A part of the store was not compacted: the disk has no room for its new copy. Delete more data \
-                       or enlarge the disk, and run the command again.";
+        let message = "A part of the store was not compacted: the disk has no free space for its new copy. Delete more \
+                       data or enlarge the disk, and run the command again.";
         Err(CliError::new(Exit::Refused, message))
     }
 }

@@ -9,9 +9,9 @@ use vivarium_schema::convert::{Product, Refusal, convert};
 /// Convert a schema of Fauna, Dgraph, Amplify or Prisma.
 #[derive(Args)]
 pub struct Convert {
-    /// The other product's schema file, or a folder of .prisma files; `-` for standard input
+    /// The other product's schema file, or a directory of .prisma files; `-` for standard input
     file: PathBuf,
-    /// The product; by default the file's language and directives tell
+    /// The product that the schema comes from [default: detected from the file's language and directives]
     #[arg(long, value_name = "PRODUCT")]
     from: Option<Source>,
 }

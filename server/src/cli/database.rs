@@ -26,20 +26,20 @@ pub enum Database {
     },
     /// List databases with their quotas
     List {
-        /// Only those whose names match, such as 'tenant-*'
+        /// List only the databases whose names match, such as 'tenant-*'
         pattern: Option<String>,
         #[command(flatten)]
         list: List,
     },
     /// Change the quotas of a database; omitted quotas stay unchanged
     Quotas(WithQuotas),
-    /// Let a closed copy serve visitors and users, under its own access rules
+    /// Let a closed copy serve anonymous and signed-in users, under its own access rules
     Open(Selection),
     /// Take a database offline now, and delete its data after 7 days
     Drop(Selection),
     /// Restore a dropped database
     Undrop {
-        /// Also if its master key is lost; no node is then ready until its encrypted collections are removed
+        /// Restore it even if its master key is lost; no node is then ready until its encrypted collections are removed
         #[arg(long)]
         without_key: bool,
         #[command(flatten)]

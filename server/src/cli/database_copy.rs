@@ -15,7 +15,7 @@ use vivarium_backup::recovery_point::{self, Target};
 /// The selection for a [`CopyInfo`].
 pub const COPY_FIELD: &str =
     "copy { source state version failure unencryptedFields closed progress { copiedBytes totalBytes } }";
-const GOES_ON: &str = "The copy may go on: `vivarium database list` shows it.";
+const GOES_ON: &str = "The copy may still be running: `vivarium database list` shows it.";
 /// The pause between two queries grows from this, so that a short copy is not waited for long.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
@@ -33,7 +33,7 @@ pub struct CopyArgs {
     /// Also close a copy of only the schema until `vivarium database open`; a copy with data is always closed
     #[arg(long, requires = "from")]
     closed: bool,
-    /// Return once the copy has begun
+    /// Return as soon as the copy has started
     #[arg(long, requires = "from")]
     no_wait: bool,
 }
@@ -141,7 +141,7 @@ fn wait(client: &Client, begun: &Value, fields: &str) -> Result<Value, CliError>
             }
             Some(CopyInfo { version: Some(_), .. }) => return Ok(database),
             Some(copy) if database["droppedMicros"].is_null() => shown.show(copy.progress()),
-            _ => return Err(CliError::new(Exit::Refused, "The copy was dropped before it was whole.")),
+            _ => return Err(CliError::new(Exit::Refused, "The copy was dropped before it was complete.")),
         }
     }
 }
@@ -170,12 +170,12 @@ pub fn warn_of_guards(name: &str, source: &str, is_closed: bool, unencrypted_fie
     if is_closed {
         output::print_info(&format!(
             "The copy is closed: it serves only admins and its own API keys. `vivarium database open {name}` \
-             opens it to visitors and users, under the rules and roles that it has copied."
+             opens it to anonymous and signed-in users, under the rules and roles that it has copied."
         ));
     }
     if !unencrypted_fields.is_empty() {
         output::print_info(&format!(
-            "Warning: the copy stores in clear what {source} encrypts today: {}. Apply a schema with @encrypted \
+            "Warning: the copy stores data in plaintext that {source} now encrypts: {}. Apply a schema with @encrypted \
              to the copy, or drop and purge it when you are done.",
             unencrypted_fields.join(", ")
         ));

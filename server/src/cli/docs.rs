@@ -22,17 +22,17 @@ In an app, the command is `npx vivarium`, also where a page says `cargo run --`.
 pub struct Docs {
     #[command(subcommand)]
     command: Option<Command>,
-    /// A page (guide/access), a section (guide/access#rules), or an error code. Without any, the pages are listed
+    /// A page (guide/access), a section (guide/access#rules), or an error code. Omit it to list all pages
     #[arg(value_name = "WORDS")]
     words: Vec<String>,
-    /// Write all pages as Markdown into this folder, with llms.txt as their index
+    /// Write all pages as Markdown into this directory, with llms.txt as their index
     #[arg(long, value_name = "DIR", conflicts_with = "words")]
     out: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Find the sections on a task or a name
+    /// Search the manual for a task or a name
     Search {
         /// The words to search for, which may be the name of an option, such as --force
         #[arg(required = true, allow_hyphen_values = true)]

@@ -29,7 +29,7 @@ pub enum Encryption {
         #[arg(long)]
         json: bool,
     },
-    /// Move a database to the first master key, and begin a new data key
+    /// Move a database to the first master key, and create a new data key
     Rotate {
         #[command(flatten)]
         server: ServerArgs,
@@ -40,7 +40,7 @@ pub enum Encryption {
         #[arg(long)]
         json: bool,
     },
-    /// Give up a lost master key, so that the status no longer reports it as missing
+    /// Abandon a lost master key, so that the status no longer reports it as missing
     Abandon {
         /// The key's fingerprint, as the status shows it
         fingerprint: String,
@@ -107,7 +107,7 @@ impl Encryption {
                     "The data key is new, but the master key is the same. To change it, put a new key first among the \
                      keys of every node, and rotate again."
                 } else {
-                    "Rotated. The earlier master key still opens the old files of each data folder, until you run \
+                    "Rotated. The earlier master key still opens the old files of each data directory, until you run \
                      `vivarium compact` for every node. Keep that key while another database or a backup needs it."
                 });
                 status.problems().iter().for_each(|problem| output::print_info(problem));
@@ -148,9 +148,9 @@ impl ClearHistory {
     pub(super) fn warn(&self) {
         let (ClearHistory { database, collection, .. }, until) = (self, instant(&self.until));
         output::print_info(&format!(
-            "Warning: the history of {collection} in the database {database} has values from before their encryption, \
-             in clear, until {until}. Run `vivarium compact` for every node after that. Removing @history for a while \
-             ends that history sooner."
+            "Warning: the history of {collection} in the database {database} has plaintext values from before their \
+             encryption until {until}. Run `vivarium compact` for every node after that. Removing @history for a while \
+             deletes that history sooner."
         ));
     }
 }
@@ -172,7 +172,7 @@ impl Status {
         lines.push(format!("Master keys needed: {}", list(&self.needed_keys)));
         lines.extend(self.members.iter().map(|Member { node, keys }| match keys {
             Some(keys) => format!("Node {node} has: {}", list(keys)),
-            None => format!("Node {node} does not answer"),
+            None => format!("Node {node} does not respond"),
         }));
         lines.join("\n")
     }
@@ -181,7 +181,7 @@ impl Status {
         let mut problems = Vec::from_iter(self.problem.clone());
         for Member { node, keys } in &self.members {
             let missing = self.needed_keys.iter().filter(|key| keys.as_ref().is_some_and(|keys| !keys.contains(key)));
-            problems.extend(missing.map(|key| format!("Node {node} lacks the master key {key}.")));
+            problems.extend(missing.map(|key| format!("Node {node} is missing the master key {key}.")));
         }
         problems
     }

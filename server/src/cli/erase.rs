@@ -189,7 +189,7 @@ fn warn_of_short_history(catalog: &Catalog, root: &Collection) {
             if target.id != root.id && retained(key.collection) > retained(target) {
                 output::print_info(&format!(
                     "Warning: {holder} keeps its history longer than {target}. Deleted records of {holder} are not \
-                     found once the history of their {target} has ended: erase those by id.",
+                     found once the history of their {target} has expired: erase those by id.",
                     holder = key.collection.name,
                     target = target.name
                 ));

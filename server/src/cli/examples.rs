@@ -32,14 +32,14 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ]),
     ("init", [
         ("Create a small app with sign-in and a live list", "init my-app"),
-        ("Add the folder vivarium/ to the app in this folder, or update its client library", "init ."),
+        ("Add the directory vivarium/ to the app in this directory, or update its client library", "init ."),
     ]),
     ("dev", [
         ("Serve vivarium/schema.graphql, with Vite beside it", "dev -- vite"),
         ("Delete the development data, and seed it again", "dev --reset"),
     ]),
     ("docs", [
-        ("Find the sections on a task", "docs search restore a backup"),
+        ("Search the manual for a task", "docs search restore a backup"),
         ("Print a page", "docs guide/access"),
     ]),
     ("cluster", [
@@ -64,7 +64,7 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ]),
     ("access", [
         ("Show what signed-in users may do in the demo's to-do app", "access --database todos --role user"),
-        ("Try to break the rules of the project in this folder", "access probe"),
+        ("Try to break the rules of the project in this directory", "access probe"),
     ]),
     ("audit", [
         ("Show the cluster's last ten entries", "audit --cluster --limit 10"),
@@ -87,11 +87,11 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Resume deletion after a clock jump", "expiry confirm-clock"),
     ]),
     ("jobs", [
-        ("Show whether jobs run, and how many wait", "jobs"),
+        ("Show whether jobs are running, and how many are waiting", "jobs"),
         ("List the jobs and deliveries that were given up", "jobs list --failed"),
     ]),
     ("mail", [
-        ("Send a test mail through the destination mail", "mail test --from hello@example.com --to ada@example.com"),
+        ("Send a test email through the destination mail", "mail test --from hello@example.com --to ada@example.com"),
         ("Try another destination", "mail test --destination news --from news@example.com --to ada@example.com"),
     ]),
     ("import", [
@@ -111,11 +111,11 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Restore the latest state of a continuous backup", "restore ./backups --data ./latest"),
     ]),
     ("undrop", [
-        ("List the dropped collections and fields that can come back, and until when", "undrop"),
+        ("List the dropped collections and fields that can be restored, and until when", "undrop"),
         ("Print the list as JSON", "undrop --json"),
     ]),
     ("check", [
-        ("Check the data folder of a stopped server", "check --data ./vivarium-data"),
+        ("Check the data directory of a stopped server", "check --data ./vivarium-data"),
         ("Print the report as JSON", "check --data ./vivarium-data --json"),
     ]),
     ("erase", [
@@ -148,7 +148,7 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ]),
     ("completion", [
         ("Save the script for bash; load it with `source vivarium.bash`", "completion bash > vivarium.bash"),
-        ("Save the script for zsh; move it to a folder in $fpath", "completion zsh > _vivarium"),
+        ("Save the script for zsh; move it to a directory in $fpath", "completion zsh > _vivarium"),
     ]),
     ("man", [
         ("Save the main page; read it with `man ./vivarium.1`", "man > vivarium.1"),

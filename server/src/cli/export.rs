@@ -28,10 +28,10 @@ pub struct Export {
     /// Export the collection with this type name
     #[arg(long, value_name = "NAME", conflicts_with = "all", required_unless_present = "all")]
     collection: Option<String>,
-    /// Export each collection to its own file in the folder --out
+    /// Export each collection to its own file in the directory --out
     #[arg(long, requires = "out")]
     all: bool,
-    /// The output file (with --all, a folder) [default: standard output]
+    /// The output file (with --all, a directory) [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
     /// Write CSV with a header row, and leave every text unchanged

@@ -34,7 +34,7 @@ pub struct Import {
     /// What to do if a record with the same unique key has different values [default: reject the line]
     #[arg(long, value_name = "WHAT")]
     on_conflict: Option<Conflict>,
-    /// Import the records although triggers watch them. An import never fires triggers
+    /// Import the records even if triggers watch them. An import never fires triggers
     #[arg(long)]
     without_triggers: bool,
     /// Write rejected lines to FILE.rejects.jsonl and continue
@@ -60,7 +60,7 @@ pub struct Import {
     /// After the copy, replicate changes until Ctrl-C; run the same command again to resume
     #[arg(long, requires = "from", conflicts_with_all = ["files", "dry_run", "keep_going", "on_conflict"], help_heading = "PostgreSQL")]
     follow: bool,
-    /// Replace the records of the imported collections by a new copy
+    /// Replace the records of the imported collections with a new copy
     #[arg(long, requires = "follow", help_heading = "PostgreSQL")]
     restart: bool,
     /// Import the tables of this schema; may be repeated, and may have the wildcards * and ? [default: all]
@@ -105,7 +105,8 @@ impl Import {
         let selection = selection.map_err(|reason| CliError::new(Exit::Usage, reason))?;
         match (self.from.is_some() || dumps > 0, self.dry_run || self.strict || !selection.is_all()) {
             (true, _) if dumps < self.files.len() || self.collection.is_some() => {
-                let message = "A dump names its own tables. Import it without other files, and without --collection.";
+                let message =
+                    "A dump specifies its own tables. Import it without other files, and without --collection.";
                 return Err(CliError::new(Exit::Usage, message));
             }
             (true, _) => self.import_postgres(&client, selection, &mut tell)?,

@@ -30,9 +30,9 @@ pub struct Jobs {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Show whether jobs run, and how many wait or were given up; the default
+    /// Show whether jobs are running, and how many are waiting or were given up (the default command)
     Status(Report),
-    /// List the jobs and deliveries that wait, by due time
+    /// List the waiting jobs and deliveries, by due time
     List {
         #[command(flatten)]
         report: Report,
@@ -43,10 +43,10 @@ enum Action {
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=500))]
         limit: u16,
     },
-    /// Run jobs now, also after they were given up
+    /// Run jobs now, even if they were given up
     #[command(group(ArgGroup::new("which").args(["all", "waiting"])))]
     Retry {
-        /// All jobs that have failed and wait for their next attempt; not those that only wait for their time
+        /// All failed jobs that are waiting for a retry, but not jobs that are only scheduled for later
         #[arg(long)]
         waiting: bool,
         #[command(flatten)]
@@ -63,7 +63,7 @@ enum Action {
     },
     /// Stop running jobs and sending requests; new ones are still queued
     Pause(Targets),
-    /// End a pause, such as that of a restored database, which then deletes its expired data
+    /// Resume paused jobs, for example after a restore; a restored database then also deletes its expired data
     Resume(Targets),
     /// Show what functions have printed on this node, and how they failed, oldest first
     Log {
@@ -178,14 +178,14 @@ impl Jobs {
             }
             Action::Pause(targets) => targets.switch(
                 "pauseJobs",
-                "Paused jobs and deliveries. `vivarium jobs resume` ends the pause.",
+                "Paused jobs and deliveries. Run `vivarium jobs resume` to resume them.",
                 "Jobs and deliveries are paused already.",
             ),
             Action::Resume(targets) => targets.switch_and_report("resumeJobs", &|client, has_changes| {
                 Ok(match (obstacle(client)?, has_changes) {
                     (None, true) => "Resumed jobs and deliveries.".to_owned(),
-                    (None, false) => "There is no pause to end.".to_owned(),
-                    (Some(obstacle), true) => format!("Ended one pause, but another remains. {obstacle}"),
+                    (None, false) => "Nothing is paused.".to_owned(),
+                    (Some(obstacle), true) => format!("Lifted one pause, but another remains. {obstacle}"),
                     (Some(obstacle), false) => obstacle.to_owned(),
                 })
             }),
@@ -239,7 +239,7 @@ impl Status {
                  wait for no date, run.\nIf the new time is right, run `vivarium expiry confirm-clock`. Otherwise \
                  correct the clock."
             }
-            Some(_) => "Jobs and deliveries are paused. `vivarium jobs resume` ends the pause.",
+            Some(_) => "Jobs and deliveries are paused. Run `vivarium jobs resume` to resume them.",
         }
     }
 

@@ -44,7 +44,7 @@ pub struct Create {
     /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin and @backup keys, otherwise 90d]
     #[arg(long, value_name = "DURATION", value_parser = quantity::seconds)]
     expires: Option<Limit>,
-    /// Create a cluster admin key in the data folder of a stopped server, for example to replace a lost one
+    /// Create a cluster admin key in the data directory of a stopped server, for example to replace a lost one
     #[arg(long, value_name = "DIR", conflicts_with_all = ["expires", "database"])]
     data: Option<PathBuf>,
     #[command(flatten)]
@@ -177,7 +177,7 @@ impl Create {
             Storage::Locked { .. } => CliError::new(
                 Exit::Folder,
                 format!(
-                    "The data folder {} is in use. Stop its server, or use --url instead of --data.",
+                    "The data directory {} is in use. Stop its server, or use --url instead of --data.",
                     dir.display()
                 ),
             ),
@@ -189,7 +189,7 @@ impl Create {
             admin_key::write(path, line).map_err(|error| CliError::file("write", path, &error))?;
         }
         if is_new {
-            output::print_info(&format!("Created the new data folder {}.", dir.display()));
+            output::print_info(&format!("Created the new data directory {}.", dir.display()));
         }
         if self.json {
             let key = json!({ "name": self.name, "roles": self.roles, "database": null });

@@ -12,12 +12,12 @@ const SEND: &str = "mutation ($destination: String!, $from: String!, $to: String
 /// Test the mail settings of a node.
 #[derive(Subcommand)]
 pub enum Mail {
-    /// Have the node send a test mail, and print the answer of the mail server; needs a cluster admin
+    /// Send a test email from the node, and print the mail server's response; needs a cluster admin
     Test {
         /// The sender
         #[arg(long, value_name = "ADDRESS")]
         from: String,
-        /// The recipient; without it, no mail is sent, and only the connection and the credentials are checked
+        /// The recipient; without it, no email is sent, and only the connection and the credentials are checked
         #[arg(long, value_name = "ADDRESS")]
         to: Option<String>,
         /// The destination in the node's configuration
@@ -44,7 +44,7 @@ impl Mail {
         let variables = json!({ "destination": destination, "from": from, "to": to });
         let outcome: Outcome = server.client()?.admin_field(SEND, &variables)?;
 
-        let subject = if to.is_some() { "the mail" } else { "the connection" };
+        let subject = if to.is_some() { "the email" } else { "the connection" };
         let answer = printable(&outcome.answer);
         if !outcome.accepted {
             let message = format!("The destination {destination} has not accepted {subject}. {answer}");

@@ -15,7 +15,7 @@ pub struct Completion {
 /// Print the man page, or write a man page for each command.
 #[derive(Args)]
 pub struct Manual {
-    /// Write a page for each command into this folder
+    /// Write a page for each command into this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }

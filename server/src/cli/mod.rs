@@ -75,11 +75,11 @@ For the manual, run `vivarium docs`, or `vivarium docs search WORDS`.
 
 Exit codes:
   0  success
-  1  damage or differences found
+  1  corruption or differences found
   2  invalid usage or configuration
   3  server unreachable
-  4  refused by the server
-  5  data folder locked, damaged or not Vivarium's
+  4  rejected by the server
+  5  data directory locked, corrupt or not Vivarium's
   6  address unavailable
   7  the node stopped by itself
   8  a local file cannot be read or written";
@@ -88,11 +88,11 @@ Exit codes:
 enum Command {
     /// Start the server
     Serve(serve::Serve),
-    /// Start a server with sample data, in its own data folder
+    /// Start a server with sample data, in its own data directory
     Demo(demo::Demo),
     /// Create a new app, add Vivarium to an existing app, or update an app's client library
     Init(init::Init),
-    /// Develop an app: serve the folder vivarium/, and run the app's own command beside it
+    /// Develop an app: serve the directory vivarium/, and run the app's own command beside it
     Dev(dev::Dev),
     /// Read and search the manual of this version
     Docs(docs::Docs),
@@ -127,22 +127,22 @@ enum Command {
     Expiry(expiry::Expiry),
     /// Inspect, pause and retry the jobs and deliveries of functions
     Jobs(jobs::Jobs),
-    /// Test the mail settings of a node
+    /// Test the email settings of a node
     #[command(subcommand)]
     Mail(mail::Mail),
     /// Import CSV and JSON files, or a PostgreSQL database
     Import(import::Import),
     /// Export records as JSON lines or CSV, in a format that `import` reads
     Export(export::Export),
-    /// Back up a running server, or a stopped server's data folder, to one file
+    /// Back up a running server, or a stopped server's data directory, to one file
     Backup(backup::Backup),
-    /// Restore a backup into a new data folder, or restore chosen collections into a running database
+    /// Restore a backup into a new data directory, or restore chosen collections into a running database
     Restore(restore::Restore),
-    /// Bring back a dropped collection or field, or list what can be brought back
+    /// Restore a dropped collection or field, or list what can be restored
     Undrop(undrop::Undrop),
     /// Delete records permanently, with their history and the records that their deletion cascades to
     Erase(erase::Erase),
-    /// Verify every checksum and index in a stopped server's data folder
+    /// Verify every checksum and index in a stopped server's data directory
     Check(check::Check),
     /// Free the disk space of deleted data on a running node, and remove the bytes of erased records
     Compact(compact::Compact),
@@ -151,7 +151,7 @@ enum Command {
     /// List and cancel the running operations of a node
     #[command(subcommand)]
     Operation(operation::Operation),
-    /// List and end the SQL sessions of a node
+    /// List and terminate the SQL sessions of a node
     #[command(subcommand)]
     Session(session::Session),
     /// Show the status of a node

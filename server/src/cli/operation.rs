@@ -26,9 +26,9 @@ pub enum Operation {
         #[arg(long)]
         json: bool,
     },
-    /// Tell an operation to stop
+    /// Cancel a running operation
     Cancel {
-        /// The id that `list` shows at the same node
+        /// The id that `list` shows on the same node
         id: String,
         #[command(flatten)]
         server: ServerArgs,
@@ -69,11 +69,11 @@ impl Operation {
                 let is_found: bool = server.client()?.admin_field(CANCEL, &json!({ "id": id }))?;
                 if !is_found {
                     let message = format!(
-                        "No operation {id} is running here. It has ended, or belongs to another node or database."
+                        "No operation {id} is running here. It has finished, or belongs to another node or database."
                     );
                     return Err(CliError::new(Exit::Refused, message));
                 }
-                output::print_info("Told the operation to stop. A commit that it has already submitted is completed.");
+                output::print_info("Asked the operation to stop. A commit that it has already submitted is completed.");
                 Ok(())
             }
         }

@@ -31,7 +31,7 @@ const CONFIRMED_AGE_MAX: Duration = Duration::from_secs(23 * 60 * 60);
 pub struct Restore {
     #[command(flatten)]
     input: BackupInput,
-    /// The data folder to create: a new path or an empty folder
+    /// The data directory to create: a new path or an empty directory
     #[arg(long, value_name = "DIR", default_value = super::serve::DATA_DEFAULT)]
     data: PathBuf,
     /// Restore a continuous backup as of this time (2026-12-01T09:00:00Z) or commit version [default: the latest state]
@@ -68,7 +68,7 @@ impl Restore {
         let dir = self.data.display();
         output::print_info(&format!(
             "{}, restored to {dir}. Serve it:\n\n    vivarium serve --data {dir}\n\nor start a cluster with it:\n\n    \
-             vivarium cluster init --data {dir}\n\nIt is a new cluster, so its backups need a new folder or prefix.",
+             vivarium cluster init --data {dir}\n\nIt is a new cluster, so its backups need a new directory or prefix.",
             contents.summary()
         ));
         describe_jobs(&contents);
@@ -140,8 +140,10 @@ impl Restore {
     fn create_folder(&self, path: &Location, identities: &Identities) -> Result<Contents, CliError> {
         let is_folder = path.is_folder()?;
         if self.at.is_some() && !is_folder {
-            let message =
-                format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
+            let message = format!(
+                "--at needs the directory of `vivarium backup --follow`, and {} is not a directory.",
+                path.display()
+            );
             return Err(CliError::new(Exit::Usage, message));
         }
         if is_folder {
@@ -171,7 +173,8 @@ pub(super) fn refuse_unused_connection(matches: &ArgMatches) -> Result<(), clap:
     let typed = ["url", "database", "key_file", "ca_file"].into_iter().find(|id| is_typed(id));
     let Some(id) = typed.filter(|_| !is_typed("names") && !is_typed("new_name")) else { return Ok(()) };
     let message = format!(
-        "--{} needs --collection or --as. A whole backup is restored into a new folder (--data), not into a running server.\n",
+        "--{} needs --collection or --as. A whole backup is restored into a new directory (--data), not into a running \
+         server.\n",
         id.replace('_', "-")
     );
     Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, message))
@@ -182,7 +185,8 @@ fn suggest_folder(path: &Path) {
     if LogReader::open(&path.with_extension("log")).is_ok() {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         output::print_info(&format!(
-            "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the folder {}.",
+            "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the directory \
+             {}.",
             path.display(),
             dir.display()
         ));
@@ -198,7 +202,8 @@ fn describe_jobs(contents: &Contents) {
     if !contents.with_functions.is_empty() {
         output::print_info(&format!(
             "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. With @account(mail:),\n\
-             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served:\n{}",
+             nobody can then sign in with an emailed code. If this replaces the original, resume them once it is \
+             served:\n{}",
             String::from_iter(contents.with_functions.iter().map(command))
         ));
     }
@@ -237,7 +242,8 @@ fn describe_access(contents: &Contents, dir: &Path) {
         None => "The file admin-key is not part of a backup. To replace that key:",
     };
     output::print_info(&format!(
-        "\nAll sessions have ended: users must sign in again.\n{advice}\n\n    vivarium key create admin --role admin --data {}",
+        "\nAll sessions were revoked: users must sign in again.\n{advice}\n\n    vivarium key create admin --role \
+         admin --data {}",
         dir.display()
     ));
 }

@@ -30,7 +30,7 @@ const LISTED_MAX: usize = 20;
 /// The options for restoring one database as a copy.
 #[derive(Args)]
 pub(super) struct DatabaseArgs {
-    /// Restore only the database that --database names, as a new database with this name in a running cluster
+    /// Restore only the database that --database specifies, as a new database with this name in a running cluster
     #[arg(long = "as", value_name = "NEW", conflicts_with_all = ["data", "names", "without_erasures"])]
     pub new_name: Option<String>,
     /// With --as: the new database's byte quota, such as 10GiB, or `none` [default: the quota of the source database]

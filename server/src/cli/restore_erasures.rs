@@ -95,7 +95,10 @@ impl ErasureArgs {
             }
             warn(own.origins.keys().filter(|id| is_same(id) != Some(true)).map(|id| {
                 let name = own.names.get(id).map_or(MAIN_NAME, String::as_str);
-                format!("Warning: {} lacks the database {name}, whose erased records may come back.", path.display())
+                format!(
+                    "Warning: {} does not have the database {name}, whose erased records may come back.",
+                    path.display()
+                )
             }));
             warn_of_purged(&newer, path);
             for (id, records) in newer.after(version).into_iter().filter(|(id, _)| is_same(id) != Some(false)) {
@@ -176,7 +179,8 @@ pub(super) fn warn_of_cascades(repeated: &[GlobalId], erased: &BTreeSet<GlobalId
 fn warn_of_purged(erasures: &Erasures, backup: &Path) {
     warn(erasures.incomplete.iter().filter_map(|id| erasures.names.get(id)).map(|name| {
         format!(
-            "Warning: the database {name} was purged, and {} lacks its last commits. Its erased records may come back.",
+            "Warning: the database {name} was purged, and {} is missing its latest commits. Its erased records may \
+             come back.",
             backup.display()
         )
     }));

@@ -70,7 +70,7 @@ pub struct Print {
 pub struct Diff {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
+    /// The schema file, or a directory with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
     /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: keep the current module]
     #[arg(long, value_name = "FILE")]
@@ -87,7 +87,7 @@ pub struct Diff {
 pub struct Apply {
     #[command(flatten)]
     targets: Targets,
-    /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
+    /// The schema file, or a directory with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
     /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: keep the current module]
     #[arg(long, value_name = "FILE")]

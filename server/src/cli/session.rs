@@ -24,9 +24,9 @@ pub enum Session {
         #[arg(long)]
         json: bool,
     },
-    /// End sessions, and roll their transactions back
+    /// Terminate sessions, and roll back their transactions
     End {
-        /// The ids that `list` shows at the same node
+        /// The ids that `list` shows on the same node
         #[arg(required = true)]
         ids: Vec<String>,
         #[command(flatten)]
@@ -67,7 +67,7 @@ impl Session {
                 let (client, mut missing) = (server.client()?, Vec::new());
                 for id in ids {
                     if client.admin_field::<bool>(END, &json!({ "id": id }))? {
-                        output::print_info(&format!("Told the session {id} to end."));
+                        output::print_info(&format!("Asked the session {id} to terminate."));
                     } else {
                         missing.push(id);
                     }
@@ -76,8 +76,9 @@ impl Session {
                     return Ok(());
                 }
                 let missing = missing.join(", ");
-                let message =
-                    format!("No session {missing} is open here. It has ended, or belongs to another node or database.");
+                let message = format!(
+                    "No session {missing} is open here. It has closed, or belongs to another node or database."
+                );
                 Err(CliError::new(Exit::Refused, message))
             }
         }

@@ -14,7 +14,7 @@ pub struct Status {
     /// Print JSON
     #[arg(long)]
     json: bool,
-    /// Only check readiness, without a key: exit with 0 if the node is ready, 1 if it is not, 3 if it does not answer
+    /// Only check readiness, without a key: exit with 0 if the node is ready, 1 if it is not, 3 if it does not respond
     #[arg(long, conflicts_with = "json")]
     ready: bool,
 }

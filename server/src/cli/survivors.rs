@@ -22,7 +22,10 @@ impl<'a> Survivors<'a> {
         let mut seen = Vec::new();
         for dir in dirs {
             let Some(real) = dir.canonicalize().ok().filter(|real| real.is_dir()) else {
-                return Err(CliError::new(Exit::Folder, format!("The data folder {} does not exist.", dir.display())));
+                return Err(CliError::new(
+                    Exit::Folder,
+                    format!("The data directory {} does not exist.", dir.display()),
+                ));
             };
             if seen.contains(&real) {
                 return Err(CliError::new(Exit::Usage, format!("--data names {} twice.", dir.display())));

@@ -24,10 +24,10 @@ pub struct Undrop {
     /// The schema version that dropped them, if a name was dropped more than once
     #[arg(long, value_name = "VERSION", requires = "names")]
     schema_version: Option<u32>,
-    /// Go on although today's rules may show the data to more callers than before
+    /// Continue even if the current access rules may show the data to more callers than before
     #[arg(long, requires = "names")]
     accept_access: bool,
-    /// Give up an unfinished undrop, or an unfinished `restore --collection`
+    /// Cancel an unfinished undrop, or an unfinished `restore --collection`
     #[arg(long, conflicts_with = "names")]
     cancel: bool,
     /// Print JSON
@@ -70,7 +70,7 @@ impl Undrop {
         if self.cancel {
             let cancelled: bool = client.admin_field("mutation { cancelRestore }", &json!({}))?;
             output::print_info(if cancelled {
-                "Cancelled. What has come back stays, and what was declared for it stays closed to all but admins."
+                "Cancelled. What was restored stays, and what was declared for it stays closed to all but admins."
             } else {
                 "No undrop or restore is unfinished."
             });
@@ -142,7 +142,7 @@ pub(super) fn fail_for_losses(report: &RestoreReport) -> Result<(), CliError> {
     let shortfall = match lost {
         0 if report.incomplete => "The result is incomplete".to_owned(),
         0 => return Ok(()),
-        _ => format!("{lost} of the records, values and links could not come back"),
+        _ => format!("{lost} of the records, values and links could not be restored"),
     };
     Err(CliError::new(Exit::Refused, format!("{shortfall}. The report has the reasons.")))
 }

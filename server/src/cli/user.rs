@@ -25,17 +25,17 @@ const CREDENTIALS: &str = "query ($user: String!) { user(user: $user) {
 pub enum User {
     /// List users
     List(List),
-    /// End a user's sessions and refuse further sign-ins
+    /// Revoke a user's sessions and reject future sign-ins
     Block(Selection),
     /// Allow a blocked user to sign in again
     Unblock(Selection),
-    /// End a user's sessions, and refuse the JWTs issued for the user so far
+    /// Revoke a user's sessions, and reject the JWTs issued for the user so far
     SignOut(SignOut),
-    /// Set a user's password from standard input, and end the user's sessions
+    /// Set a user's password from standard input, and revoke the user's sessions
     SetPassword(SetPassword),
     /// List a user's password, identities at providers and passkeys
     Credentials(Selection),
-    /// Remove an identity or a passkey, and end the user's sessions
+    /// Remove an identity or a passkey, and revoke the user's sessions
     Unlink(Unlink),
 }
 
@@ -226,7 +226,7 @@ impl Unlink {
         if json {
             return output::json(&json!({ "user": user, "id": id, "result": "unlinked" }));
         }
-        output::print_info(&format!("The credential is removed, and the sessions of {user} have ended."));
+        output::print_info(&format!("The credential is removed, and the sessions of {user} are revoked."));
         Ok(())
     }
 }

@@ -60,7 +60,7 @@ pub(super) fn advice(code: &str, credential: Option<&Credential>) -> Option<Stri
     match (code, credential.map(|credential| &credential.source)) {
         ("UNAUTHENTICATED", None) => Some(format!(
             "No key was sent. Set {VARIABLE} or pass --key-file FILE; the first key is in the file `admin-key` of the \
-             server's data folder. {LOST}"
+             server's data directory. {LOST}"
         )),
         ("UNAUTHENTICATED", Some(source)) => Some(format!(
             "The key in {source} is unknown, expired or revoked, or belongs to another database (select it with \

@@ -467,7 +467,7 @@ impl Client {
     fn foreign_answer(&self, status: u16, advice: &str) -> CliError {
         let url = &self.target.base;
         let message = if status >= 500 {
-            format!("A proxy at {url} answered with status {status}: the server behind it is down or slow. {advice}")
+            format!("A proxy at {url} responded with status {status}: the server behind it is down or slow. {advice}")
         } else {
             format!("{url} returned status {status} and does not look like a Vivarium server.")
         };

@@ -67,8 +67,8 @@ impl<'c> LinkClaims<'c> {
                 let (first_name, line) = self.key_names.entry(field.id).or_insert_with(|| (name.clone(), row.line));
                 if *first_name != *name {
                     let reason = format!(
-                        "This line names a record by {name}, and line {line} by {first_name}, so both may link the same \
-                         record. Use {first_name} in all lines."
+                        "This line identifies a record by {name}, and line {line} by {first_name}, so both may link \
+                         the same record. Use {first_name} in all lines."
                     );
                     return Err(RowProblem::new(row.line, field.name.clone(), reason));
                 }

@@ -310,7 +310,7 @@ impl Run<'_> {
                     return Err(ImportError::Row(Box::new(problem), self.name(file), option));
                 }
                 Err(RowError::Unreadable(error)) => {
-                    let message = format!("{} cannot be read further: {error}.", self.name(file));
+                    let message = format!("{} cannot be read to its end: {error}.", self.name(file));
                     return Err(ImportError::Fatal(CliError::new(Exit::File, message)));
                 }
             };

@@ -249,7 +249,7 @@ fn retried(client: &Client, answer: &Response) -> Result<CliError, SendError> {
     let error = refused.and_then(|refused| refused.errors.into_iter().next());
     let Some(error) = error.filter(|error| error.extensions.request_id.is_some()) else {
         let message = format!(
-            "{} returned status {}, and the answer is not from a server of this release. The request may have taken \
+            "{} returned status {}, and the response is not from a server of this release. The request may have taken \
              effect.",
             client.url(),
             answer.status

@@ -50,7 +50,7 @@ pub async fn upload(Upload { file, params, database, session, catalog }: Upload)
     });
     answer
         .await
-        .map_err(|_| ApiError::new(Code::InternalServerError, "The import ended early: see the server's log."))?
+        .map_err(|_| ApiError::new(Code::InternalServerError, "The import stopped early: see the server's log."))?
 }
 
 fn bad_input(message: String) -> ApiError {

@@ -110,7 +110,7 @@ impl<'s, 'c> Search<'s, 'c> {
                 continue;
             }
             if self.findings.writes_tried >= WRITES_MAX {
-                self.findings.untried(format!("The search ended after {WRITES_MAX} writes."), None);
+                self.findings.untried(format!("The search stopped after {WRITES_MAX} writes."), None);
                 return Ok(());
             }
             self.findings.writes_tried += 1;

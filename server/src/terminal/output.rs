@@ -49,7 +49,7 @@ pub fn print_info(text: &str) {
 /// Says on standard error that a list may go on, if it is as long as `--limit` allows.
 pub fn mention_limit(listed: usize, limit: usize) {
     if listed > 0 && listed >= limit {
-        print_info(&format!("The list ends at --limit {limit}. There may be more."));
+        print_info(&format!("The list is truncated at --limit {limit}. There may be more."));
     }
 }
 

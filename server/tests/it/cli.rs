@@ -291,7 +291,7 @@ fn the_log_is_json_when_asked_for() {
         &[("content-type", "application/json"), ("x-request-id", "id-7")],
         b"{\"query\":\"query Named { __typename }\"}",
     );
-    let line: Value = serde_json::from_str(&server.await_log("request answered")).unwrap();
+    let line: Value = serde_json::from_str(&server.await_log("request completed")).unwrap();
     assert_eq!(line["span"]["request_id"], "id-7", "{line}");
     assert!(line["duration_ms"].is_number());
 }
@@ -316,7 +316,7 @@ fn the_demo_fills_its_shop_once() {
     let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
     assert!(server.await_log("in a browser").contains(&server.url));
     assert!(server.await_log("Ctrl-C").contains(&test_dir.text("demo")));
-    server.await_log("To start afresh");
+    server.await_log("To start over");
     let count = "{ products { totalCount } orderLines { totalCount } reviews { totalCount } }";
     let first = server.data(count, json!({}));
     assert_eq!(
@@ -350,7 +350,7 @@ fn the_demo_is_ready_with_its_data_and_suggests_a_query_that_works() {
     });
 
     let lines = std::iter::repeat_with(|| server.await_log(""));
-    let said: Vec<String> = lines.take_while(|line| !line.contains("To start afresh")).collect();
+    let said: Vec<String> = lines.take_while(|line| !line.contains("To start over")).collect();
     let is_log = |line: &&String| line.starts_with(|first: char| first.is_ascii_digit());
     for line in said.iter().filter(is_log) {
         assert!(line.contains("this build is unoptimised") || line.contains("this is a test build"), "{said:#?}");
@@ -365,7 +365,7 @@ fn the_demo_is_ready_with_its_data_and_suggests_a_query_that_works() {
 fn the_demo_places_an_order_and_restocks_it_when_it_is_not_paid() {
     let test_dir = TestDir::new();
     let server = Server::try_start("demo", &["--data", &test_dir.text("demo")]).unwrap();
-    server.await_log("To start afresh");
+    server.await_log("To start over");
     assert!(server.get("/schema.graphql", None).text().len() < 103_000);
     let place = |quantity: u32, time: &str| {
         let mutation = "mutation ($quantity: Int!, $time: Duration!) {

@@ -229,7 +229,7 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
     assert_eq!(cluster.numbers(absent), [1].into());
     let (status, words) = cluster.try_serve(leader).map_or_else(|ended| ended, |()| cluster.take(leader).end());
     assert_eq!(status.code(), Some(7), "{words}");
-    assert!(words.contains("Acknowledged writes may be in this folder alone: keep it"), "{words}");
+    assert!(words.contains("Acknowledged writes may be in this directory alone: keep it"), "{words}");
 
     let rescued = cluster.deployment.test_dir.text("rescued");
     assert!(words.contains("vivarium backup --data") && !words.contains("--force"), "{words}");
@@ -299,8 +299,8 @@ fn start_without_log(cluster: &Cluster, node: usize) -> String {
     let status = crate::harness::run(&["status", "--url", &format!("http://{address}")]);
     child.kill().unwrap();
     child.wait().unwrap();
-    assert!(waiting.contains("not mounted") && waiting.contains("compare ALL folders"), "{waiting}");
-    assert!(String::from_utf8_lossy(&status.stderr).contains("has not opened its data folder"), "{status:?}");
+    assert!(waiting.contains("not mounted") && waiting.contains("compare ALL directories"), "{waiting}");
+    assert!(String::from_utf8_lossy(&status.stderr).contains("has not opened its data directory"), "{status:?}");
     unmounted
 }
 

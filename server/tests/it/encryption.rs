@@ -128,7 +128,7 @@ fn no_disk_peer_or_backup_sees_a_value_while_the_keys_rotate() {
 fn a_node_without_its_key_names_it_and_serves_once_it_is_back() {
     let dir = TestDir::new();
     let (data, schema, keys) = (dir.text("data"), dir.write("schema.graphql", CLINIC), save_keys(&dir, "a"));
-    cli(&dir, "serve --data data --encryption-key-file data/../data/keys").fail(2, "inside the data folder");
+    cli(&dir, "serve --data data --encryption-key-file data/../data/keys").fail(2, "inside the data directory");
     cli(&dir, &format!("serve --data data --encryption-key-file {}", "a".repeat(64))).fail(2, "a path, not a key");
     let serve = || Server::start(&["--data", &data, "--schema", &schema, "--encryption-key-file", &keys]);
     let quoted = dir.write("quoted", &format!("{:?}", "a".repeat(64)));
@@ -206,11 +206,11 @@ fn users_are_exported_without_the_key_of_their_accounts_and_with_a_warning() {
     run(&server, "import User.jsonl").succeed();
     let master = run(&server, "encryption status").json()["neededKeys"][0].take();
     let (lines, remarks) = export(&server);
-    assert!(lines.contains("$blocked") && !remarks.contains("who is blocked"), "{lines}{remarks}");
+    assert!(lines.contains("$blocked") && !remarks.contains("which users are blocked"), "{lines}{remarks}");
     server.kill();
     let (lines, remarks) = export(&serve("b"));
     assert_eq!(lines.trim(), r#"{"email":"eve@example.org"}"#);
-    assert!(remarks.contains("who is blocked") && remarks.contains(master.as_str().unwrap()), "{remarks}");
+    assert!(remarks.contains("which users are blocked") && remarks.contains(master.as_str().unwrap()), "{remarks}");
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn a_restore_repeats_the_erasure_of_an_encrypted_record_and_warns_of_what_differ
     run(restore).fail(4, "needs the master key");
     let (_, warnings) = run(&format!("{restore} --encryption-key-file keys")).exit(0);
     assert!(
-        warnings.contains("lacks the database other") && warnings.contains(note["id"].as_str().unwrap()),
+        warnings.contains("does not have the database other") && warnings.contains(note["id"].as_str().unwrap()),
         "{warnings}"
     );
     assert_eq!(age(&Server::start(&["--data", &dir.text("copy"), "--encryption-key-file", &keys])), Value::Null);
@@ -331,7 +331,7 @@ fn a_database_is_undropped_without_its_key_only_on_request_and_the_check_then_fa
     run(&server, "database undrop trial").fail(4, needed.as_str().unwrap());
     run(&server, "cluster shards --check").succeed();
     run(&server, "database undrop trial --without-key").succeed();
-    run(&server, "cluster shards --check").fail(1, "Node 1 lacks a master key");
+    run(&server, "cluster shards --check").fail(1, "Node 1 is missing a master key");
     run(&server, "database drop trial").succeed();
     save_keys(&dir, "ba");
     run(&server, "database undrop trial").succeed();

@@ -93,7 +93,7 @@ fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 fn assert_found(test_dir: &TestDir, way_out: &str) {
     let before = contents(&test_dir.path("data"));
     let words = fail(1, &["check", "--data", &test_dir.text("data")]);
-    assert!(words.contains("is damaged") && words.contains(way_out), "{words}");
+    assert!(words.contains("is corrupt") && words.contains(way_out), "{words}");
     assert!(contents(&test_dir.path("data")) == before, "a file has changed");
 }
 
@@ -337,7 +337,7 @@ fn a_start_with_a_small_cache_logs_no_warning_of_the_store() {
 
 #[test]
 fn a_new_data_folder_is_private_and_a_start_warns_of_one_that_is_not() {
-    const WARNING: &str = "other users of this machine can read the data folder";
+    const WARNING: &str = "other users of this machine can read the data directory";
     let test_dir = TestDir::new();
     let (data, backup) = (test_dir.path("data"), test_dir.text("backup"));
     assert!(!test_dir.serve().stop().1.contains(WARNING));
@@ -381,7 +381,7 @@ fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
         let server = test_dir.serve();
         create(&server, number);
         assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], number);
-        assert!(!server.stop().1.contains("damaged"));
+        assert!(!server.stop().1.contains("is corrupt"));
         strew(&strays);
     }
     for name in ["0 copy.jnl", "notes.txt", "notes.txt.2"] {
@@ -400,7 +400,7 @@ fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
     fail(5, &backup);
     std::fs::remove_file(data.join("log/00000001 copy.log")).unwrap();
     test_dir.write("data/identity", "damage");
-    assert!(fail(9, &backup).contains("is damaged"));
+    assert!(fail(9, &backup).contains("is corrupt"));
 }
 
 #[test]

@@ -100,7 +100,7 @@ fn the_first_founds_once_all_have_answered_and_a_lost_volume_replaces_its_member
     let site = Site { authority: Some(Authority::new()), ..Site::new(3) };
     let list = [0, 1, 2];
     let (third, first) = (site.serve(2, &list), site.serve(0, &list));
-    site.assert_waits(0, &first, &format!("{} does not answer", site.addresses[1]));
+    site.assert_waits(0, &first, &format!("{} does not respond", site.addresses[1]));
     let second = site.serve(1, &list);
     for server in [&first, &second, &third] {
         await_voters(server, &[1, 2, 3]);
@@ -127,7 +127,7 @@ fn lost_volumes_wait_for_the_last_member_and_join_it_after_its_recovery() {
     site.lose_volume(0, first);
     site.lose_volume(1, second);
     let (first, second) = (site.serve(0, &list), site.serve(1, &list));
-    site.assert_waits(0, &first, &format!("{} does not answer", site.addresses[2]));
+    site.assert_waits(0, &first, &format!("{} does not respond", site.addresses[2]));
     let third = site.serve(2, &list);
     site.assert_waits(0, &first, "is a member, and has no leader");
 

@@ -429,7 +429,10 @@ fn the_control_plane_takes_json_by_post_only() {
     assert_eq!(history.json()["data"]["schemaHistory"], json!([{ "version": 1 }]));
     assert_eq!(history.json().get("extensions"), None);
     let cut = ask(&[JSON], r#"{"query":"{ schemaHistory(limit: 0) { version } }"}"#).json();
-    assert_eq!(cut["extensions"]["warnings"], json!([r#""schemaHistory" ends after 0 rows, and there are more."#]));
+    assert_eq!(
+        cut["extensions"]["warnings"],
+        json!([r#""schemaHistory" is truncated after 0 rows, and there are more."#])
+    );
     let explain = r#"{"query":"query ($v: JSON) { explain(query: \"query ($n: Int!) { note(by: { number: $n }) { text } }\", variables: $v) { __typename ... on Explanation { plan } ... on RefusedOperation { errors { code message } } } }","variables":{"v":{"n":5}}}"#;
     assert_eq!(ask(&[JSON], explain).json()["data"]["explain"]["__typename"], "Explanation");
     let deep = format!("{{ __schema {{ types {{ {} name {} }} }} }}", "fields { type {".repeat(20), "}}".repeat(20));

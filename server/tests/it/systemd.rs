@@ -47,7 +47,7 @@ fn a_failed_start_is_not_ready_and_has_priorities_only_in_the_journal() {
     };
 
     let log = log_in("journal");
-    assert!(log.lines().any(|line| line.starts_with("<6>") && line.contains("data folder open")), "{log}");
+    assert!(log.lines().any(|line| line.starts_with("<6>") && line.contains("data directory open")), "{log}");
     assert!(log.lines().any(|line| line.starts_with("<3>error: ") && line.contains("holds no API key")), "{log}");
     assert!(log.lines().all(|line| line.starts_with("<4>") == line.contains(" WARN ")), "{log}");
     assert!(!log_in("redirected").lines().any(|line| line.starts_with('<')));

@@ -164,7 +164,7 @@ class Aiosmtpd(Case):
                     self.mailbox.refusal = f"{code} not at {step}"
                     self.send(self.node, {})
                     job = self.await_error(is_final)
-                    self.assertEqual(job["error"], f"The answer was SMTP {code}: not at {step}")
+                    self.assertEqual(job["error"], f"The response was SMTP {code}: not at {step}")
                     self.assertEqual(self.mailbox.envelopes, [])
 
                     self.mailbox.step = ""

@@ -147,7 +147,7 @@ export class MockHost {
   nameEarlierPackage() {
     const earlier = `#!/bin/bash
       [[ $* =~ --data\\ ([^ ]+) && -e \${BASH_REMATCH[1]}/newer ]] || exec '${BINARY}' "$@"
-      echo 'The data folder needs a newer release than this one' >&2
+      echo 'The data directory needs a newer release than this one' >&2
       exit 5`;
     this.write('usr/bin/vivarium', earlier, 0o700);
     execFileSync('tar', ['-cf', 'vivarium.deb', './usr/bin/vivarium'], { cwd: this.root });

@@ -200,7 +200,7 @@ describe('a host', { concurrency: 3 }, () => {
     await host.backUp();
     await host.step('cp "$ROOT/backup" "$work"; trap - EXIT').ends();
     host.stub('df', 'if [[ $* == *size,* ]]; then echo 10000000 999999; else echo 999999; fi');
-    assert.match(await host.npmRun('restore', 'backup').ends(), /Warning: .* refuses writes.*vivarium-replaced-/s);
+    assert.match(await host.npmRun('restore', 'backup').ends(), /Warning: .* rejects writes.*vivarium-replaced-/s);
     assert.deepEqual(readdirSync(host.path('var/tmp')), []);
   });
 
@@ -233,7 +233,7 @@ describe('a host', { concurrency: 3 }, () => {
   for (const [state, change] of Object.entries({
     'is unreadable': 'echo damage > $DATA/identity',
     'does not continue the backup': 'rm -r $DATA $ADMIN_KEY; start_vivarium',
-    'is missing, or lacks its file FORMAT': 'rm $DATA/FORMAT',
+    'is missing, or has no FORMAT file': 'rm $DATA/FORMAT',
   })) {
     test(`a restore replaces data that ${state}, with a warning`, async t => {
       const host = await MockHost.start(t);
@@ -278,15 +278,15 @@ describe('a host', { concurrency: 3 }, () => {
     leaveRoom(3.5 * size);
     await night().ends();
     assert.deepEqual(backups().slice(0, -1), first.slice(1));
-    assert.match(await host.npmRun('deploy').ends(), /Warning: The host's disk is short of room/);
+    assert.match(await host.npmRun('deploy').ends(), /Warning: The host's disk is low on space/);
 
     // The data has outgrown the room, and the newest backup is damaged.
     await grow();
     await grow();
     const [spare, intact, damaged] = backups();
     truncateSync(`${folder}/${damaged}`, size - 100);
-    assert.match(await night().ends(1), /no room for a backup/);
-    assert.match(await host.step('back_up_before_upgrade').ends(1), /no room for a backup/);
+    assert.match(await night().ends(1), /enough free space for a backup/);
+    assert.match(await host.step('back_up_before_upgrade').ends(1), /enough free space for a backup/);
     assert.deepEqual(backups(), [spare, intact, damaged]);
 
     leaveRoom(1_000_000);
@@ -295,17 +295,17 @@ describe('a host', { concurrency: 3 }, () => {
     leaveRoom(7 * size);
     const onAnotherDisk =
       'stat() { if [[ $* == *%d*vivarium-backups ]]; then echo other; else command stat "$@"; fi; }';
-    assert.match(await host.step(`${onAnotherDisk}; back_up_before_upgrade`).ends(1), /no room for a backup/);
+    assert.match(await host.step(`${onAnotherDisk}; back_up_before_upgrade`).ends(1), /enough free space for a backup/);
     assert.equal(backups().length, 4);
     assert.match(await host.step('back_up_before_upgrade').ends(), /was deleted early/);
 
     // Other files have filled a disk of 10 GB. A small backup may use the margin for growth, but not the reserve.
     const kept = backups();
     host.stub('df', 'echo 10000000000 500000');
-    assert.match(await night().ends(1), /^The disk has no room for a backup/);
+    assert.match(await night().ends(1), /^The disk does not have enough free space for a backup/);
     assert.deepEqual(backups(), kept);
     host.stub('df', 'echo 10000000000 900000000');
-    assert.match(await night().ends(), /Warning: The disk is short of room, so the backup took/);
+    assert.match(await night().ends(), /Warning: The disk is low on space, so the backup took/);
     assert.deepEqual(backups().slice(0, -1), kept);
     assert.ok(existsSync(`${folder}/short-of-room`));
   });

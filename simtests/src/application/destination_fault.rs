@@ -54,11 +54,11 @@ impl DestinationFault {
     pub fn words(&self) -> String {
         let what = match self.kind {
             DestinationFaultKind::RequestLost => "lost requests to",
-            DestinationFaultKind::AnswerLost => "lost answers from",
+            DestinationFaultKind::AnswerLost => "lost responses from",
             DestinationFaultKind::Overloaded => "503 from",
             DestinationFaultKind::RequestLateMs(_) => "late requests to",
-            DestinationFaultKind::AnswerLateMs(_) => "late answers from",
-            DestinationFaultKind::Answer(_) => "declared answers from",
+            DestinationFaultKind::AnswerLateMs(_) => "late responses from",
+            DestinationFaultKind::Answer(_) => "declared responses from",
         };
         format!("{what} {}", self.destination)
     }

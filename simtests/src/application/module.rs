@@ -102,7 +102,7 @@ impl Module {
         let mut notes = Vec::new();
         if self.has_computed_destination {
             notes.push(
-                "a destination is computed, and exists only if a @destination or another tx.send names it".into(),
+                "a destination is computed, and exists only if a @destination or another tx.send references it".into(),
             );
         }
         if !self.actions.is_empty() {
@@ -113,10 +113,10 @@ impl Module {
             notes.push("jobs may commit between the steps, so the checker `replay` is skipped".to_owned());
         }
         if self.uses_buckets {
-            let unchecked = "reads of buckets and answers of functions are not compared with the past";
+            let unchecked = "reads of buckets and results of functions are not compared with the past";
             notes.push(format!("the module uses buckets, so {unchecked}"));
         }
-        let unchecked = |name| format!("{name} has a clock, so its answers are not compared with the past");
+        let unchecked = |name| format!("{name} has a clock, so its results are not compared with the past");
         notes.extend(self.clocked.iter().map(unchecked));
         notes.into_iter().map(|note| format!("note: {note}.")).collect()
     }

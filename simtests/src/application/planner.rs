@@ -70,7 +70,7 @@ impl Application {
             workload.migration(next).map_err(|errors| errors.to_string())?;
         }
         if let Some(export) = workload.catalog.logic.named_exports().next().filter(|_| self.functions.is_none()) {
-            return Err(format!("The schema names the function {export}: give its module with --functions."));
+            return Err(format!("The schema references the function {export}: pass its module with --functions."));
         }
         if self.nodes.is_some_and(|nodes| !(1..=NODES_MAX).contains(&nodes)) {
             return Err(format!("--nodes is a number from 1 to {NODES_MAX}."));
@@ -274,7 +274,7 @@ impl Loaded {
 pub(super) fn flow_named(workload: &file::Application, name: &str) -> Result<usize, String> {
     workload.flows.iter().position(|flow| flow.name == name).ok_or_else(|| {
         let meant = did_you_mean(name, workload.flows.iter().map(|flow| flow.name.as_str()));
-        format!("The plan runs the flow \"{name}\", which these files lack.{meant}")
+        format!("The plan runs the flow \"{name}\", which is missing from these files.{meant}")
     })
 }
 
@@ -285,8 +285,11 @@ fn check_route(route: &file::Route, destinations: &BTreeSet<String>) -> Result<(
         true => " Give the module that does with --functions.".to_owned(),
         false => did_you_mean(name, destinations.iter().map(String::as_str)),
     };
-    Err(file::Error::new(&route.position, format!("No tx.send or ctx.fetch names the destination \"{name}\".{advice}"))
-        .to_string())
+    Err(file::Error::new(
+        &route.position,
+        format!("No tx.send or ctx.fetch references the destination \"{name}\".{advice}"),
+    )
+    .to_string())
 }
 
 fn check_allowed(
@@ -386,7 +389,7 @@ query Again @step(flow: "two") { items { nodes { n } } }
         assert!(
             declaring("payment")
                 .unwrap_err()
-                .starts_with("a.graphql:5:15: No tx.send or ctx.fetch names the destination")
+                .starts_with("a.graphql:5:15: No tx.send or ctx.fetch references the destination")
         );
         let loaded = application(FILE).load().unwrap();
         let plan = (0..).map(|seed| loaded.draw(seed, &options(Profile::Application)));

@@ -65,7 +65,7 @@ impl Totals {
     fn print_info(&self, began: Instant) {
         let words: Vec<_> = self.words.iter().map(|(word, count)| format!("{count} {word}")).collect();
         print_info(&format!(
-            "{}; {} answers, {} power-failure points, {} kills, {} faults, {} closes; {} virtual s in {} s",
+            "{}; {} responses, {} power-failure points, {} kills, {} faults, {} closes; {} virtual s in {} s",
             words.join(", "),
             self.stats.acknowledged,
             self.points,
@@ -226,7 +226,7 @@ pub fn check(check: &Check) -> Result<bool, String> {
                 true => "the history has no versions; the black-box checkers find no violation",
                 false => "strictly serializable, and consistent with the model",
             };
-            print_info(&format!("{calls} calls, {} answered: {proof}", history.answered()));
+            print_info(&format!("{calls} calls, {} completed: {proof}", history.answered()));
         }
         Err(violation) => print_info(&format!("{calls} calls: {violation}")),
     }

@@ -75,8 +75,8 @@ fn words_with_project() -> Vec<OsString> {
 /// What to do.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Run seeds of an application's GraphQL files. Without files, run the app in this folder, or else Vivarium's own
-    /// workloads.
+    /// Run seeds of an application's GraphQL files. Without files, run the app in this directory, or else Vivarium's
+    /// own workloads.
     Run {
         /// The seeds.
         #[command(flatten)]
@@ -99,7 +99,7 @@ pub enum Command {
     Check(Check),
     /// Run each seed twice, in two processes, and compare the traces.
     Determinism(Determinism),
-    /// Plant each known bug and check that it is caught.
+    /// Enable each mutant (a known, injected bug) and check that it is caught.
     Mutants(Mutants),
     /// Run seeds and count the rare paths that they took.
     Marks(Run),
@@ -179,7 +179,7 @@ pub struct Run {
     /// The number of crash images to open and audit after each run.
     #[arg(long, default_value_t = 100)]
     pub images: u64,
-    /// Plant this bug.
+    /// Enable this mutant.
     #[arg(long)]
     pub mutant: Vec<String>,
     /// Continue after a failure.
@@ -188,7 +188,7 @@ pub struct Run {
     /// Start no new run after this many seconds.
     #[arg(long)]
     pub budget_s: Option<u64>,
-    /// A search that its budget ends before this many seeds is invalid. Default: a tenth of the seeds.
+    /// A search is invalid if its budget runs out before this many seeds. Default: a tenth of the seeds.
     #[arg(long, requires = "budget_s")]
     pub min_seeds: Option<u64>,
     /// The time limit of one run, in seconds, without the time that it waits for a processor.
@@ -197,7 +197,7 @@ pub struct Run {
     /// Append lines of JSON to this file, or print them: each report, or with files each event.
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-", value_parser = output_path)]
     pub json: Option<PathBuf>,
-    /// Save the plans of failed runs in this folder.
+    /// Save the plans of failed runs in this directory.
     #[arg(long, default_value = "sim-failures")]
     pub failures: PathBuf,
     /// Save an HTML report of each failed run next to its plan.
@@ -220,7 +220,7 @@ pub struct Source {
     /// Crash images of the seed's run.
     #[arg(long, default_value_t = 100)]
     pub images: u64,
-    /// Planted bugs of the seed's run.
+    /// Mutants of the seed's run.
     #[arg(long)]
     pub mutant: Vec<String>,
 }
@@ -333,7 +333,7 @@ pub struct Check {
 /// Options of `regress`.
 #[derive(Args)]
 pub struct Regress {
-    /// The folder of plans.
+    /// The directory of plans.
     #[arg(default_value = "simtests/regress")]
     pub folder: PathBuf,
     /// The number of parallel runs.
@@ -367,25 +367,27 @@ pub struct Mutants {
     /// The virtual time during which clients work and faults are injected, such as 10s.
     #[arg(long, value_parser = seconds, default_value_t = 10, value_name = "SECONDS")]
     pub time: u64,
-    /// Plant only these bugs.
+    /// Enable only these mutants.
     #[arg(long)]
     pub only: Vec<String>,
-    /// Run all seeds with all checkers muted, and print which checkers detect each bug.
+    /// Run all seeds with all checkers muted, and print which checkers detect each mutant.
     #[arg(long)]
     pub matrix: bool,
-    /// Run the plain swarm in place of each bug's profile and workload, and fail if it kills less than half of the bugs.
+    /// Run the plain swarm in place of each mutant's profile and workload, and fail if it kills less than half of the
+    /// mutants.
     #[arg(long, conflicts_with_all = ["matrix", "record"])]
     pub swarm: bool,
-    /// Measure the percentage of seeds that kill each bug, and fail below 10 or below a quarter of the recorded one.
+    /// Measure the percentage of seeds that kill each mutant, and fail below 10 or below a quarter of the recorded one.
     #[arg(long, conflicts_with_all = ["matrix", "swarm"])]
     pub rates: bool,
-    /// Measure only the bugs that have no recorded rate, as after an interrupted recording.
+    /// Measure only the mutants that have no recorded rate, as after an interrupted recording.
     #[arg(long, requires = "rates")]
     pub unrecorded: bool,
-    /// A bug that survives this many seeds counts as not caught, also if a later seed is recorded.
+    /// A mutant that survives this many seeds counts as not caught, even if a later seed is recorded.
     #[arg(long, default_value_t = crate::mutants::SEEDS_MAX)]
     pub max_seeds: u64,
-    /// Read the bugs from this file, usually simtests/mutants.toml, and write the killing seeds or the rates into it.
+    /// Read the mutants from this file, usually simtests/mutants.toml, and write the killing seeds or the rates into
+    /// it.
     #[arg(long, value_name = "FILE", conflicts_with = "matrix")]
     pub record: Option<PathBuf>,
     /// The number of parallel runs.
@@ -431,7 +433,7 @@ pub struct Worker {
     /// Write the run's timeline to this file.
     #[arg(long)]
     pub record: Option<PathBuf>,
-    /// Report every bug whose site is reached, planted or not.
+    /// Report every mutant whose site is reached, enabled or not.
     #[arg(long)]
     pub survey: bool,
 }

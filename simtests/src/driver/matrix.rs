@@ -75,7 +75,7 @@ fn count((seen, alone): (u64, u64)) -> String {
 /// The table, then the bugs that each checker detects alone, and the checkers that never do.
 fn lines(rows: &BTreeMap<String, Row>) -> Vec<String> {
     let checkers: BTreeSet<&str> = rows.values().flat_map(|row| row.seen.keys().map(String::as_str)).collect();
-    let mut lines = vec![format!("| planted bug | {} |", checkers.iter().copied().collect::<Vec<_>>().join(" | "))];
+    let mut lines = vec![format!("| mutant | {} |", checkers.iter().copied().collect::<Vec<_>>().join(" | "))];
     lines.push(format!("|---|{}", "---|".repeat(checkers.len())));
     let mut alone: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (mutant, row) in rows {
@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(
             table,
             [
-                "| planted bug | certificate | elle |",
+                "| mutant | certificate | elle |",
                 "|---|---|---|",
                 "| `a-1` of 5 | 3 (1 alone) | 2 |",
                 "| `a-2` of 5 | 1 (1 alone) |  |",

@@ -121,7 +121,7 @@ fn print_failure(report: &Report, repeat: &str) {
     }
     let stats = &report.stats;
     print_info(&format!(
-        "  met      {} answers, {} power cuts, {} kills, {} faults, {} closes, {} images, {} disk changes",
+        "  met      {} responses, {} power cuts, {} kills, {} faults, {} closes, {} images, {} disk changes",
         stats.acknowledged, stats.power_cuts, stats.kills, stats.faults, stats.closes, stats.images, stats.changes
     ));
     print_info(&format!("  time     {} virtual ms, {} ms", report.virtual_ms, report.wall_ms));

@@ -31,7 +31,7 @@ pub fn run(arguments: &Mutants) -> Result<bool, String> {
         None => mutants::all(),
     };
     if let Some(unknown) = arguments.only.iter().find(|id| !all.iter().any(|mutant| mutant.id == **id)) {
-        return Err(format!("no planted bug is called {unknown}"));
+        return Err(format!("no mutant is called {unknown}"));
     }
     let chosen = all.iter().filter(|mutant| arguments.only.is_empty() || arguments.only.contains(&mutant.id));
     let chosen: Vec<&Mutant> = chosen.filter(|mutant| !arguments.unrecorded || mutant.rate.is_none()).collect();

@@ -74,7 +74,7 @@ fn wait(mut worker: Worker, began: Instant, limit: Duration, trace: bool) -> Res
         match worker.status() {
             Ok(Some(status)) => break status,
             Ok(None) if time_limit.is_exceeded(began.elapsed(), || time_in_run_queue(worker.child.id())) => {
-                return Err(format!("the run did not end within {} s", limit.as_secs()));
+                return Err(format!("the run did not finish within {} s", limit.as_secs()));
             }
             Ok(None) => std::thread::sleep(POLL_INTERVAL),
             Err(error) => return Err(error.to_string()),

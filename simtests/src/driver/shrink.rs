@@ -39,7 +39,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     if !is_of_user {
         print_info("To keep it as a regression test, before the fix:");
         print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
-        print_info("  and start the file with a comment that says what it guards");
+        print_info("  and start the file with a comment that explains what it guards");
     }
     if arguments.print {
         print_info(&small.print());

@@ -81,7 +81,8 @@ pub enum Profile {
     ClusterDisk,
     /// Several nodes whose tables rot, with caches so small that the tables are read repeatedly.
     Rot,
-    /// Faults of ordinary machines: slow disks, full log queues, file limits, unmounted, wiped and restored folders.
+    /// Faults of ordinary machines: slow disks, full log queues, file limits, unmounted, wiped and restored
+    /// directories.
     Machine,
     /// Several nodes with network partitions.
     Partition,
@@ -103,23 +104,23 @@ pub enum Profile {
     Procedures,
     /// Several nodes; each kind of fault is on or off.
     Cluster,
-    /// What applications meet: three nodes, crashes, partitions, pauses, and lost or late requests and answers.
+    /// What applications encounter: three nodes, crashes, partitions, pauses, and lost or late requests and responses.
     Application,
-    /// Further databases are created, written, dropped, undropped and purged, under the faults of other profiles.
+    /// Additional databases are created, written, dropped, undropped and purged, under the faults of other profiles.
     Databases,
     /// Backup files and a continuous backup are taken under the faults of other profiles, and restored.
     Backups,
-    /// After a run, a continuous backup loses objects, is refused by its store, and meets nodes that were rolled back.
+    /// After a run, a continuous backup loses objects, is rejected by its store, and meets nodes that were rolled back.
     Drills,
     /// A cluster of an older release is upgraded node by node, and its feature level is raised.
     Upgrades,
     /// A database with encrypted fields is written while its keys rotate and go missing.
     Encryption,
-    /// Records are erased, and their values are sought in the past, in backups and in compacted folders.
+    /// Records are erased, and their values are sought in the past, in backups and in compacted directories.
     Erasure,
     /// A shop runs functions, triggers, jobs, an outbox and a hook.
     Functions,
-    /// Posts are searched while they are written, and every answer is compared with the oracle.
+    /// Posts are searched while they are written, and every result is compared with the oracle.
     Search,
     /// Data migrations run while a client writes, and nodes crash or are cut off.
     Migrations,

@@ -68,7 +68,7 @@ function compared(json, other, kind) {
     others.set(bare(line), left - 1);
     return [left > 0 ? line : element('mark', {}, line), '\n'];
   });
-  return element('pre', { class: kind, tabindex: 0, 'aria-label': `The answer ${kind} the commit` }, ...lines);
+  return element('pre', { class: kind, tabindex: 0, 'aria-label': `The response ${kind} the commit` }, ...lines);
 }
 
 function invariantDetails(invariant, at) {
@@ -90,8 +90,8 @@ function storyParts(story) {
     element('h2', { id: 'wrong-title', class: 'headline' }, story.headline),
     ...(story.of_vivarium ? [element('p', { class: 'found' }, 'This is a fault of Vivarium: please report this plan.')] : []),
     ...(story.omitted ? [element('p', { class: 'found' }, `Other events not shown here: ${story.omitted}`)] : []),
-    element('div', { class: 'story' }, element('table', { 'aria-label': 'The story' }, element('tbody', {}, ...rows))),
-    ...(story.schema.length ? [element('details', {}, element('summary', {}, 'The drawn schema'), element('pre', { tabindex: 0 }, story.schema.join('\n')))] : []),
+    element('div', { class: 'story' }, element('table', { 'aria-label': 'Steps to reproduce' }, element('tbody', {}, ...rows))),
+    ...(story.schema.length ? [element('details', {}, element('summary', {}, 'The generated schema'), element('pre', { tabindex: 0 }, story.schema.join('\n')))] : []),
   ];
 }
 

@@ -123,12 +123,12 @@ fn request_words(attempt: &RequestAttempt, arrived_micros: u64) -> [String; 4] {
     notes.push(match attempt.status {
         None if attempt.ended_micros.is_none() => "lost as its sender went down".to_owned(),
         None => "the request was lost".to_owned(),
-        Some(status) if attempt.is_known => format!("repeats its answer {status}"),
-        Some(status) => format!("answers {status}"),
+        Some(status) if attempt.is_known => format!("repeats its response {status}"),
+        Some(status) => format!("returns {status}"),
     });
     notes.extend(attempt.status.and_then(|_| match attempt.ended_micros {
         None => Some("but the sender went down".to_owned()),
-        Some(_) if attempt.is_answer_lost => Some("but the answer was lost".to_owned()),
+        Some(_) if attempt.is_answer_lost => Some("but the response was lost".to_owned()),
         Some(ended) => late(arrived_micros, ended).map(|time| format!("which takes {time}")),
     }));
     let equals = match attempt.equals {

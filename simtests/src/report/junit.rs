@@ -57,7 +57,7 @@ fn case(case: &Case) -> String {
     };
     let inner = match &case.end {
         CaseEnd::Passed => String::new(),
-        CaseEnd::Skipped => r#"<skipped message="the search ended at the first failure"/>"#.to_owned(),
+        CaseEnd::Skipped => r#"<skipped message="the search stopped at the first failure"/>"#.to_owned(),
         CaseEnd::Failure(text) => element("failure", text),
         CaseEnd::Error(text) => element("error", text),
     };

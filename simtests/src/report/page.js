@@ -280,7 +280,7 @@ function build() {
   $('facts').append(...data.facts.map(([name, value]) => element('div', {}, element('dt', {}, name), element('dd', {}, value))));
   const wrong = $('wrong'), violation = data.violation;
   if (application?.story) wrong.append(...storyParts(application.story));
-  else wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? 'Everything held' : 'Nothing was proved'));
+  else wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? 'Everything held' : 'Nothing was verified'));
   if (!violation) wrong.className = 'is-green'; else if (!application?.story) wrong.append(element('p', { class: 'detail', tabindex: 0 }, violation.detail));
   for (const found of data.explanations) {
     if (violation && found.checker === violation.checker && !found.steps.length) continue;
@@ -300,7 +300,7 @@ function build() {
     legends.push(() => { const pen = canvas.getContext('2d'); pen.clearRect(0, 0, 28, 12); drawCall(pen, 0, 0, 26, 12, { ...call, kind: '' }, false); });
   }
   $('legend').append(element('li', {}, '— top line: up'), element('li', {}, 'filled: leads'), element('li', {}, 'hatched: opens or closes'), element('li', {}, '✕ and dots: down'));
-  show(violation ? momentDetails(violation.at) : [element('p', { class: 'quiet' }, 'Choose a call to see its request and its answer, or any place to see how the nodes stood then.')]);
+  show(violation ? momentDetails(violation.at) : [element('p', { class: 'quiet' }, 'Choose a call to see its request and its response, or any point in time to see the state of the nodes.')]);
 }
 const legends = [];
 

@@ -7,7 +7,7 @@ const ZERO = application ? application.began : 0;
 const GUTTER = application ? 132 : 96;
 const FLOW_TOP = 24, FLOW_CALL_HEIGHT = 18, LABEL_HEIGHT = 18, EVENT_TOP = 6;
 const NODE_HEIGHT = 38, CALL_HEIGHT = 15, ROW_HEIGHT = 20;
-const ENDS = { done: '✓ done', refused: '✕ refused', lost: '? lost', open: '… open' };
+const ENDS = { done: '✓ done', refused: '✕ rejected', lost: '? lost', open: '… open' };
 const STATES = { opening: 'opening', up: 'up', closing: 'closing', down: 'down', paused: 'paused' };
 
 const callOf = new Map(data.calls.map((call, place) => { call.place = place; return [call.order, call]; }));

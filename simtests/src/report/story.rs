@@ -134,8 +134,8 @@ impl Story {
             let row = format!("  {time:>times$}  {who:whos$}  {what:whats$}  {words:columns$}   {remark}");
             rows.push(row.trim_end().to_owned());
         }
-        rows.extend(self.answer.iter().map(|answer| format!("  answer  {answer}")));
-        rows.extend(self.schema.first().map(|_| "  The drawn schema:".to_owned()));
+        rows.extend(self.answer.iter().map(|answer| format!("  response  {answer}")));
+        rows.extend(self.schema.first().map(|_| "  The generated schema:".to_owned()));
         rows.extend(self.schema.iter().map(|line| format!("    {line}")));
         if self.of_vivarium {
             rows.push("  This is a fault of Vivarium: please report this plan.".into());
@@ -247,9 +247,9 @@ fn note(step: &StepRecord, nth: usize) -> String {
     match (&attempt.outcome, attempt.committed) {
         (Outcome::Unknown { reason }, Some(_)) => format!("{committed}, but {reason}"),
         (Outcome::Unknown { reason }, None) => reason.clone(),
-        (Outcome::Refused { code, message }, _) => format!("refused with {code}: {message}"),
+        (Outcome::Refused { code, message }, _) => format!("rejected with {code}: {message}"),
         (Outcome::Succeeded { .. }, Some(_)) if is_repeat => committed.into(),
-        (Outcome::Succeeded { .. }, None) if is_repeat => "got the answer of the first".into(),
+        (Outcome::Succeeded { .. }, None) if is_repeat => "got the response to the first".into(),
         _ if nth == 0 && step.caller == PROVIDER && delay >= LATE_MICROS => {
             format!("arrives {} late", describe::time(delay.cast_signed()))
         }

@@ -56,12 +56,13 @@ fn tell(steps: Vec<StepRecord>, findings: Vec<Finding>) -> String {
 #[test]
 fn a_duplicate_shows_the_lost_answer_and_the_resend() {
     let lost = |reason: &str| Outcome::Unknown { reason: reason.into() };
-    let attempts = [(10, lost("the answer was lost"), Some(10)), (900, lost("the request was lost"), None), done(2010)];
+    let attempts =
+        [(10, lost("the response was lost"), Some(10)), (900, lost("the request was lost"), None), done(2010)];
     let steps = vec![step(0, "Pay", json!({ "cents": 5 }), &attempts), step(1, "Later", json!({}), &[done(3000)])];
     let findings = vec![finding("invariant", "Once", "2 is not 1", 0), finding("duplicate", "Pay", "two commits", 0)];
     let wanted = "\
 FAIL Once (w.graphql:3): 2 is not 1. Seed 1
-  0.010 s  client 1  Pay  cents = 5               committed, but the answer was lost
+  0.010 s  client 1  Pay  cents = 5               committed, but the response was lost
   2.010 s  client 1  Pay  sent again, attempt 3   duplicate: two commits";
     assert_eq!(tell(steps, findings), wanted);
 }
@@ -142,16 +143,16 @@ fn a_double_charge_shows_its_job_and_the_fates_of_its_requests() {
     let wanted = "\
 FAIL duplicate:pay (w.graphql:3): twice. Seed 1
   0.010 s  client 1  Order                                      queues request 1, chase
-  0.020 s  pay       request 1  POST /charges { n: 5 }          answers 503
+  0.020 s  pay       request 1  POST /charges { n: 5 }          returns 503
   1.000 s  job       chase                                      queues request 2
-  1.010 s  pay       request 2  POST /charges { n: 5 }          answers 200, but the answer was lost
-  9.000 s  pay       request 1  sent again under the same key   answers 200; equals request 2; fails duplicate";
+  1.010 s  pay       request 2  POST /charges { n: 5 }          returns 200, but the response was lost
+  9.000 s  pay       request 1  sent again under the same key   returns 200; equals request 2; fails duplicate";
     assert_eq!(Story::new(&record.findings[0].violation(), &record, &[]).text("Seed 1"), wanted);
 }
 
 #[test]
 fn an_action_is_blamed_at_the_call_that_commits() {
-    let lost = Outcome::Unknown { reason: "the answer was lost".into() };
+    let lost = Outcome::Unknown { reason: "the response was lost".into() };
     let order = step(0, "Order", json!({}), &[(10, lost, None), (900, Outcome::Succeeded { version: 900 }, None)]);
     let read = JobRun { name: "count".into(), read: Some(r#"{"left":1}"#.into()), ..JobRun::default() };
     let save = JobRun { name: "save".into(), writes: vec!["Order".into()], ..JobRun::default() };
@@ -164,7 +165,7 @@ fn an_action_is_blamed_at_the_call_that_commits() {
     let lines = Story::new(&record.findings[0].violation(), &record, &[]).lines;
     let told = Vec::from_iter(lines.iter().map(|line| format!("{}|{}|{}", line.what, line.note, line.finding)));
     let wanted = [
-        "Order|the answer was lost|",
+        "Order|the response was lost|",
         "calls count|only reads; returns { left: 1 }|",
         "Take||",
         "calls save|writes Order|breaks Enough",

@@ -5,7 +5,7 @@ use crate::tables::{Column, ForeignKey, Index, IndexKind, Table, Tables};
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
 
-const OUTCOME: &str = "the schema here lacks it. Declare it as in the schema that --dry-run writes";
+const OUTCOME: &str = "it is missing from this database's schema. Declare it as in the schema that --dry-run writes";
 
 /// A remark for each that `translated`, the source's own schema, has on a table that is also `here`.
 pub fn lacking(translated: &Catalog, here: &Catalog) -> Vec<Remark> {

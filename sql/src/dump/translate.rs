@@ -240,7 +240,7 @@ impl<'s> Translator<'s> {
             return self.remark(
                 "generated column",
                 object,
-                "left out: a dump lacks its values. Declare it with @computed",
+                "left out: a dump does not have its values. Declare it with @computed",
             );
         }
         let outcome = match (column.ty, &column.misfit) {
@@ -252,7 +252,7 @@ impl<'s> Translator<'s> {
             (Some((ty, _)), _)
                 if ty.element().unwrap_or(ty) == Type::Timestamp && self.timestamps == Timestamps::Unzoned =>
             {
-                Some("timestamps without a zone are taken as UTC; --time-zone names another".to_owned())
+                Some("timestamps without a zone are taken as UTC; --time-zone specifies another".to_owned())
             }
             (Some((ty, modifier)), _) if !keeps_limit(ty, modifier) => Some(format!("{declared} loses its limit")),
             _ => None,

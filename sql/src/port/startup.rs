@@ -120,9 +120,11 @@ impl Startup {
         }
         fields.end()?;
         if startup.user.is_empty() {
-            return Err(
-                Error::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "the startup message names no user").into()
-            );
+            return Err(Error::new(
+                SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+                "the startup message does not specify a user",
+            )
+            .into());
         }
         if minor > 0 || !extensions.is_empty() {
             let count = u32::try_from(extensions.len()).expect("the message is short").to_be_bytes();

@@ -181,6 +181,8 @@ pub(super) fn reached(code: SqlState, setting: &str) -> SessionError {
 
 fn crowded_out() -> Error {
     Error::new(SqlState::SERIALIZATION_FAILURE, "terminating connection because its snapshot is too old")
-        .with_detail("Open transactions keep half of limits.node_memory_bytes_max in memtables, so the oldest end.")
+        .with_detail(
+            "Open transactions keep half of limits.node_memory_bytes_max in memtables, so the oldest are rolled back.",
+        )
         .with_hint("Run the transaction again, and keep fewer transactions open during large writes.")
 }

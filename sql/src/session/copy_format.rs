@@ -200,7 +200,7 @@ fn byte(character: char) -> Result<u8> {
     byte.ok_or_else(|| {
         Error::new(
             SqlState::INVALID_PARAMETER_VALUE,
-            "a delimiter, quote or escape of COPY is one ASCII character, and no line end",
+            "a delimiter, quote or escape of COPY must be one ASCII character other than a line break",
         )
     })
 }

@@ -56,7 +56,8 @@ impl Session<'_> {
         let is_open = self.transaction.block == Block::Open;
         self.roll_back();
         if is_open {
-            let error = Error::new(SqlState::ACTIVE_SQL_TRANSACTION, "the transaction has no end, and is rolled back");
+            let error =
+                Error::new(SqlState::ACTIVE_SQL_TRANSACTION, "the transaction was never committed, and is rolled back");
             return Err(error.with_hint("Send BEGIN and COMMIT in one text.").into());
         }
         Ok(())

@@ -91,7 +91,7 @@ impl Session<'_> {
         let Some(Syntax::CreateFunction(create)) = function.syntax() else { unreachable!("only these are kept") };
         let items = Vec::from_iter(select.projection.iter().map(SelectItem::to_string)).join(", ");
         if query.to_string() != format!("SELECT {items} FROM {}", select.from[0].relation) {
-            return Err(Error::unsupported("a further clause in a query that calls a temporary function").into());
+            return Err(Error::unsupported("an additional clause in a query that calls a temporary function").into());
         }
         let mut variables = self.variables(create)?;
         let outputs = select.projection.iter().map(|item| output(item, &name, &variables));

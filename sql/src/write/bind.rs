@@ -288,5 +288,5 @@ pub(super) fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
 }
 
 fn other_dialect() -> Error {
-    Error::syntax("syntax error: the statement has a clause that PostgreSQL's dialect lacks")
+    Error::syntax("syntax error: the statement has a clause that PostgreSQL's dialect does not have")
 }

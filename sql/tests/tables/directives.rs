@@ -26,7 +26,7 @@ fn mistakes_are_explained() {
         (user("", r#"a: Int @column(name: "x") b: Int @column(name: "x")"#), r#"Another column is called "x""#),
         (user("", r#"a: Int @column(name: ["x", "y"])"#), "User.a has one column"),
         (user("", r#"all: [User!]! @column(name: "x")"#), "User.all has 2 columns"),
-        (user("", r#"a: Int @table(name: "x")"#), "names the table of a many-to-many relation"),
+        (user("", r#"a: Int @table(name: "x")"#), "specifies the table of a many-to-many relation"),
         (user("", r#"a: Int @column(type: "real")"#), "The type real is for fields of Float"),
         (user("", r#"a: Int @column(type: "money")"#), "is one of smallint, real, numeric, varchar"),
         (user("", r#"a: Int @default(value: 1) @column(default: "2")"#), "is filled otherwise"),

@@ -228,7 +228,7 @@ fn counted(marks: Vec<Suspect>) -> Vec<Suspect> {
         };
         let crashes = 1 + earlier.iter().filter(|it| is_same(it)).map(|it| it.crashes).max().unwrap_or(0);
         let Work { database, task, .. } = &mark.work;
-        tracing::warn!(database, task, crashes, "the last process of this node ended during background work");
+        tracing::warn!(database, task, crashes, "the last process of this node crashed during background work");
         suspects.retain(|it| !is_same(it));
         suspects.push(Suspect { crashes, ..mark });
     }

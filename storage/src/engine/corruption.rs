@@ -36,7 +36,7 @@ impl CorruptionFlag {
             is_first
         });
         if is_first {
-            tracing::error!(%error, "the store is damaged");
+            tracing::error!(%error, "the store is corrupt");
         }
     }
 

@@ -41,7 +41,7 @@ impl DataFolder {
         }
         if log.exists() {
             let aside = set_aside(&log)?;
-            tracing::warn!(aside = %aside.display(), "the damaged log is set aside");
+            tracing::warn!(aside = %aside.display(), "the corrupt log is set aside");
         }
         std::fs::rename(&made, &log).map_err(io("rename", &made))?;
         sync_folder(&self.dir)

@@ -34,7 +34,7 @@ impl DataFolder {
         let bytes = std::fs::read(&path).map_err(io("read", &path))?;
         let peers = parse_peers(&String::from_utf8_lossy(&bytes));
         if peers.is_none() {
-            tracing::warn!(path = %path.display(), "the list of peers is damaged and is ignored");
+            tracing::warn!(path = %path.display(), "the list of peers is corrupt and is ignored");
         }
         Ok(peers.unwrap_or_default())
     }

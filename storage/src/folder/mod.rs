@@ -71,7 +71,7 @@ impl DataFolder {
             return Err(Error::Foreign { path: dir.into(), detail: detail.into() });
         }
         if !ours && let Some(name) = first_entry(dir)? {
-            let detail = format!("it holds \"{name}\" and no {FORMAT_FILE} file; name an empty folder");
+            let detail = format!("it holds \"{name}\" and no {FORMAT_FILE} file; specify an empty directory");
             return Err(Error::Foreign { path: dir.into(), detail });
         }
         let lock = acquire_lock(dir)?;
@@ -170,7 +170,7 @@ fn make_private(dir: &Path) {
     if let Some(mode) = DataFolder::exposed_mode(dir)
         && let Err(error) = std::fs::set_permissions(dir, Permissions::from_mode(mode & !OTHERS))
     {
-        tracing::debug!(path = %dir.display(), %error, "could not close the folder to other users");
+        tracing::debug!(path = %dir.display(), %error, "could not restrict other users' access to the directory");
     }
 }
 

@@ -25,7 +25,8 @@ impl DataFolder {
     /// [`crate::Error::Corrupt`] when the marker is corrupt, [`crate::Error::Io`].
     pub fn epoch_before_recovery(&self, last: (u64, u64)) -> Result<Option<Epoch>> {
         let Some(text) = self.read_checked(FILE, FILE)? else { return Ok(None) };
-        let (epoch, entry) = parse(&text).ok_or_else(|| self.corrupt(FILE, FILE, "it names no epoch and entry"))?;
+        let (epoch, entry) =
+            parse(&text).ok_or_else(|| self.corrupt(FILE, FILE, "it does not specify an epoch and entry"))?;
         Ok((entry == last).then_some(epoch))
     }
 

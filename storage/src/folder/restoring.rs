@@ -96,7 +96,7 @@ fn refuse_foreign_entries(dir: &Path) -> Result<()> {
     };
     let detail = match found {
         None => return Ok(()),
-        Some(_) if dir.join(FORMAT_FILE).exists() => "it is a data folder already".to_owned(),
+        Some(_) if dir.join(FORMAT_FILE).exists() => "it is a data directory already".to_owned(),
         Some(name) => format!("it holds \"{name}\""),
     };
     Err(Error::Foreign { path: dir.into(), detail })
@@ -148,7 +148,7 @@ mod tests {
         restoring.end().unwrap();
         assert_eq!(DataFolder::open(&dir).unwrap().identity().unwrap(), None);
         let refused = RestoreMarker::begin(&dir).unwrap_err();
-        assert!(refused.to_string().contains("a data folder already"), "{refused}");
+        assert!(refused.to_string().contains("a data directory already"), "{refused}");
     }
 
     #[test]

@@ -47,7 +47,7 @@ pub fn assert_killed(id: &str, test: &str) {
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(
         report.contains("test result: FAILED. 0 passed; 1 failed"),
-        "{test} does not detect the planted bug {id}:\n{report}{}",
+        "{test} does not detect the mutant {id}:\n{report}{}",
         String::from_utf8_lossy(&output.stderr)
     );
 }

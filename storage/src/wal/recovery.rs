@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
             if !follows && !self.repeating {
                 let before = segment::path(self.dir, before);
                 let detail = format!(
-                    "batch {} at offset {} is damaged, but segment {number} begins after batch {}",
+                    "batch {} at offset {} is corrupt, but segment {number} begins after batch {}",
                     self.next,
                     self.offset,
                     header.sequence.saturating_sub(1)
@@ -205,7 +205,7 @@ impl<'a> Reader<'a> {
             // A batch is rewritten because it may not have been synced, so a rewrite proves nothing by itself.
             if header.logical_sequence > self.next {
                 let detail = format!(
-                    "batch {} at offset {} is damaged, but batch {} at offset {at} was written after it was synced",
+                    "batch {} at offset {} is corrupt, but batch {} at offset {at} was written after it was synced",
                     self.next, self.offset, header.sequence
                 );
                 return Err(self.corrupt(path, detail));

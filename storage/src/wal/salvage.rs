@@ -208,7 +208,7 @@ impl<'a> Reader<'a> {
             .filter(|(_, header)| header.logical_sequence < good.logical_sequence)
             .collect();
         for (unreadable, header) in &lost {
-            let detail = format!("batch {} at offset {} is damaged", header.sequence, unreadable.at);
+            let detail = format!("batch {} at offset {} is corrupt", header.sequence, unreadable.at);
             self.damage.push(format!("corrupt log record in {}: {detail}", unreadable.path.display()));
         }
         let named: Vec<u64> = lost.iter().map(|(_, header)| header.sequence).collect();
@@ -223,7 +223,7 @@ impl<'a> Reader<'a> {
             format!(" in {} from offset {} on", unreadable.path.display(), unreadable.at)
         });
         self.damage
-            .push(format!("corrupt log record{location}: batches {next} to {} are damaged", good.logical_sequence - 1));
+            .push(format!("corrupt log record{location}: batches {next} to {} are corrupt", good.logical_sequence - 1));
     }
 
     fn take(&mut self, number: u32, bytes: &[u8], found: &DecodedRecord, is_copy: bool) {

@@ -78,8 +78,8 @@ impl<'a> History<'a> {
 /// The refusal of a survivor whose store is not on the history of the others.
 pub(super) fn diverged(survivor: &Survivor) -> Error {
     Error::Refused(format!(
-        "{} has committed other writes up to entry {} than another of these folders, as happens after a folder was \
-         rolled back: leave one of them out",
+        "{} has committed other writes up to entry {} than another of these directories, as happens after a directory \
+         was rolled back: leave one of them out",
         survivor.name(),
         survivor.position().index
     ))

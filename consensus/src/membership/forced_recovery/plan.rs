@@ -93,7 +93,7 @@ impl<'a> Plan<'a> {
                 if !lost.is_empty() && index <= committed {
                     return Err(Error::Refused(format!(
                         "only other nodes have {lost} as of entry {index}, a large transaction that {} has applied: \
-                         add the folder of another replica, or restore a backup",
+                         add the directory of another replica, or restore a backup",
                         furthest.name()
                     )));
                 } else if !lost.is_empty() {
@@ -181,8 +181,8 @@ fn choose_sources<'a>(survivors: &'a [Survivor], history: &History<'_>) -> Resul
         return Ok(sources);
     }
     Err(Error::Refused(format!(
-        "only other nodes have {missing}: add the folders of all survivors, each with --data. If none has them, bring \
-         back a majority of the voters, or restore a backup{outdated}"
+        "only other nodes have {missing}: add the directories of all survivors, each with --data. If none has them, \
+         bring back a majority of the voters, or restore a backup{outdated}"
     )))
 }
 

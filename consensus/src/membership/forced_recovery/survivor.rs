@@ -68,12 +68,12 @@ impl Survivor {
         if DataFolder::is_vacant(dir)? {
             let dir = dir.display();
             return Err(Error::Refused(format!(
-                "the folder {dir} holds no node: it is empty (is a disk not mounted?)"
+                "the directory {dir} holds no node: it is empty (is a disk not mounted?)"
             )));
         }
         let folder = DataFolder::open(dir)?;
         let Some(identity) = folder.identity()? else {
-            return Err(Error::Refused(format!("the folder {} holds no node", dir.display())));
+            return Err(Error::Refused(format!("the directory {} holds no node", dir.display())));
         };
         if !folder.awaits_replacement()? {
             // A replacement that has already reset the folder cannot be cancelled.

@@ -86,7 +86,7 @@ fn check_token(folder: &DataFolder, identity: &Identity, token: &Token) -> Resul
     let dir = folder.dir().display();
     Err(Error::Refused(format!(
         "it holds node {} of cluster {}, and the join token is not that cluster's. Is the right disk mounted? To build a \
-         cluster on this folder, give all nodes the token that `vivarium cluster init --data {dir}` prints",
+         cluster on this directory, give all nodes the token that `vivarium cluster init --data {dir}` prints",
         identity.node, identity.cluster
     )))
 }
@@ -125,7 +125,7 @@ impl Search<'_> {
                 FoundingVerdict::Wait(reason) => reason,
             };
             if now() >= warned.1 + if warned.0 == reason { WARN_INTERVAL } else { WARN_INTERVAL_MIN } {
-                tracing::warn!(reason, "this data folder is new, and waits to join or found its cluster");
+                tracing::warn!(reason, "this data directory is new, and is waiting to join or found its cluster");
                 warned = (reason, now());
             }
             sleep(ROUND_INTERVAL).await;
@@ -188,7 +188,7 @@ impl Search<'_> {
                 tracing::warn!(
                     old = old.node,
                     new = assignment.node,
-                    "this new folder replaces the node that had its address"
+                    "this new directory replaces the node that had its address"
                 );
             }
             None => tracing::info!(node = assignment.node, member, "joined the cluster"),

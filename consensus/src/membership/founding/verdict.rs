@@ -44,7 +44,7 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[ProbeResult], own: u64)
             ProbeResult::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
             // A planted bug: silence counts as new.
             ProbeResult::Silent(_) if mutant("silent-seed-counts-as-new") => incarnations.push(0),
-            ProbeResult::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
+            ProbeResult::Silent(reason) => obstacles.push(format!("{seed} does not respond: {reason}")),
         }
     }
     if !members.is_empty() {
@@ -94,7 +94,7 @@ mod tests {
     fn any_other_answer_prevents_founding_and_is_named() {
         let reversed = seeds().into_iter().rev().collect();
         let cases = [
-            (ProbeResult::Silent("refused".into()), "c:1 does not answer: refused"),
+            (ProbeResult::Silent("refused".into()), "c:1 does not respond: refused"),
             (ProbeResult::Leaderless, "c:1 is a member, and has no leader"),
             (ProbeResult::State(SeedState::Joining { incarnation: 3 }), "c:1 is joining"),
             (ProbeResult::State(SeedState::Dialled), "c:1 is new, but a member"),

@@ -57,7 +57,7 @@ fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> R
         // With a new secret, all peers would reject this node.
         return Err(Error::Refused(
             "it has lost its secret, which authenticates the nodes of its cluster: copy the file `secret` from the data \
-             folder of another node, with the same permissions, and start again"
+             directory of another node, with the same permissions, and start again"
                 .into(),
         ));
     }
@@ -87,7 +87,7 @@ pub async fn join(
             return Ok(identity.node);
         }
         return Err(Error::Refused(format!(
-            "the folder {} already holds node {} of cluster {}; join with a new, empty folder",
+            "the directory {} already holds node {} of cluster {}; join with a new, empty directory",
             dir.display(),
             identity.node,
             identity.cluster
@@ -95,7 +95,8 @@ pub async fn join(
     }
     if let Some(Leftovers::Node(path)) = folder.leftovers() {
         return Err(Error::Refused(format!(
-            "the folder {} holds the remains of another node ({}) and not its identity; join with a new, empty folder",
+            "the directory {} holds the remains of another node ({}) and not its identity; join with a new, empty \
+             directory",
             dir.display(),
             path.display()
         )));

@@ -25,9 +25,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// Advice to the operator while no peer assigns an id.
 const UNMOUNTED_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that same disk, delete the file \
-    `replacement` in its folder, and start it; never do that for a damaged log or a copy.";
-const NO_MAJORITY_ADVICE: &str = "If a majority is lost, stop all nodes, mount their disks, compare ALL folders, this one too, \
-    with `vivarium cluster recover --data DIR`, and add --force for the one that ends last";
+    `replacement` in its directory, and start it; never do that for a corrupt log or a copy.";
+const NO_MAJORITY_ADVICE: &str = "If a majority is lost, stop all nodes, mount their disks, compare ALL directories, \
+    this one too, with `vivarium cluster recover --data DIR`, and add --force for the one with the latest entry";
 
 /// Writes the replacement marker if the log is lost. False if the log is intact or no peer is known.
 ///
@@ -117,7 +117,8 @@ async fn request_id(
             match refusal {
                 Some(reason) => tracing::warn!(
                     old,
-                    "this node's log is lost, and the cluster refuses a new node in its place: {reason}. {UNMOUNTED_ADVICE}"
+                    "this node's log is lost, and the cluster rejects a new node in its place: {reason}. \
+                     {UNMOUNTED_ADVICE}"
                 ),
                 None => tracing::warn!(
                     old,

@@ -82,7 +82,7 @@ async fn a_node_restored_from_an_older_copy_is_replaced() {
         }
         Err(error) => error.to_string(),
     };
-    assert!(reason.contains("an older copy of the folder") && reason.contains("Start it again"), "{reason}");
+    assert!(reason.contains("an older copy of the directory") && reason.contains("Start it again"), "{reason}");
     cluster.until_released(3).await;
     assert_eq!(cluster.open_replaced(3).await, 4);
     cluster.close_all().await;

@@ -111,7 +111,7 @@ impl Replica {
         }
         let answers = batch.iter().any(|task| task.responder.is_some());
         self.context.progress.queue(batch.iter().map(ApplyTask::bytes).sum());
-        self.context.applier.send(batch).map_err(|_| "the applier has ended".to_owned())?;
+        self.context.applier.send(batch).map_err(|_| "the applier has stopped".to_owned())?;
         if answers && buggify("buggify: a leader goes between commit and answer") {
             let mut successors =
                 self.group.followers().into_iter().filter(|follower| follower.voter && follower.active);

@@ -552,7 +552,7 @@ async fn a_second_process_with_the_same_id_stops_with_a_reason() {
         Ok(node) => runtime::timeout(Duration::from_secs(30), node.stopped()).await.expect("it stops"),
         Err(error) => error.to_string(),
     };
-    assert!(reason.contains("this data folder is a copy") && reason.contains("cluster join"), "{reason}");
+    assert!(reason.contains("this data directory is a copy") && reason.contains("cluster join"), "{reason}");
     has(&cluster.nodes[&copied], 0..5).await;
     fill(&cluster, 5..10).await;
     has(&cluster.nodes[&copied], 0..10).await;
@@ -586,7 +586,7 @@ async fn a_node_that_was_always_alone_is_never_silently_empty() {
         (&["secret"], Back),
         (&["log"], Refused("vivarium cluster recover")),
         (&["log/"], Refused("vivarium cluster recover")),
-        (&["log", "store"], Refused("and so is the store, though the node has run in this folder")),
+        (&["log", "store"], Refused("and so is the store, though the node has run in this directory")),
         (&["log/", "store/"], Refused("restore the backup")),
         (&["identity"], Refused("corrupt identity")),
         (&["identity", "log", "store", "secret", "peers"], Refused("corrupt identity")),

@@ -30,7 +30,7 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     until("it is told why nobody talks to it", || async {
         trouble_with(&outcast, 1).await.is_some_and(|trouble| {
             trouble.starts_with("this node belongs to the cluster before its recovery of 20")
-                && trouble.contains("stop this node, move its data folder aside")
+                && trouble.contains("stop this node, move its data directory aside")
         })
     })
     .await;

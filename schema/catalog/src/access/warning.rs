@@ -23,7 +23,8 @@ fn unknown_roles(catalog: &Catalog) -> Option<Vec<String>> {
     let named: BTreeSet<&str> = catalog.rules().flat_map(|rule| &rule.roles).map(String::as_str).collect();
     let sentence = |role: &str| {
         format!(
-            "A rule names the role \"{role}\", which the enum {} lacks, so only an API key or a JWT can have it.{}",
+            "A rule references the role \"{role}\", which is not in the enum {}, so only an API key or a JWT can have \
+             it.{}",
             roles.name,
             did_you_mean(role, known())
         )

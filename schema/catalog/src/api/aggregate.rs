@@ -20,9 +20,9 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
         let arguments = vec![
             by.clone().described("What a group has in common."),
             zone.clone().described("Of the buckets: an IANA name."),
-            having.clone().described("Which groups: all when nothing is said."),
+            having.clone().described("Filters the groups. By default, all groups are returned."),
             Member::new("orderBy", format!("[{}!]", collection.group_order_type()))
-                .described("By their keys when nothing is said."),
+                .described("Sorts the groups. By default, they are sorted by their keys."),
             Member::new("first", "Int").described("The size of the page. Default: all groups."),
             Member::new("offset", "Int").described("Passes so many groups first."),
         ];

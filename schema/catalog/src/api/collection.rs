@@ -23,8 +23,9 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
             "The size of the page. Default: {PAGE_DEFAULT} with `pageInfo` or a ranking, and otherwise all."
         )),
         Member::new("after", "String").described("Begins behind this cursor: a page's `endCursor`."),
-        Member::new("last", "Int").described("The size of a page at the end, instead of `first`."),
-        Member::new("before", "String").described("Ends in front of this cursor."),
+        Member::new("last", "Int")
+            .described("Returns this many records from the end of the list. Use it instead of `first`."),
+        Member::new("before", "String").described("Returns the records before this cursor."),
         Member::new("offset", "Int").described("Passes so many records first."),
     ]
 }

@@ -46,7 +46,7 @@ pub(super) fn edits(collection: &Collection) -> Vec<Member> {
         members.push(Member::new("multiply", collection.increment_type()));
     }
     if any(Field::takes_list_changes) {
-        members.push(Member::new("push", collection.list_change_type()).described("Adds to the ends of lists."));
+        members.push(Member::new("push", collection.list_change_type()).described("Appends elements to lists."));
         members.push(Member::new("pull", collection.list_change_type()).described("Takes values out of lists."));
     }
     if any(Field::takes_merges) {

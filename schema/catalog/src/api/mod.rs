@@ -161,7 +161,7 @@ pub fn warnings(catalog: &Catalog) -> Vec<String> {
     let sentence = |(name, purpose): (String, String)| {
         let owner = catalog.root_field_owner(&name)?;
         Some(format!(
-            "{owner} takes the root field \"{name}\", so the API lacks that field for {purpose}: \
+            "{owner} takes the root field \"{name}\", so the API does not have that field for {purpose}: \
              choose another name with @collection(name:, plural:)."
         ))
     };

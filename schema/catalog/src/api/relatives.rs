@@ -29,7 +29,8 @@ pub(super) fn warnings(catalog: &Catalog) -> Vec<String> {
     for collection in &catalog.collections {
         for (key, field) in keys(catalog, collection).filter(|(key, _)| collection.any_field_named(key).is_some()) {
             warnings.push(format!(
-                "{}.{key} takes the name of the key that sorts by an aggregate of {}, so the API lacks that key.",
+                "{}.{key} takes the name of the key that sorts by an aggregate of {}, so the API does not have that \
+                 key.",
                 collection.name, field.name
             ));
         }

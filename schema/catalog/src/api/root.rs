@@ -85,7 +85,7 @@ fn mutations(collection: &Collection) -> Vec<Member> {
     };
     let chosen = || Member::new("where", format!("{}!", collection.where_type())).described("Which records.");
     let at_most = || {
-        let described = "Refuses the whole when more records match.";
+        let described = "Rejects the whole mutation if more records match.";
         Member::new("maxAffected", "Int!").or(AFFECTED_DEFAULT.to_string()).described(described)
     };
     let mut members = Vec::new();
@@ -98,7 +98,7 @@ fn mutations(collection: &Collection) -> Vec<Member> {
         add(collection.create_field(), collection.payload_type(), vec![one], format!("Makes one {name}."));
         let many = Member::new("data", format!("[{create}!]!")).described("The fields of each.");
         let conflict = Member::new("onConflict", collection.conflict_type())
-            .described("What is done where a unique key is taken: refused when nothing is said.");
+            .described("What to do if a unique key is already taken. By default, the mutation is rejected.");
         let description = format!("Makes several records of {name}, or none.");
         add(collection.create_many_field(), collection.many_payload_type(), vec![many, conflict], description);
     }
@@ -145,7 +145,7 @@ fn restore(collection: &Collection) -> Option<Member> {
         Member::new("version", "CommitVersion!").described("A version at which all of them existed."),
     ];
     let field = Member::new(collection.restore_field(), format!("{}!", collection.many_payload_type()));
-    let description = format!("Writes records of {} as they were, under today's constraints.", collection.name);
+    let description = format!("Writes records of {} as they were, under the current constraints.", collection.name);
     Some(field.with(arguments).described(description).by(&collection.name))
 }
 
@@ -161,7 +161,7 @@ fn erase(catalog: &Catalog, collection: &Collection) -> Option<Member> {
     let ids = Member::new("ids", "[ID!]!").described("Existing or deleted records, at most 1,000.");
     let field = Member::new(name, format!("{}!", collection.many_delete_payload_type()));
     let description =
-        format!("Deletes records of {} and their cascades for good, with their history.", collection.name);
+        format!("Deletes records of {} and their cascades permanently, with their history.", collection.name);
     Some(field.with(vec![ids]).described(description).by(&collection.name))
 }
 

@@ -78,7 +78,8 @@ pub(super) fn types() -> Vec<Definition> {
         vec![
             Member::new("version", "CommitVersion!").described("The commit that last wrote the record itself."),
             Member::new("readVersion", "CommitVersion!").described(
-                "The commit up to which this answer shows it and its relations: `ifUnchangedSince` of an edit.",
+                "The commit as of which this response shows the record and its relations. Pass it as \
+                 `ifUnchangedSince` when you edit the record.",
             ),
             Member::new("createdAt", "DateTime!"),
             Member::new("updatedAt", "DateTime!"),

@@ -153,7 +153,7 @@ impl Field {
 impl ApiError {
     /// The error of an operation that needs a master key.
     pub fn key_missing(master: Fingerprint) -> ApiError {
-        let message = format!("This node lacks the master key {master}, under which this data is encrypted.");
+        let message = format!("This node is missing the master key {master}, under which this data is encrypted.");
         ApiError::new(Code::Unavailable, message).with("fingerprint", master.to_string())
     }
 }

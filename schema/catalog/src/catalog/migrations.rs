@@ -91,8 +91,8 @@ pub fn check_migration_names(names: &[&str], declared: Option<&str>) -> Result<(
         if let Some((last, _)) = earlier.last().filter(|(last, _)| last + 1 != number) {
             let problem = if *last == number { "have the same number" } else { "are not numbered consecutively" };
             return Err(format!(
-                "The migrations {} and {name} {problem}. Restore a missing folder, or renumber the folders and update \
-                 @migrated. A database recognizes a migration by its name without the number.",
+                "The migrations {} and {name} {problem}. Restore a missing directory, or renumber the directories and \
+                 update @migrated. A database recognizes a migration by its name without the number.",
                 names[at - 1]
             ));
         }
@@ -101,7 +101,7 @@ pub fn check_migration_names(names: &[&str], declared: Option<&str>) -> Result<(
 
     match names.last() {
         Some(last) if declared != Some(*last) => Err(format!(
-            "The last migration is {last}, but the schema has {}. Restore a missing folder, or write: extend schema \
+            "The last migration is {last}, but the schema has {}. Restore a missing directory, or write: extend schema \
              @migrated(to: \"{last}\")",
             declared.map_or_else(|| "no @migrated".to_owned(), |name| format!("@migrated(to: {name:?})"))
         )),

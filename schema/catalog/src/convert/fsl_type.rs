@@ -13,7 +13,7 @@ pub(super) fn add_field(draft: &mut Draft<'_>, owner: usize, line: &Statement) {
         notes.task(if line.tokens[0].is('*') {
             "documents may have fields that are not declared. An import stops at each, until it has a field."
         } else {
-            "this field was left out, because its name is taken or is no name of GraphQL."
+            "this field was left out, because its name is taken or is not a valid GraphQL name."
         });
         return notes.quote(text);
     };

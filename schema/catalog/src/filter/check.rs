@@ -90,7 +90,7 @@ impl CompiledCheck {
                 Ok((*field, ReferenceTest::Key(test.root.clone())))
             }
             (RelationKind::Route(_), _) => Err(
-                "A check sees one record only, and this is computed from others. A @trigger can refuse such a write.",
+                "A check sees one record only, and this is computed from others. A @trigger can reject such a write.",
             ),
             (_, Condition::Exists(_)) => Err(
                 "A check sees one record only, and the other side of this relation stores the reference: check it there.",

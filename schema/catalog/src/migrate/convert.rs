@@ -173,7 +173,8 @@ fn from_input(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, 
         }
         FieldKind::ToOne { target, .. } => {
             let id = text(input).and_then(|text| GlobalId::parse(&text)).filter(|id| id.collection == target);
-            id.map(|id| Value::Uuid(id.document)).ok_or_else(|| format!("{} names no record.", scalar::found(input)))
+            id.map(|id| Value::Uuid(id.document))
+                .ok_or_else(|| format!("{} does not reference a record.", scalar::found(input)))
         }
         FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {
             Err("Relations hold no values.".to_owned())

@@ -507,7 +507,7 @@ impl<'a> DocumentMigrator<'a> {
                 .runtime
                 .as_ref()
                 .map(|runtime| field.random_uuid(runtime))
-                .ok_or_else(|| format!("has no {}, and a UUID is drawn only for the records of today.", field.name)),
+                .ok_or_else(|| format!("has no {}, and a UUID is generated only for current records.", field.name)),
             Some(Default::Caller(parameter)) => Err(format!(
                 "has no {}, and {parameter} fills new records only: declare the field as optional, and fill it first.",
                 field.name

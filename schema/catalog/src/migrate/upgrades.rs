@@ -49,7 +49,7 @@ impl Upgrades {
             // The reason may quote a hidden value.
             let migrated = migrator.old_document(collection, &cell).map_err(|_| {
                 let message =
-                    format!("A record of version {read_at} does not fit today's schema: ask for a later version.");
+                    format!("A record of version {read_at} does not fit the current schema: ask for a later version.");
                 ApiError::new(Code::InvalidCursor, message)
             })?;
             if let Some(bytes) = migrated {

@@ -40,7 +40,7 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
                 found.push(format!("{coordinate} shows what was @hidden."));
             }
             if loses_mark(|field| field.encrypted, (then, old), (later, new)) {
-                found.push(format!("{coordinate} stores in clear what was @encrypted."));
+                found.push(format!("{coordinate} stores data in plaintext that was @encrypted."));
             }
         }
         let rules = new.rules.iter().chain(fields.iter().flat_map(|(_, new)| &new.rules));

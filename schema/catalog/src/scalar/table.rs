@@ -256,7 +256,7 @@ scalars! {
     Email {
         name: "Email",
         definition: Definition::Custom {
-            description: "An e-mail address.",
+            description: "An email address.",
             specified_by: Some("https://html.spec.whatwg.org/#valid-e-mail-address"),
         },
         representation: Representation::String,

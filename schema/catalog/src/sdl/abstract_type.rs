@@ -144,7 +144,10 @@ fn interface<'a>(
             let owner = &object.definition.name;
             let message = match own {
                 None => {
-                    format!("{owner} implements {name} and lacks its field \"{}: {}\": add it.", field.name, field.ty)
+                    format!(
+                        "{owner} implements {name} but is missing its field \"{}: {}\": add it.",
+                        field.name, field.ty
+                    )
                 }
                 Some(own) if own.definition.ty != field.ty => {
                     format!(

@@ -20,7 +20,7 @@ pub(super) fn resolve(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report:
             report.add(
                 each.place(""),
                 "account",
-                "Only one collection can have @account. Tell users apart by their role.",
+                "Only one collection can have @account. Distinguish users by their role.",
             );
         } else {
             let collection = catalog.collection(ids.collection(at)).expect("the catalog has what was declared");
@@ -56,7 +56,7 @@ pub(super) fn check_escalation(catalog: &Catalog, shapes: &Shapes<'_>, report: &
         } else if is(account.subject) {
             "ties them to a JWT"
         } else if is(account.verified) || is(account.login) && account.verified.is_some() {
-            "must be verified by mail"
+            "must be verified by email"
         } else if parameters.contains(&format!("$user.{}", field.name)) {
             "the schema trusts as a $user value"
         } else {
@@ -92,7 +92,8 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
     }
     let pending_sign_ups = each.is_true("pendingSignUps");
     if pending_sign_ups && each.value("verified").is_none() {
-        let message = "A pending sign-up waits for the proof of its address: add verified: \"FIELD\" to @account.";
+        let message =
+            "A pending sign-up waits for its email address to be verified: add verified: \"FIELD\" to @account.";
         report.add(each.place("pendingSignUps"), "account", message);
     }
     let methods = methods(&each, report);
@@ -100,8 +101,10 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
         let name = each.text(argument)?;
         let found = collection.field_named(name).filter(|field| fits(field));
         if found.is_none() {
-            let message =
-                format!("@account({argument}:) names the field {}.{name}, which must be {wanted}.", collection.name);
+            let message = format!(
+                "@account({argument}:) references the field {}.{name}, which must be {wanted}.",
+                collection.name
+            );
             report.add(each.place(argument), "account", message);
         }
         found.map(|field| field.id)
@@ -145,7 +148,7 @@ fn methods(each: &DirectiveUse<'_>, report: &mut Report<'_>) -> SignInMethods {
     } else if !proves_address && !methods.has(SignInMethod::Password) {
         "Nobody could sign up: add PASSWORD, CODE or PROVIDER to methods."
     } else if proves_address && each.value("verified").is_none() {
-        "CODE and PROVIDER prove an address: add verified: \"FIELD\" to @account."
+        "CODE and PROVIDER verify an email address: add verified: \"FIELD\" to @account."
     } else {
         return methods;
     };

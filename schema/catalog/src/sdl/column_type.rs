@@ -122,7 +122,7 @@ fn check_default(field: &Field) -> Result<(), String> {
             items.try_for_each(|item| field.fit(field.coerce(scalar, item)?).map(drop))
         }
         (Some(Default::Uuid), _) if matches!(field.column_type(), Some((ColumnType::Inet, _))) => {
-            Err("A UUID is no IP address.".to_owned())
+            Err("A UUID is not an IP address.".to_owned())
         }
         (Some(Default::Uuid), _) if matches!(field.column_type(), Some((_, [length])) if *length < UUID_LENGTH) => {
             Err(format!("A UUID has {UUID_LENGTH} characters."))

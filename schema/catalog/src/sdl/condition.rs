@@ -155,7 +155,10 @@ impl Inliner<'_, '_> {
         }
         let coordinate = format!("{}.{name}", owner.name);
         if self.chain.contains(&coordinate) {
-            return Err(format!("The condition \"{name}\" of {} uses itself, and so has no end.", owner.name));
+            return Err(format!(
+                "The condition \"{name}\" of {} uses itself, which would recurse forever.",
+                owner.name
+            ));
         }
         if self.depth > DEPTH_MAX {
             return Err(format!("Written out, this condition is nested more than {DEPTH_MAX} levels deep."));

@@ -38,7 +38,11 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         }
         if let Some(account) = shape.object.uses.one("account").filter(|account| account.value("mail").is_some()) {
             if account.value("login").is_none() {
-                report.add(account.place("mail"), "account", "mail sends to a login: add login: \"FIELD\".");
+                report.add(
+                    account.place("mail"),
+                    "account",
+                    "mail sends emails to a user's login: add login: \"FIELD\".",
+                );
             }
             catalog.logic.mail = account.text("mail").map(str::to_owned);
         }

@@ -148,7 +148,7 @@ impl<'c> OneToOne<'c> {
         let today = match known {
             Some(_) => format!("In this database, {here} holds it."),
             None => {
-                "If a database already has this relation, the server's log names the side that holds it.".to_owned()
+                "If a database already has this relation, the server's log reports the side that holds it.".to_owned()
             }
         };
         format!(

@@ -10,7 +10,7 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
     let Some((users, login)) = exposed_login(catalog) else { return };
     let coordinate = format!("{}.{}", users.name, login.name);
     let mut message = format!(
-        "Other callers can read a {}, so {coordinate} must say who reads it. To keep it private, add \
+        "Other callers can read a {}, so {coordinate} must specify who can read it. To keep it private, add \
          @access(to: [READ], where: {{ id: {{ eq: \"$user.id\" }} }}) to it. To publish it, add @access(to: [READ]).",
         users.name
     );

@@ -88,7 +88,8 @@ fn inverses(shapes: &Shapes<'_>, report: &mut Report<'_>) -> BTreeMap<FieldAt, F
             (_, Some(back)) if back == name.as_str() => {}
             (_, Some(back)) => {
                 let message = format!(
-                    "{there} says that its other side is \"{back}\", not \"{name}\": a relation has two sides, and each names the other."
+                    "{there} declares that its other side is \"{back}\", not \"{name}\": a relation has two sides, and \
+                     each references the other."
                 );
                 report.add(named.place, "relation-inverse", message);
                 continue;
@@ -103,8 +104,8 @@ fn inverses(shapes: &Shapes<'_>, report: &mut Report<'_>) -> BTreeMap<FieldAt, F
                 if unpaired::is_kept_apart(shapes, other) {
                     let here = shapes.coordinate(at);
                     let message = format!(
-                        "{there} has inverse: null, but {here} names it as its other side: write inverse: \"{name}\" \
-                         on {there}, or remove \"field\" here."
+                        "{there} has inverse: null, but {here} references it as its other side: write inverse: \
+                         \"{name}\" on {there}, or remove \"field\" here."
                     );
                     report.add_recent(named.place, "relation-inverse", here, message);
                 }
@@ -112,7 +113,7 @@ fn inverses(shapes: &Shapes<'_>, report: &mut Report<'_>) -> BTreeMap<FieldAt, F
             }
             (_, None) => {
                 let message =
-                    format!("{there} must say the same of its side: add @relation(inverse: \"{name}\") to it.");
+                    format!("{there} must declare the relation too: add @relation(inverse: \"{name}\") to it.");
                 report.add(named.place, "relation-inverse", message);
                 continue;
             }
@@ -140,7 +141,7 @@ impl<'a> Named<'a> {
         let named = Named { target, argument, name, place: relation.place(argument) };
         let here = shapes.coordinate(at);
         if relation.value("inverse").is_some() && relation.text("field").is_some() {
-            let message = format!("{here} names its other side twice: keep \"inverse\" and remove \"field\".");
+            let message = format!("{here} specifies its other side twice: keep \"inverse\" and remove \"field\".");
             report.add(named.place, "relation-inverse", message);
             return None;
         }

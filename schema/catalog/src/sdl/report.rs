@@ -78,7 +78,7 @@ pub(super) fn listed(mut errors: Vec<SchemaError>) -> Vec<SchemaError> {
     errors.dedup();
     if let Some(SchemaError { line, column, .. }) = errors.get(ERRORS_MAX).cloned() {
         errors.truncate(ERRORS_MAX);
-        let message = format!("Further errors are not listed: correct these {ERRORS_MAX} first.");
+        let message = format!("Additional errors are not listed: fix these {ERRORS_MAX} first.");
         errors.push(SchemaError { message, line, column, rule: "limit" });
     }
     errors

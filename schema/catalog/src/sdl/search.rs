@@ -68,7 +68,7 @@ pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Rep
         let name = shapes.coordinate(at);
         let per = each.text("per").and_then(|per| resolve(model, object, per, each.place("per"), false, report));
         if per.as_ref().is_some_and(|per| per.each || per.path.len() > 1 || !per.json.is_empty() || per.path == [at]) {
-            let message = format!("\"per\" of {name} takes another field of the collection itself that is no list.");
+            let message = format!("\"per\" of {name} takes another field of the collection itself that is not a list.");
             report.add(each.place("per"), "search-per", message);
         }
         if report.count() == before {

@@ -70,8 +70,8 @@ impl<'c> FieldChange<'c> {
         let message = match self.old_field(name) {
             None if is_rebuilt => return,
             Some(_) if is_rebuilt => format!(
-                "{coordinate} cannot replace the old {name} and change the form of {from} at once: rename it first, and \
-                 change it afterwards."
+                "{coordinate} cannot replace the old {name} and change the form of {from} in one step: rename it \
+                 first, and change it afterwards."
             ),
             _ => format!(
                 "{coordinate} cannot keep the data of {from}: remove @rename. Between a key and a reference, use \

@@ -180,7 +180,7 @@ fn key(
             [(name, _)] => format!("add @unique to {owner}.{name}"),
             _ => format!("add @unique(fields: {:?}) to {owner}", Vec::from_iter(names.iter().map(|(name, _)| name))),
         };
-        report.add(each.place(argument), rule, format!("A key names one record: {advice}."));
+        report.add(each.place(argument), rule, format!("A key identifies one record: {advice}."));
         return None;
     }
     Some(fields)
@@ -223,7 +223,7 @@ fn column(
     let mut mapping = ColumnMapping::default();
     if let Some(each) = uses.one("table") {
         if !links || ["key", "schema", "foreignKeysDisabled"].iter().any(|argument| each.value(argument).is_some()) {
-            let message = "On a field, @table names the table of a many-to-many relation, and takes only \"name\".";
+            let message = "On a field, @table specifies the table of a many-to-many relation, and takes only \"name\".";
             report.add(each.place(""), "table", message);
         }
         mapping.link_table = each.text("name").map(|name| tables.take(name, each.place("name"), report));

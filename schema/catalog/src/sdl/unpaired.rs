@@ -24,9 +24,9 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
         let here = shapes.coordinate(at);
         let there = shapes.coordinate(other);
         let message = format!(
-            "{here} and {there} do not say whether they are one relation. If they are, add @relation(inverse: \"{}\") \
-             to {here} and @relation(inverse: \"{}\") to {there}. To keep them separate, add @relation(inverse: null) \
-             to {here}.",
+            "{here} and {there} do not specify whether they are one relation. If they are, add @relation(inverse: \
+             \"{}\") to {here} and @relation(inverse: \"{}\") to {there}. To keep them separate, add \
+             @relation(inverse: null) to {here}.",
             shapes.field(other).name,
             field.name
         );

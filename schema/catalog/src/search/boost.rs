@@ -108,7 +108,7 @@ impl Boost {
                     "{name} is a time: give its boost an origin and a halfLife above 0, and no pivot."
                 ));
             }
-            _ => return Err(format!("{name} is no number, Date or DateTime, and so cannot boost.")),
+            _ => return Err(format!("{name} is not a number, Date or DateTime, and so cannot boost.")),
         };
         Ok(Boost { field: field.id, weight, curve })
     }

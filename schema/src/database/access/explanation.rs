@@ -106,7 +106,7 @@ impl Case<'_> {
 
             let is_listed = |report: &&RuleReport| decision != Decision::Allowed || report.state == RuleState::Holds;
             lines.extend(reports.iter().filter(is_listed).flat_map(RuleReport::lines));
-            lines.extend(is_cut.then(|| "  The explanation has reached a limit, and omits the rules.".to_owned()));
+            lines.extend(is_cut.then(|| "  The explanation reached a limit and omits the rules.".to_owned()));
             if decision == Decision::Allowed && !closed.is_empty() {
                 lines.push(format!("  closed fields: {}", closed.join(", ")));
             }

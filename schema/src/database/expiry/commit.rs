@@ -110,7 +110,7 @@ impl Committer<'_> {
             Some(_) => Err(ApiError::new(Code::InternalServerError, "The node has crashed at one of these records.")),
             None => {
                 let collection = catalog.collection(candidates.collection).expect("the catalog is that of the round");
-                let remedy = format!("stop it, give it more memory, and delete the file {FILE} in its data folder");
+                let remedy = format!("stop it, give it more memory, and delete the file {FILE} in its data directory");
                 Err(crashed_at(collection, candidates.ids[0], &remedy))
             }
         }

@@ -28,10 +28,8 @@ pub(in crate::database) async fn problems(
             let chunks = Chunks { database, collection: collection.id, field: field.id, id };
             if problems.len() < PROBLEMS_MAX && chunks.read(transaction, &file).await?.is_none() {
                 let id = GlobalId { collection: collection.id, document: id };
-                problems.push(format!(
-                    "{} {id} lacks the bytes of its {}, or they are damaged.",
-                    collection.name, field.name
-                ));
+                problems
+                    .push(format!("{} {id} has missing or corrupt content in its {}.", collection.name, field.name));
             }
         }
     }

@@ -97,7 +97,8 @@ fn seconds(mut text: &str, units: &[(char, Option<f64>)]) -> Result<f64, &'stati
         // No sum of such numbers is infinite.
         let count = number.parse::<f64>().ok().filter(|count| count.abs() < 1e100).ok_or(DELAY_FORM)?;
         if count != 0.0 {
-            total += count * length.ok_or("months and years are no fixed duration: compute the Date, or give days")?;
+            total +=
+                count * length.ok_or("months and years are not a fixed duration: compute the Date, or give days")?;
         }
         text = rest;
     }

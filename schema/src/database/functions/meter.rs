@@ -141,7 +141,9 @@ impl Meter {
         used.lines += 1;
         let text = match used.lines.cmp(&(LINES_MAX + 1)) {
             std::cmp::Ordering::Less => text,
-            std::cmp::Ordering::Equal => format!("(further lines are omitted: a transaction logs at most {LINES_MAX})"),
+            std::cmp::Ordering::Equal => {
+                format!("(additional lines are omitted: a transaction logs at most {LINES_MAX})")
+            }
             std::cmp::Ordering::Greater => return None,
         };
         used.console.extend(self.has_console.then(|| text.clone()));

@@ -119,7 +119,7 @@ impl Execution<'_> {
             return Err(Refusal::Misuse(message.to_owned()));
         }
         if data.len() > JSON_BYTES_MAX {
-            return Err(too_large("reads an answer"));
+            return Err(too_large("reads a response"));
         }
         data.push(b'}');
         Ok(String::from_utf8(data).expect("JSON is text"))

@@ -69,7 +69,9 @@ impl Payload {
             return Err("a GET request has no body".to_owned());
         }
         if matches!(self, Payload::Form(_)) && has_content_type(request) {
-            return Err("multipart sets the header content-type, which names its boundary: leave that out".to_owned());
+            return Err(
+                "multipart sets the header content-type, which specifies its boundary: leave that out".to_owned()
+            );
         }
         Ok(())
     }

@@ -63,7 +63,7 @@ impl Scheduler {
             return Ok(());
         }
         let message = "Earlier calls of this function are still in a built-in that cannot be interrupted, such as a search \
-                       in a very long text. Try again when they have ended.";
+                       in a very long text. Try again when they have finished.";
         Err(ApiError::new(Code::Unavailable, message))
     }
 }

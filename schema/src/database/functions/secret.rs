@@ -181,7 +181,7 @@ impl NamedSecret {
                 .any(|key| tags.iter().any(|tag| hmac::verify(&key, text, tag).is_ok())));
         }
         let keys: Option<Vec<_>> = self.values.iter().map(|value| public_key(value)).collect();
-        let keys = keys.ok_or("the secret is no Ed25519 public key of 32 bytes, in hexadecimal or base64")?;
+        let keys = keys.ok_or("the secret is not an Ed25519 public key of 32 bytes, in hexadecimal or base64")?;
         let signatures = decoded(ED25519_SIGNATURE_BYTES);
         Ok(keys.iter().any(|key| signatures.iter().any(|signature| key.verify(text, signature).is_ok())))
     }

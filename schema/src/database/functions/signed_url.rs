@@ -55,7 +55,7 @@ impl UrlQuestion {
         endpoints.destination(&self.destination)?;
         let store = endpoints.stores.get(&self.destination).ok_or_else(|| {
             format!(
-                "the destination is no store: add s3 to functions{}.destinations.{}",
+                "the destination is not an object store: add s3 to functions{}.destinations.{}",
                 endpoints.section, self.destination
             )
         })?;
@@ -80,7 +80,8 @@ impl UrlOptions {
         let path = checked_path(&self.path)?;
         // Either would let a client's file name address the bucket, or an object's permissions.
         if path.contains('?') || path.to_ascii_lowercase().replace("%2f", "/").trim_matches(['/', '.']).is_empty() {
-            return Err("path names one object, and has no \"?\": use encodeURIComponent for its parts".to_owned());
+            return Err("path must specify one object, and cannot contain \"?\": use encodeURIComponent for its parts"
+                .to_owned());
         }
         let parameter = |(name, value): (&String, &String)| {
             format!("{}={}", percent_encode(name.as_bytes()), percent_encode(value.as_bytes()))

@@ -268,8 +268,8 @@ fn change_batch(
 impl JobInfo {
     fn unreadable(place: Place, master: Fingerprint) -> JobInfo {
         let error = format!(
-            "It is encrypted under the master key {master}, which this node lacks. Put that key back, or run `vivarium \
-             jobs drop --unreadable`."
+            "It is encrypted under the master key {master}, which this node is missing. Put that key back, or run \
+             `vivarium jobs drop --unreadable`."
         );
         JobInfo {
             id: row::id_text(place.id),

@@ -127,7 +127,7 @@ impl Database {
 
         let now_micros = self.node().runtime().now_micros();
         let (code, message) = match (outcome, then) {
-            (Err(reason), _) => (Code::Unavailable, format!("No answer: {reason}")),
+            (Err(reason), _) => (Code::Unavailable, format!("No response: {reason}")),
             (Ok(reply), _) if retries.asks_for_retry(&reply, now_micros) => (Code::Unavailable, reply.describe()),
             (Ok(Reply { status: 200..300, .. }), None) => return self.remove_job(&place).await,
             (Ok(reply), None) => (Code::Rejected, reply.describe()),
@@ -208,7 +208,7 @@ impl Database {
             Err(abort) if argument.len() > KEPT_BYTES_MAX => {
                 let reason = abort.into_failure().message;
                 let message =
-                    format!("An answer of over {KEPT_BYTES_MAX} bytes is not kept for a retry of {run}. {reason}");
+                    format!("A response of over {KEPT_BYTES_MAX} bytes is not kept for a retry of {run}. {reason}");
                 self.record_failure(place, None, ApiError::new(Code::Rejected, message).into()).await.map(drop)
             }
             Err(abort) => self.record_failure(place, Some(&Work::Call { run, argument }), abort).await.map(drop),

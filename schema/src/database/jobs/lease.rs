@@ -46,7 +46,7 @@ impl Database {
         match self.transact(options, |attempt| Box::pin(claim_in(attempt, place, moves))).await? {
             Claim::Leased(place, job) => Ok(Some((place, job))),
             Claim::Spent => {
-                let failure = ApiError::new(Code::Unavailable, "No answer: the node that sent it has not reported");
+                let failure = ApiError::new(Code::Unavailable, "No response: the node that sent it has not reported");
                 self.record_failure(place, None, failure.into()).await.map(|_| None)
             }
             Claim::Missed => Ok(None),

@@ -143,7 +143,7 @@ impl Database {
         });
         let (place, report) = self.hold(place, lease_micros, runtime::timeout(REPORT_TIME_MAX, reported)).await?;
         let Some(Report { outcome, given_up }) = report.ok().and_then(Result::ok) else {
-            let failure = ApiError::new(Code::Unavailable, "No answer: the sender has not reported");
+            let failure = ApiError::new(Code::Unavailable, "No response: the sender has not reported");
             return self.record_failure(&place, None, failure.into()).await.map(drop);
         };
 
@@ -157,8 +157,8 @@ impl Database {
             MailOutcome::Refused(reply)
                 if reply.is_smtp && !reply.is_about_service && matches!(reply.status, 550..=553) =>
             {
-                let reason = format!("the mail server has rejected it with status {}", reply.status);
-                tracing::warn!(database = self.inner.name, reason, "a mail was not sent");
+                let reason = format!("the mail server rejected it with status {}", reply.status);
+                tracing::warn!(database = self.inner.name, reason, "an email was not sent");
                 self.remove_job(&place).await?;
                 let _ = given_up.send(());
                 return Ok(());

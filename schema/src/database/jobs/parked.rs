@@ -81,7 +81,7 @@ impl Parked {
             state.since = Some(runtime::now());
             let database = database.inner.name.as_str();
             if is_disk_full(error) {
-                tracing::warn!(database, "jobs wait for room on a disk");
+                tracing::warn!(database, "jobs wait for free space on a disk");
             } else {
                 tracing::warn!(database, "jobs wait for a master key: see `vivarium jobs list`");
             }

@@ -80,8 +80,8 @@ impl Reply {
         let Reply { status, body, .. } = self;
         if body.len() > limits.answer_bytes_max {
             return Err(format!(
-                "The answer was HTTP {status}, with more than {} bytes. Ask for less, or raise answer_bytes_max of the \
-                 destination.",
+                "The response was HTTP {status}, with more than {} bytes. Request less data, or raise answer_bytes_max \
+                 of the destination.",
                 limits.answer_bytes_max
             ));
         }
@@ -106,8 +106,8 @@ impl Reply {
         let start = String::from_utf8_lossy(&self.body[..self.body.len().min(QUOTED_BYTES_MAX)]);
         let words = start.split(|letter: char| letter.is_whitespace() || letter.is_control());
         match Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ") {
-            none if none.is_empty() => format!("The answer was {protocol} {}.", self.status),
-            reason => format!("The answer was {protocol} {}: {reason}", self.status),
+            none if none.is_empty() => format!("The response was {protocol} {}.", self.status),
+            reason => format!("The response was {protocol} {}: {reason}", self.status),
         }
     }
 

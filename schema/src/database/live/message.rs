@@ -89,7 +89,7 @@ impl From<TransactionError> for Interruption {
             }
             TransactionError::Consensus(Error::ShardsUnavailable(shards)) => {
                 let message =
-                    format!("The subscription reads {shards}, of which no replica answers: subscribe again later.");
+                    format!("The subscription reads {shards}, of which no replica responds: subscribe again later.");
                 Interruption { lacks_shards: true, ..Interruption::from(ApiError { message, ..abort.into_failure() }) }
             }
             abort => abort.into_failure().into(),

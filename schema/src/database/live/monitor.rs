@@ -40,7 +40,7 @@ impl Monitor {
     pub(super) async fn failed(&self) -> Interruption {
         let mut failure = self.failure.clone();
         let reported = failure.wait_for(Option::is_some).await.ok().and_then(|reported| reported.clone());
-        reported.unwrap_or_else(|| Error::Stopped("its tasks have ended".to_owned()).into())
+        reported.unwrap_or_else(|| Error::Stopped("its tasks have stopped".to_owned()).into())
     }
 }
 
@@ -55,7 +55,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
             Err(_) if runtime::now() - confirmed < CUT_OFF_AFTER => pause = RETRY_PAUSE,
             Err(error) => {
                 runtime::sometimes("a node that is cut off ends its subscriptions");
-                tracing::warn!(%error, "the node cannot catch up with a leader, and ends its subscriptions");
+                tracing::warn!(%error, "the node cannot catch up with a leader, and closes its subscriptions");
                 cut_offs.increment();
                 let message =
                     "This node has lost contact with the leader: subscribe again, at another node if possible.";

@@ -197,7 +197,7 @@ impl SubscriptionRegistry {
         });
         async move {
             let _task = task;
-            outcome.await.unwrap_or_else(|_| Err(Error::Stopped("its tasks have ended".to_owned()).into()))
+            outcome.await.unwrap_or_else(|_| Err(Error::Stopped("its tasks have stopped".to_owned()).into()))
         }
     }
 

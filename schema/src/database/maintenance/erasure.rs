@@ -41,7 +41,7 @@ impl Database {
     ) -> BoxFuture<'f, Result<Vec<ErasureCount>, TransactionError>> {
         Box::pin(async move {
             if ids.len() > IDS_MAX {
-                let message = format!("At most {IDS_MAX} records are erased at once.");
+                let message = format!("At most {IDS_MAX} records can be erased in one request.");
                 return Err(ApiError::new(Code::PageTooLarge, message).with("limit", IDS_MAX).into());
             }
             let Attempt { catalog, mut transaction, .. } = Attempt::begin(self, self.default_deadline()).await?;

@@ -246,7 +246,7 @@ impl<'c> Verification<'c> {
             for (key, cell) in rows {
                 if !kv::layout::is_consistent(&self.transaction, &key, &cell.value).await? {
                     self.problem(format!(
-                        "The key-value row {} is damaged, or disagrees with the expiry queue.",
+                        "The key-value row {} is corrupt, or disagrees with the expiry queue.",
                         hex(&key)
                     ));
                 }

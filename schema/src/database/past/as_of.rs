@@ -38,7 +38,7 @@ pub(in crate::database) async fn begin_as_of(
                 failures.iter_mut().filter(|each| then != today && each.code == Code::GraphqlValidationFailed)
             {
                 failure.message +=
-                    &format!(" @asOf uses the schema of that time: version {then}, not today's {today}.");
+                    &format!(" @asOf uses the schema of that time: version {then}, not the current version {today}.");
                 failure.extra.push(("schemaVersion", then.into()));
             }
             return Ok(Err(failures));
@@ -113,8 +113,8 @@ fn check_unambiguous(time: Version, transaction: &Transaction) -> Result<(), Tra
     let Some(period) = transaction.ambiguity_of(time)? else { return Ok(()) };
     let since = if period.from == Version(0) { String::new() } else { format!("after {} and ", describe(period.from)) };
     let message = format!(
-        "@asOf cannot tell the state at {}: the server's clock was set back, so commits {since}before {} do not carry \
-         their times. Use `version`, with one from `commit {{ version }}` or from a record's history.",
+        "@asOf cannot determine the state at {}: the server's clock was set back, so commits {since}before {} do not \
+         carry their times. Use `version`, with one from `commit {{ version }}` or from a record's history.",
         describe(time),
         describe(period.until)
     );
@@ -165,7 +165,7 @@ fn check(ready: &PreparedOperation) -> Result<(), ApiError> {
     // A signed cursor would open this version to queries without HISTORY.
     if ready.bound.keeps_version {
         let message =
-            "@asOf already names a snapshot: leave out @consistency, and send the same @asOf with every page.";
+            "@asOf already specifies a snapshot: leave out @consistency, and send the same @asOf with every page.";
         return Err(ApiError::new(Code::BadUserInput, message));
     }
     if ready.plan.reads_past {

@@ -19,7 +19,7 @@ pub(crate) async fn catalog(
     let mut served = if version >= changed {
         let build = catalog_store::pending(transaction, source).await?.and_then(|(pending, _)| pending.build);
         if build.is_some_and(|build| !build.dual_writes || build.restores) {
-            let message = "The source has a schema change that an older release began: wait for its end.";
+            let message = "The source has a schema change that an older release began: wait for it to finish.";
             return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }
         served_catalog(transaction, source).await?

@@ -53,7 +53,10 @@ fn migrate_writes<'f>(
         let mut records = written_records(transaction, database, target);
         let mut closed = pending.closed.iter().filter(|id| records.contains_key(*id));
         if let Some(closed) = closed.find_map(|id| previous.collection(*id)) {
-            return Err(InvalidDocument::data(format!("{} must stay empty until the change has ended.", closed.name)));
+            return Err(InvalidDocument::data(format!(
+                "{} must stay empty until the change has finished.",
+                closed.name
+            )));
         }
         let mut related = BTreeSet::new();
         let entries = transaction.written(Space::Index);

@@ -54,7 +54,7 @@ pub(super) async fn convert(
                 if matches!((field.kind, &value), (FieldKind::Scalar(Scalar::Int), Value::Int(it)) if i32::try_from(*it).is_err())
                 {
                     let name = record_name(collection, *record);
-                    let sentence = format!("{name} does not fit in {}: it is no Int.", field.name);
+                    let sentence = format!("{name} does not fit in {}: it is not an Int.", field.name);
                     return Err(InvalidDocument::Data(Violation::OutOfRange, sentence));
                 }
                 given.push((*id, value));

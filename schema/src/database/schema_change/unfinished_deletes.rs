@@ -30,7 +30,7 @@ pub(super) async fn check(
     };
     Err(Error::Refused(format!(
         "The large cascade of a deleted {} is still being removed, and this change would interrupt that. Try again when \
-         `vivarium expiry status` says that deletion is up to date.",
+         `vivarium expiry status` reports that deletion is up to date.",
         collection.name
     )))
 }

@@ -146,8 +146,8 @@ impl CopyRequest<'_> {
     ) -> Result<(Version, Catalog), TransactionError> {
         let version = match self.options.at {
             Some(Moment::Time(time)) if transaction.ambiguity_of(time)?.is_some() => {
-                let message =
-                    "That time names no state, because the server's clock was set back: give a commit version.";
+                let message = "That time does not identify a state, because the server's clock was set back: specify a \
+                               commit version.";
                 return Err(ApiError::new(Code::BadUserInput, message).into());
             }
             Some(Moment::Time(version) | Moment::Commit(version)) => version,
@@ -187,7 +187,8 @@ pub(super) fn check_room(
         return Ok(());
     }
     let message = format!(
-        "{} about {needed} bytes on node {}, whose disk has {spare} above its reserve. Nothing was copied: make room.",
+        "{} about {needed} bytes on node {}, whose disk has {spare} above its reserve. Nothing was copied: free up \
+         disk space.",
         if total > bytes { "This copy and the unfinished ones need" } else { "The copy needs" },
         node.status().node
     );

@@ -204,7 +204,7 @@ impl<'a> Copier<'a> {
         }
         info.save(&mut transaction)?;
         submit(transaction).await?;
-        tracing::warn!(database = info.name, reason = message, starts_over, "a copy of a database cannot go on");
+        tracing::warn!(database = info.name, reason = message, starts_over, "a copy of a database cannot continue");
         Ok(())
     }
 
@@ -222,7 +222,7 @@ pub(super) fn lasting_failure(error: TransactionError) -> Result<ApiError, Trans
     use TransactionError::{Consensus, Failed};
     Ok(match error {
         Consensus(Error::VersionGone { .. } | Error::NotRetained { .. }) => {
-            moment_lost("The history of its moment has ended.")
+            moment_lost("The history for its point in time has expired.")
         }
         Consensus(Error::DiskFull { node, .. }) => {
             ApiError::new(Code::DiskFull, format!("The disk of node {node} has reached its reserve."))

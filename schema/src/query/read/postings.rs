@@ -167,5 +167,5 @@ fn decode(mut bytes: &[u8]) -> Result<(Spelling, u32, u8), ApiError> {
     {
         return Ok((Spelling { folded, written }, count, class));
     }
-    Err(ApiError::new(Code::InternalServerError, "an entry of an index of words is damaged"))
+    Err(ApiError::new(Code::InternalServerError, "an entry of a full-text index is corrupt"))
 }

@@ -199,7 +199,7 @@ impl<'v> Explainer<'v> {
         record: &Record,
     ) -> RuleReport {
         let is_whole = self.find_failures(granted.collection, condition, record).await;
-        let remark = (!is_whole).then(|| "The explanation has reached a limit, and ends here.".to_owned());
+        let remark = (!is_whole).then(|| "The explanation reached a limit and is truncated here.".to_owned());
         let failures = std::mem::take(&mut self.failures);
         RuleReport { failures, ..self.report(granted, RuleState::Fails, remark) }
     }

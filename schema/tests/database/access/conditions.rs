@@ -112,7 +112,7 @@ fn a_plan_warns_of_an_unknown_role_and_of_a_reference_that_history_hides() {
         changes.iter().filter(|it| it.coordinate == "schema").map(|it| format!("{it}\n")).collect::<String>()
     };
     assert_snapshot!(warnings(text), @r#"
-    schema: A rule names the role "EDITRO", which the enum Role lacks, so only an API key or a JWT can have it. Did you mean EDITOR?
+    schema: A rule references the role "EDITRO", which is not in the enum Role, so only an API key or a JWT can have it. Did you mean EDITOR?
     schema: In the history of Page, editor is null for all but admins, and never among changedFields: User has no HISTORY rule.
     "#);
     assert_eq!(warnings(&text.replace("EDITRO", "EDITOR").replace("[READ],", "[READ, HISTORY],")), "");

@@ -43,7 +43,7 @@ async fn an_operation_names_its_caller_and_a_visitor_is_nobody() {
     }) { like { user { name } note } } }"#;
     assert_eq!(values(&ask(db, &ann, like).await), "ann $user.id");
     let owned = r#"mutation { createLike(data: { topic: "a", owner: "$user.id" }) { like { id } } }"#;
-    assert_error(&ask(db, &visitor(), owned).await, "BAD_USER_INPUT", "no user");
+    assert_error(&ask(db, &visitor(), owned).await, "BAD_USER_INPUT", "not a user");
     let cases = [
         ("{ me { name } }", ["ann", "bob", "null"]),
         (r#"{ node(id: "$user.id") { ... on User { name } } }"#, ["ann", "bob", "null"]),

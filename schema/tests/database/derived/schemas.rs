@@ -42,7 +42,7 @@ fn a_refusal_names_its_cause_and_the_way_out() {
         ("[Worker!]!", r#""workers", where: { pin: { eq: 1 } }"#, "Worker.pin is @hidden"),
         ("[Worker!]!", r#""workers", where: { wage: { eq: 1 } }"#, "wage"),
         ("[Worker!]!", r#""workers") @relation(inverse: "team""#, "@relation"),
-        ("Thing", r#""coalesce(parent, boss)""#, "which Thing lacks"),
+        ("Thing", r#""coalesce(parent, boss)""#, "which Thing does not have"),
     ] {
         assert_refused(&format!("x: {kind} @computed(expr: {arguments})"), words);
     }

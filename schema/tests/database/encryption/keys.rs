@@ -77,7 +77,7 @@ async fn nothing_is_encrypted_while_a_member_lacks_the_key() {
     let apply = || cluster.nodes[&1].apply_schema(CLINIC, ApplyOptions::default());
     cluster.nodes[&2].node().set_master_keys(keys(&[2]));
     let refusal = apply().await.unwrap_err().to_string();
-    assert!(refusal.contains(&format!("{}, but node 2 lacks it", keys(&[1]).fingerprints()[0])), "{refusal}");
+    assert!(refusal.contains(&format!("{}, but node 2 is missing it", keys(&[1]).fingerprints()[0])), "{refusal}");
     cluster.nodes[&2].node().set_master_keys(keys(&[2, 1]));
     assert_eq!(apply().await.unwrap().version, 1);
 }

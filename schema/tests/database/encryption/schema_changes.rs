@@ -37,7 +37,7 @@ fn existing_records_are_encrypted_and_decrypted() {
         let before = as_of_now(&host);
         let plan =
             host.main.apply_schema(CLINIC, ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await.unwrap();
-        assert!(plan.changes.iter().any(|change| change.description.contains("stay in clear in history")));
+        assert!(plan.changes.iter().any(|change| change.description.contains("stay in plaintext in history")));
         assert!(has_current_canary(&host) && host.node().keyrings().unwrap().is_empty());
         tokio::join!(apply(&host.main, CLINIC), admit(&host, 4..8));
         assert_eq!((generations(&host), has_current_canary(&host)), (vec![Some(0); 8], false));
@@ -133,7 +133,10 @@ fn neither_a_conversion_nor_an_undrop_decrypts_silently() {
         apply(&host.main, &schema("secret: String @index")).await;
         let choice = Choice { names: vec!["Card.secret".to_owned()], accept_access: false };
         let refusal = Restores::of(&host.main).undrop(&Session::admin(), &choice, None).await.unwrap_err();
-        assert!(format!("{refusal:?}").contains("Card.secret stores in clear what was @encrypted"), "{refusal:?}");
+        assert!(
+            format!("{refusal:?}").contains("Card.secret stores data in plaintext that was @encrypted"),
+            "{refusal:?}"
+        );
         assert!(!has_ever_stored_canary(&host));
     });
 }

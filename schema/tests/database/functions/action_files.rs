@@ -172,7 +172,7 @@ fn a_file_that_is_misnamed_or_misused_is_refused() {
         let admin = &Session::admin();
         let stored = store(db, "shared", &sample(2)).await;
         for (file, words) in [
-            (sample(2).as_upload("a.bin", ""), "no upload of this request"),
+            (sample(2).as_upload("a.bin", ""), "not an upload of this request"),
             (json!({ "url": stored["open"]["url"], "size": 1 }), "not that of the stored file"),
             (json!({ "url": "/elsewhere" }), "not one that a File field gives"),
             (json!({ "name": "a.bin", "base64": "?" }), "not base64"),
@@ -183,7 +183,7 @@ fn a_file_that_is_misnamed_or_misused_is_refused() {
             ("body: { a: 1 }", "body must be text, bytes, a file"),
             ("body: file, method: 'GET'", "has no body"),
             ("json: 1, multipart: { file }", "give one of json, form, multipart and body"),
-            ("multipart: { file }, headers: { 'Content-Type': 'multipart/form-data' }", "names its boundary"),
+            ("multipart: { file }, headers: { 'Content-Type': 'multipart/form-data' }", "specifies its boundary"),
             ("multipart: { files: Array(21).fill(file) }", "at most 20 files"),
         ] {
             let code = format!("await ctx.fetch('out', {{ {options} }})");

@@ -74,7 +74,7 @@ fn a_request_that_is_given_up_is_reported_once() {
         answer(db, Ok(Reply::new(429, ""))).await.unwrap();
         host.travel_to(HOUR);
         assert_eq!(answer(db, Err("refused")).await, None);
-        let told = [json!({ "error": "No answer: refused", "mayHaveSucceeded": true, "context": 7 })];
+        let told = [json!({ "error": "No response: refused", "mayHaveSucceeded": true, "context": 7 })];
         assert_eq!(logged_json(db).await, told);
         assert_eq!(db.retry_jobs(&Session::admin(), None).await.unwrap(), 1);
         assert_eq!(answer(db, Ok(Reply::new(400, ""))).await, None);

@@ -24,7 +24,10 @@ async fn a_query_gets_the_schema_and_the_answer_of_that_time() {
     delete(db, "Task", "a").await;
     assert_eq!(as_of(db, admin, then, fields).await["data"], answer["data"]);
     let younger = as_of(db, admin, then, "tasks { nodes { size } }").await;
-    assert_eq!(assert_error(&younger, "GRAPHQL_VALIDATION_FAILED", "version 1, not today's 2")["schemaVersion"], 1);
+    assert_eq!(
+        assert_error(&younger, "GRAPHQL_VALIDATION_FAILED", "version 1, not the current version 2")["schemaVersion"],
+        1
+    );
 }
 
 #[tokio::test]

@@ -323,7 +323,7 @@ fn large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit() {
         for order in ["id: ASC", "number: DESC"] {
             let page = format!("{{ posts(first: 150, orderBy: {{ {order} }}) {{ nodes {{ title }} }} }}");
             let refusal = server.error(&page, json!({})).await;
-            assert!(refusal["message"].as_str().unwrap().contains("reads at once"), "{refusal}");
+            assert!(refusal["message"].as_str().unwrap().contains("reads at the same time"), "{refusal}");
         }
     });
 }

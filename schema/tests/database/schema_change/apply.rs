@@ -170,7 +170,7 @@ version 2, 0 backfilled
 fn new_indexes_cover_existing_records() {
     run(async {
         assert_snapshot!(plain(&changed("  name: String!\n", "  name: String! @unique\n")).await, @r#"
-NeedsBackfill Person: Builds the unique key name; refused if there are duplicates. Reads 3 records.
+NeedsBackfill Person: Builds the unique key name; rejected if there are duplicates. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int @index\n")).await, @r#"
@@ -178,7 +178,7 @@ NeedsBackfill Person: Builds the index age. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  nick: String\n", "  nick: String @unique\n")).await, @r#"
-NeedsBackfill Person: Builds the unique key nick; refused if there are duplicates. Reads 3 records.
+NeedsBackfill Person: Builds the unique key nick; rejected if there are duplicates. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  boss: Person @relation(inverse: null)\n")).await, @r#"
@@ -323,7 +323,7 @@ fn a_plan_describes_data_effects_and_suggests_renames() {
         assert_snapshot!(plain(&changed("  age: Int\n", "  years: Int!\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
 Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`. Was it renamed? Then write @rename(from: "age") at years.
-Person.years: Adds the field as required, so every create must set it. This is refused if there are records: make the field optional, or add @default.
+Person.years: Adds the field as required, so every create must set it. This is rejected if there are records: make the field optional, or add @default.
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  size: Float\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
@@ -331,7 +331,7 @@ Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium sc
 "#);
         assert_snapshot!(plain(&changed("NEW OLD }", "NEW ANCIENT }")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
-State.OLD: Removes the value; refused if a record holds it. Was it renamed? Then write @rename(from: "OLD") at ANCIENT.
+State.OLD: Removes the value; rejected if a record holds it. Was it renamed? Then write @rename(from: "OLD") at ANCIENT.
 "#);
         assert_snapshot!(plain(&BEFORE.replace("Pet", "Animal")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
@@ -375,7 +375,7 @@ version 2, 3 backfilled
         assert_snapshot!(forced(&changed("NEW OLD }", "OLD }").replace("value: NEW", "value: OLD")).await, @"The data does not fit the schema; nothing was applied. Person #0 holds a value in state that the enum no longer has. Person #1 holds a value in state that the enum no longer has. Person #2 holds a value in state that the enum no longer has.");
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int @check(expr: { lt: 5 }, message: \"Too old.\")\n")).await, @"The data does not fit the schema; nothing was applied. Person #0 breaks a @check of Person.age: Too old. Person #1 breaks a @check of Person.age: Too old. Person #2 breaks a @check of Person.age: Too old.");
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int @check(expr: { lt: 50 })\n")).await, @r#"
-NeedsBackfill Person.age: Adds a @check; refused if a record breaks it. Reads 3 records.
+NeedsBackfill Person.age: Adds a @check; rejected if a record violates it. Reads 3 records.
 version 2, 0 backfilled
 "#);
     });

@@ -45,17 +45,17 @@ async fn a_plan_says_who_loses_or_gains_access() {
 
     Access User: Users sign in with their nick from now on. Those without one cannot sign in. This concerns all 2 records.
 
-    Access User: Removes login from @account: nobody can sign in with a password, and all sessions end. This concerns 2 records.
+    Access User: Removes login from @account: nobody can sign in with a password, and all sessions are revoked. This concerns 2 records.
     Access User: A JWT belongs to the user whose name is its sub. Users without one match no JWT. This concerns no record now.
 
     Access User: Removes role from @account: users lose the roles in their records, and that access. This concerns 2 records.
 
-    Access User: Removes @account: its users can no longer sign in, and their sessions end. This concerns 2 records.
+    Access User: Removes @account: its users can no longer sign in, and their sessions are revoked. This concerns 2 records.
 
     Breaking Role.CHIEF: Renames EDITOR to CHIEF. Records that hold it keep it.
-    Access Draft: A rule still says role: "EDITOR". Users whose role becomes CHIEF lose that access.
-    Access Draft: A rule already says role: "CHIEF". Users whose role was EDITOR gain that access.
-    Safe schema: A rule names the role "EDITOR", which the enum Role lacks, so only an API key or a JWT can have it.
+    Access Draft: A rule still references role: "EDITOR". Users whose role becomes CHIEF lose that access.
+    Access Draft: A rule already references role: "CHIEF". Users whose role was EDITOR gain that access.
+    Safe schema: A rule references the role "EDITOR", which is not in the enum Role, so only an API key or a JWT can have it.
 
     NeedsBackfill User.role: Changes the type from Role to Role!. Records without a value get the default.
     Safe User.role: Changes the default of new records.

@@ -464,7 +464,7 @@ fn a_rename_is_suggested_for_a_reshaped_relation() {
         let narrower =
             sdl("docs: [Doc!]! @relation(inverse: \"holder\")", "holder: User! @relation(inverse: \"docs\")");
         let changes = broken(&database, &narrower).await;
-        let said = "Doc.holder: Adds the relation, populated from User.docs; refused if a record is related to none";
+        let said = "Doc.holder: Adds the relation, populated from User.docs; rejected if a record is related to none";
         assert!(changes.iter().any(|change| change.starts_with(said)), "{changes:?}");
     });
 }

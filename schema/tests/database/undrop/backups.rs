@@ -59,7 +59,7 @@ async fn keys_by_value_are_looked_up_again_and_a_violation_loses_one_record() {
     assert_eq!(read(db, "{ notes { nodes { name author editor } } }").await, "kept ann eve");
     let mut lost = losses(&report);
     lost.sort();
-    assert_eq!(lost, ["1 Note: it does not fit today's schema", "2 Note: no Member has the key that it refers to"]);
+    assert_eq!(lost, ["1 Note: it does not fit the current schema", "2 Note: no Member has the key that it refers to"]);
 }
 
 #[tokio::test]
@@ -162,7 +162,7 @@ async fn a_page_that_is_sent_again_changes_nothing() {
     let first = backup.page(&begun).await.unwrap();
     let [once, twice] = [send(db, &first).await.unwrap(), send(db, &first).await.unwrap()];
     assert_eq!(serde_json::to_value(&once).unwrap(), serde_json::to_value(&twice).unwrap());
-    refused(send(db, &first.replace(r#""document":"AQ"#, r#""document":"Ag"#)).await, Code::BadUserInput, "damaged");
+    refused(send(db, &first.replace(r#""document":"AQ"#, r#""document":"Ag"#)).await, Code::BadUserInput, "corrupt");
     refused(backup.begin(db, choice(&["Post"])).await, Code::PreconditionFailed, "restore of Tag from version");
 
     assert!(Restores::of(db).cancel(admin).await.unwrap() && !Restores::of(db).cancel(admin).await.unwrap());

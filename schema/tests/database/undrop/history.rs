@@ -168,7 +168,7 @@ async fn only_what_is_retained_returns_and_a_quota_pauses_it() {
     limit(None).await;
     let report = undrop(db, &["Tag"]).await;
     assert_eq!(counts(&report), [3, 0, 3]);
-    assert!(report.incomplete && report.notes[0].starts_with("The history of Post has ended"), "{report:?}");
+    assert!(report.incomplete && report.notes[0].starts_with("The history of Post has expired"), "{report:?}");
     assert_eq!(
         read(db, r#"{ tagHistory(by: { name: "red" }) { kind tag { no } } }"#).await,
         "CREATED 1 DELETED null CREATED 1"

@@ -165,9 +165,9 @@ NotFound: There is no Customer with email: "nobody@example.com".
 {"type":"Customer","key":{"email":"nobody@example.com"},"inputPath":["data","customer","connect"],"fields":["customer"]}
 BadUserInput: CustomerKey has no name: use one of id, tenant_customerNo, email.
 {"inputPath":["data","customer","connect","name"],"fields":["customer"]}
-BadUserInput: Customer.email is needed here: null names no record.
+BadUserInput: Customer.email is needed here: null does not identify a record.
 {"inputPath":["data","customer","connect","email"],"fields":["customer"]}
-BadUserInput: Customer.customerNo is needed here: null names no record.
+BadUserInput: Customer.customerNo is needed here: null does not identify a record.
 {"inputPath":["data","customer","connect","tenant_customerNo","customerNo"],"fields":["customer"]}
 BadUserInput: This key is an object with tenant, customerNo, not "acme".
 {"inputPath":["data","customer","connect","tenant_customerNo"],"fields":["customer"]}

@@ -53,9 +53,9 @@ impl Fork {
             format!("\n    {}    from {} to {}", name.display(), timestamp(span.begins()), timestamp(span.through()))
         };
         format!(
-            "The backup has two histories between {} and {}: the cluster's data was rolled back, or a copy of it wrote here \
-             too. To restore one of them, name its generation in place of the folder. The first has commits that the \
-             second lacks:{}{}",
+            "The backup has two histories between {} and {}: the cluster's data was rolled back, or a copy of it wrote \
+             here too. To restore one of them, specify its generation instead of the directory. The first has commits \
+             that are missing from the second:{}{}",
             timestamp(self.later.begins()),
             timestamp(self.until),
             branch(&self.earlier),

@@ -111,7 +111,7 @@ impl LogWriter {
         if frame.header.after != self.last.end.index {
             return Err(Error::new(
                 ErrorKind::File,
-                format!("The server's answer does not continue {}.", self.path.display()),
+                format!("The server's response does not continue {}.", self.path.display()),
             ));
         }
         if let Some(commit) = self.late_commit(&frame) {

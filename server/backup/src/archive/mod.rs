@@ -200,7 +200,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2]> {
     if dir == Path::new("-") || (dir.exists() && !dir.is_dir()) {
         return Err(Error::new(
             ErrorKind::Usage,
-            format!("With --follow, --out must be a folder, but {} is not.", dir.display()),
+            format!("With --follow, --out must be a directory, but {} is not.", dir.display()),
         ));
     }
     let failed = |error: io::Error| Error::file("write to", dir, &error);
@@ -212,7 +212,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2]> {
     let (folder, file) = (File::open(dir).map_err(failed)?, File::create(dir.join("follow.lock")).map_err(failed)?);
     if matches!(folder.try_lock(), Err(TryLockError::WouldBlock)) || file.try_lock().is_err() {
         let message = format!(
-            "Another `vivarium backup --follow` is writing to {}. Stop it, or choose another folder.",
+            "Another `vivarium backup --follow` is writing to {}. Stop it, or choose another directory.",
             dir.display()
         );
         return Err(Error::new(ErrorKind::File, message));

@@ -149,7 +149,7 @@ impl fmt::Display for DecodeError {
             DecodeError::Truncated { bytes } => {
                 write!(f, "it is truncated after {bytes} bytes")
             }
-            DecodeError::Damaged { at, detail } => write!(f, "it is damaged at byte {at}: {detail}"),
+            DecodeError::Damaged { at, detail } => write!(f, "it is corrupt at byte {at}: {detail}"),
             DecodeError::Unreadable(error) => write!(f, "it cannot be read: {error}"),
         }
     }
@@ -219,7 +219,7 @@ impl<R: Read> Decoder<R> {
         let body = &self.raw[range];
         let bytes = get_frame_content_size(body).ok().flatten().and_then(|bytes| usize::try_from(bytes).ok());
         let Some(bytes) = bytes.filter(|bytes| *bytes <= CHUNK_BYTES_MAX) else {
-            return Err(self.damaged("a part lacks its uncompressed length"));
+            return Err(self.damaged("a part is missing its uncompressed length"));
         };
         let chunk = self.decompressor.decompress(body, bytes);
         chunk.map_err(|error| self.damaged(&format!("a part cannot be decompressed: {error}")))

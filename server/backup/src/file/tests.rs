@@ -68,10 +68,10 @@ fn each_decode_error_names_its_cause() {
     it is not a Vivarium backup
     it is packed with zip. Undo that first, as in `unzip -p FILE > shop.backup`
     it was made by a newer release (format 2): restore it with that release
-    it is damaged at byte 0: its header is not terminated
+    it is corrupt at byte 0: its header is not terminated
     it is truncated after 150 bytes
-    it is damaged at byte 121: checksum mismatch
-    it is damaged at byte 151: it has trailing data
+    it is corrupt at byte 121: checksum mismatch
+    it is corrupt at byte 151: it has trailing data
     ");
 }
 

@@ -172,7 +172,7 @@ impl<E: Encryption> Follower<E> {
         let findings = match self.inspections.running.as_ref().map(Receiver::try_recv) {
             None | Some(Err(TryRecvError::Empty)) => return Ok(()),
             Some(Ok(findings)) => findings.map_err(|error| error.message),
-            Some(Err(TryRecvError::Disconnected)) => Err("Its task has ended early.".to_owned()),
+            Some(Err(TryRecvError::Disconnected)) => Err("Its task stopped early.".to_owned()),
         };
         self.inspections.running = None;
         let findings = match findings {

@@ -143,12 +143,12 @@ impl<E: Encryption> Follower<E> {
         if self.contested != Some(span.last.end.version)
             && let Err(error) = span.generation.contest(span.last.end.version)
         {
-            self.notices.push(Notice::Warning(format!("Warning: the refusal was not recorded. {error}")));
+            self.notices.push(Notice::Warning(format!("Warning: the rejection was not recorded. {error}")));
         }
         let message = format!(
-            "{} has another history than this cluster, up to {}: the cluster's data was rolled back, or is a copy. Nothing \
-             was saved or deleted. To get the stored commits back, restore the backup. To go on with the cluster as it \
-             is, back it up to a new folder or prefix.",
+            "{} has a different history from this cluster, up to {}: the cluster's data was rolled back, or is a copy. \
+             Nothing was saved or deleted. To get the stored commits back, restore the backup. To continue with the \
+             cluster as it is, back it up to a new directory or prefix.",
             self.dir.display(),
             timestamp(span.through())
         );

@@ -19,7 +19,8 @@ impl<E: Encryption> Follower<E> {
         let mut end = LogEnd::read(&generation)?;
         if end.log.manifest.recipients != self.encryption.digest() {
             let message = format!(
-                "{} was started with different encryption options. Pass the same recipients as before, or choose another folder.",
+                "{} was started with different encryption options. Pass the same recipients as before, or choose \
+                 another directory.",
                 self.dir.display()
             );
             return Err(Error::new(ErrorKind::Usage, message));
@@ -76,7 +77,7 @@ fn fault(generation: &Generation, end: &LogEnd) -> Result<Option<String>> {
         return Ok(Some(damage.message.clone()));
     }
     let has_snapshot = generation.has_snapshot(end.log.manifest.checksum)?;
-    Ok((!has_snapshot).then(|| format!("{} is missing or damaged.", generation.snapshot().display())))
+    Ok((!has_snapshot).then(|| format!("{} is missing or corrupt.", generation.snapshot().display())))
 }
 
 fn open(generation: &Generation, end: LogEnd) -> Result<Log> {

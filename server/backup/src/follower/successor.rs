@@ -211,7 +211,7 @@ impl<E: Encryption> Follower<E> {
                 self.successor = Successor::Saved(Box::new(span));
             }
             Ok(Err(error)) => self.fail_snapshot(&error.into_error().message, RETRY_PAUSE),
-            Err(TryRecvError::Disconnected) => self.fail_snapshot("Its task has ended early.", RETRY_PAUSE),
+            Err(TryRecvError::Disconnected) => self.fail_snapshot("Its task stopped early.", RETRY_PAUSE),
             Err(TryRecvError::Empty) => {}
         }
     }

@@ -230,7 +230,7 @@ async fn a_cluster_that_lacks_stored_commits_is_refused() {
         for folder in &folders {
             let refusal = copy.settle(&mut follow(folder, 1, &clock)).await.unwrap_err();
             assert!(
-                refusal.kind == ErrorKind::Refused && refusal.message.contains("new folder or prefix"),
+                refusal.kind == ErrorKind::Refused && refusal.message.contains("new directory or prefix"),
                 "{refusal}"
             );
             assert_eq!(Generation::list(folder).unwrap().len(), 1);

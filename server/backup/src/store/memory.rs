@@ -48,7 +48,7 @@ impl MemoryStore {
         };
         pass("The request did not reach the store.")?;
         let answer = act(&mut self.contents.lock().unwrap_or_else(PoisonError::into_inner));
-        pass("The answer of the store was lost.")?;
+        pass("The response from the store was lost.")?;
         Ok(answer)
     }
 }

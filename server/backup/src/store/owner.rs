@@ -19,7 +19,7 @@ pub fn claim(dir: &Location, cluster: &str) -> Result<()> {
     let mut owner = marker.read(BYTES_MAX)?;
     if owner.is_none() {
         if folder.key.contains('/') && is_hidden(folder)? {
-            let message = format!("{} is an object, not a folder. Choose another prefix.", folder.url().display());
+            let message = format!("{} is an object, not a directory. Choose another prefix.", folder.url().display());
             return Err(Error::new(ErrorKind::Usage, message));
         }
         let mark = |existing| marker.store.put(&marker.key, cluster.as_bytes(), existing);
@@ -53,7 +53,7 @@ pub fn check_exclusion(dir: &Location, cluster: &str) -> Result<()> {
         return Ok(());
     }
     let message = format!(
-        "The store of {} ignores the header If-None-Match, so two writers could damage a continuous backup there. \
+        "The store of {} ignores the header If-None-Match, so two writers could corrupt a continuous backup there. \
          Take single backups with `vivarium backup --keep`, or choose a store with conditional writes: \
          docs/operating/object-storage.md lists them.",
         dir.display()
@@ -72,9 +72,9 @@ pub(crate) fn check_unclaimed(object: &Object) -> Result<()> {
     let parent = Object { store: object.store.clone(), key: parent.to_owned() };
     let is_numbered = name.split_once('.').is_some_and(|(stem, _)| stem.parse::<u64>().is_ok());
     let problem = if is_claimed(object)? {
-        "is the folder"
+        "is the directory"
     } else if (is_numbered || name == NAME) && is_claimed(&parent)? {
-        "is reserved in the folder"
+        "is reserved in the directory"
     } else {
         return Ok(());
     };

@@ -128,7 +128,7 @@ impl Parts {
         match self.is_stored() {
             Ok(true) => Ok(()),
             Err(_) if failure.kind == ErrorKind::StoreUnavailable => {
-                let message = format!("{failure} The store may have the whole backup: `backup verify` tells.");
+                let message = format!("{failure} The store may have the whole backup: check with `backup verify`.");
                 Err(Error::new(failure.kind, message))
             }
             _ => Err(failure),

@@ -66,7 +66,7 @@ impl AttemptLog {
                 tracing::info!(target: "audit", event, database, %address, detail, count, "attempt repeated");
             }
             if omitted > 0 {
-                tracing::warn!(target: "audit", event, count = omitted, "further attempts not logged");
+                tracing::warn!(target: "audit", event, count = omitted, "additional attempts not logged");
             }
         }
     }

@@ -141,7 +141,9 @@ impl AuthSection {
                 ));
             }
             if settings.mail_hook.as_ref().is_some_and(|url| url.contains(PLACEHOLDER)) {
-                return Err(format!("mail_hook cannot have {PLACEHOLDER}; the body of each call names the database"));
+                return Err(format!(
+                    "mail_hook cannot have {PLACEHOLDER}; the body of each call specifies the database"
+                ));
             }
         }
         if let Some(site) = &settings.passkeys {

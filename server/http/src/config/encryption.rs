@@ -47,7 +47,8 @@ impl EncryptionFlags {
         }
         if resolved(&path).starts_with(resolved(data)) {
             return Err(SettingsError::invalid(format!(
-                "The key file {} is inside the data folder, so every copy of the data would have its key. Move it elsewhere.",
+                "The key file {} is inside the data directory, so every copy of the data would have its key. Move it \
+                 elsewhere.",
                 path.display()
             )));
         }

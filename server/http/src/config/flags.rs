@@ -11,7 +11,7 @@ use vivarium_consensus::LinkDelay;
     mut_arg("token_file", |file| file.help_heading("Cluster"))
 )]
 pub struct ServeFlags {
-    /// The data folder; created if missing [default: ./vivarium-data]
+    /// The data directory; created if missing [default: ./vivarium-data]
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// A TOML configuration file; options and environment variables override it
@@ -20,7 +20,7 @@ pub struct ServeFlags {
     /// Install the cluster admin key from this file; if the file is missing, generate a key and save it there
     #[arg(long, env = "VIVARIUM_ADMIN_KEY_FILE", value_name = "FILE")]
     pub admin_key_file: Option<PathBuf>,
-    /// A schema file to apply at startup; breaking changes and data loss are refused
+    /// A schema file to apply at startup; breaking changes and data loss are rejected
     #[arg(long, env = "VIVARIUM_SCHEMA", value_name = "FILE", help_heading = "Schema")]
     pub schema: Option<PathBuf>,
     /// The JavaScript or TypeScript module with the schema's functions; it is applied together with the schema
@@ -70,7 +70,7 @@ pub struct ServeFlags {
     /// Simulate a long link to the node at this cluster address, with a round trip in milliseconds
     #[arg(long, hide = true, value_name = "HOST:PORT=MS[/BYTES_PER_SECOND]", value_parser = super::cluster::link_delay)]
     pub delay_link: Vec<(String, LinkDelay)>,
-    /// The most nodes that may vote: 3, 5 or 7. Give every node the same value [default: 7]
+    /// The maximum number of nodes that may vote: 3, 5 or 7. Give every node the same value [default: 7]
     #[arg(long, env = "VIVARIUM_VOTERS_MAX", value_name = "COUNT", help_heading = "Cluster")]
     pub voters_max: Option<usize>,
     /// The cluster addresses of all nodes. With the join token, a new node joins their cluster, or creates the

@@ -63,7 +63,7 @@ impl ReloadSource {
     pub fn read(&self) -> Result<Reloaded, SettingsError> {
         // A pipe would now read as an empty file, and so as a wish to remove every destination.
         if let Some(path) = self.config.as_ref().filter(|path| path.metadata().is_ok_and(|found| !found.is_file())) {
-            return Err(SettingsError::invalid(format!("The configuration {} is no regular file.", path.display())));
+            return Err(SettingsError::invalid(format!("The configuration {} is not a regular file.", path.display())));
         }
         let file = ConfigFile::load(self.config.as_deref())?;
         Ok(Reloaded {

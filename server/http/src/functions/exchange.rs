@@ -150,7 +150,7 @@ impl Connection {
     /// Reads more. False at the end of the stream.
     async fn fill(&mut self) -> io::Result<bool> {
         if self.input.len() > HEAD_BYTES_MAX {
-            return Err(io::Error::other(format!("the head of the answer has more than {HEAD_BYTES_MAX} bytes")));
+            return Err(io::Error::other(format!("the head of the response has more than {HEAD_BYTES_MAX} bytes")));
         }
         self.input.reserve(READ_BYTES);
         match self.stream.read_buf(&mut self.input).await {
@@ -217,7 +217,7 @@ fn encode(request: Request<()>, body: Option<&[u8]>) -> Result<(Vec<u8>, Call<Re
 }
 
 fn closed() -> io::Error {
-    io::Error::new(ErrorKind::UnexpectedEof, "the connection was closed before the answer had ended")
+    io::Error::new(ErrorKind::UnexpectedEof, "the connection was closed before the response was complete")
 }
 
 #[cfg(test)]

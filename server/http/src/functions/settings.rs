@@ -143,7 +143,7 @@ impl SecretFiles {
     /// The error is a message fragment.
     pub(super) fn read(&self) -> Result<Vec<Vec<u8>>, String> {
         if self.paths().is_empty() {
-            return Err("it names no file".to_owned());
+            return Err("it does not specify a file".to_owned());
         }
         self.paths().iter().map(|path| read_hook_secret(path)).collect()
     }
@@ -248,7 +248,7 @@ impl DestinationSettings {
 /// The current value of a secret that is sent or read. The error is a message fragment.
 pub(super) fn secret_text(secrets: &BTreeMap<String, NamedSecret>, name: &str) -> Result<String, String> {
     // What is no name may be the secret itself.
-    let secret = secrets.get(name).ok_or("it lists a secret that is no key of secret_files")?;
+    let secret = secrets.get(name).ok_or("it lists a secret that is not a key of secret_files")?;
     let texts: Result<Vec<_>, _> = secret.values.iter().cloned().map(String::from_utf8).collect();
     Ok(texts.map_err(|_| format!("the secret {name} is not UTF-8"))?.swap_remove(0))
 }
@@ -256,7 +256,7 @@ pub(super) fn secret_text(secrets: &BTreeMap<String, NamedSecret>, name: &str) -
 /// The error is a message fragment.
 fn webhook_secret(secrets: &BTreeMap<String, NamedSecret>, name: &str) -> Result<NamedSecret, String> {
     // What is no name may be the secret itself.
-    let secret = secrets.get(name).ok_or("webhook_secret is no key of secret_files")?;
+    let secret = secrets.get(name).ok_or("webhook_secret is not a key of secret_files")?;
     if secret.webhook_signature("").is_none() {
         return Err(format!(
             "the secret {name} is not whsec_ and at least 16 bytes in base64; `echo whsec_$(openssl rand -base64 32)` \
@@ -394,7 +394,7 @@ mod tests {
         let secrets = [("a", "whsec_hushhushhushhushhushhush"), ("b", "hushhushhushhushhushhush"), ("c", "whsec_hush")];
         let secrets = BTreeMap::from(secrets.map(|(name, value)| (name.to_owned(), secret(value))));
         assert!(webhook_secret(&secrets, "a").is_ok());
-        for (name, reason) in [("b", "is not whsec_"), ("c", "at least 16 bytes"), ("whsec_hush", "no key of")] {
+        for (name, reason) in [("b", "is not whsec_"), ("c", "at least 16 bytes"), ("whsec_hush", "not a key of")] {
             let message = webhook_secret(&secrets, name).err().unwrap();
             assert!(message.contains(reason) && !message.contains("hush"), "{message}");
         }

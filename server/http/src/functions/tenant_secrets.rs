@@ -55,7 +55,7 @@ fn find_files(template: &Path, is_served: impl Fn(&str) -> bool) -> Result<BTree
         template.split_once(PLACEHOLDER).ok_or_else(|| format!("either all its paths have {PLACEHOLDER}, or none"))?;
     let (folder, prefix) = before.split_at(before.rfind('/').map_or(0, |slash| slash + 1));
     let suffix = after.split_once('/').map_or(after, |(suffix, _)| suffix);
-    let unreadable = |error: std::io::Error| format!("cannot list the folder {folder}: {error}");
+    let unreadable = |error: std::io::Error| format!("cannot list the directory {folder}: {error}");
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(folder).map_err(unreadable)? {
         let entry = entry.map_err(unreadable)?.file_name();

@@ -52,7 +52,7 @@ impl FunctionServices {
                 Ok(reply) => TestOutcome { is_accepted: mail.is_accepted_by(&reply), answer: reply.describe() },
                 Err(reason) => {
                     let advice = server.map(|server| format!(". {}", server.advice())).unwrap_or_default();
-                    TestOutcome { is_accepted: false, answer: format!("No answer: {reason}{advice}") }
+                    TestOutcome { is_accepted: false, answer: format!("No response: {reason}{advice}") }
                 }
             }
         })
@@ -61,9 +61,9 @@ impl FunctionServices {
 
 impl TestMail {
     fn call(&self, name: &str, database: &Database) -> Call {
-        let text = format!("The database {name} can send mail through its destination {}.", self.destination);
+        let text = format!("The database {name} can send email through its destination {}.", self.destination);
         let body = match &self.to {
-            Some(to) => json!({ "from": self.from, "to": to, "subject": "A test mail of Vivarium", "text": text }),
+            Some(to) => json!({ "from": self.from, "to": to, "subject": "A test email from Vivarium", "text": text }),
             None => json!({}),
         };
         Call { wants_body: true, ..Call::new(database, Outgoing::post_json(&body)) }

@@ -298,7 +298,7 @@ impl Accounts<'_> {
 
     fn mailed_token(&self, text: &Secret) -> Result<Token, HttpError> {
         self.charge(Limit::SignIns)?;
-        Token::parse(text.expose()).ok_or_else(|| self.context.reject_token("the mailed token is malformed"))
+        Token::parse(text.expose()).ok_or_else(|| self.context.reject_token("the emailed token is malformed"))
     }
 
     fn token_refused(&self, abort: TransactionError) -> HttpError {

@@ -322,7 +322,7 @@ mod held {
 
 /// The refusal of a body that has waited in vain for memory.
 pub(super) fn no_memory() -> HttpError {
-    busy("the room for bodies in limits.node_memory_bytes_max")
+    busy("the capacity for bodies in limits.node_memory_bytes_max")
 }
 
 /// The reason of a WebSocket's close has 123 bytes, so the settings come early.

@@ -263,7 +263,7 @@ impl<'a> RequestContext<'a> {
                 (address, Rate::per_minute(limits.account_sign_ins_per_minute), "attempts for this account")
             }
             Limit::Mails => {
-                (address, Rate::per_day(limits.address_mails_per_day), "requests for a mail from this address")
+                (address, Rate::per_day(limits.address_mails_per_day), "requests for an email from this address")
             }
             Limit::Public => {
                 (address, Rate::per_second(limits.public_requests_per_second), "requests from this address")

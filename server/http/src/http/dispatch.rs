@@ -149,7 +149,7 @@ fn refuse(context: &RequestContext<'_>, mut refusal: HttpError, media: ResponseM
     }
     let request_id = context.request_id;
     context.service.counters().refused(refusal.code);
-    tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
+    tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request rejected");
     if context.route.is_rest() { rest::refuse(refusal, request_id) } else { refusal.into_response(media, request_id) }
 }
 

@@ -237,5 +237,5 @@ fn is_operation(answer: &Response) -> bool {
 fn report(answer: &Response, elapsed: Duration) {
     let duration_ms = elapsed.as_secs_f64() * 1e3;
     let code = answer.errors.first();
-    tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
+    tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request completed");
 }

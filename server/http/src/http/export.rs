@@ -59,5 +59,5 @@ async fn next(read: &mut BulkRead, database: &Database, session: &Session) -> Re
 }
 
 fn abandoned() -> ApiError {
-    ApiError::new(Code::Unavailable, "The export has ended early, because this node replaces its store. Try again.")
+    ApiError::new(Code::Unavailable, "The export stopped early, because this node is replacing its store. Try again.")
 }

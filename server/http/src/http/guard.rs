@@ -167,7 +167,7 @@ async fn forward(context: &RequestContext<'_>, database: &Database, request: &Re
     };
     let principal = identify(context, database, &Session::token(token)).await.map_err(wrong_key)?.principal;
     if !principal.only_forwards() && !mutant("any-key-names-an-address") {
-        return Err(wrong_key(context.reject_token(&format!("{} lacks the role @forward", principal.name))));
+        return Err(wrong_key(context.reject_token(&format!("{} does not have the role @forward", principal.name))));
     }
     context.forward_for(address);
     Ok(())

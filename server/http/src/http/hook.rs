@@ -59,7 +59,7 @@ pub async fn handle(
         context.audit("hook.refused", &format!("the request to {name} was not verified"));
     }
     let answer = answer.map_err(|failure| allowance.explain(refusal(failure)))?;
-    tracing::debug!(context.request_id, hook = name, duration_ms = elapsed.as_secs_f64() * 1e3, "hook answered");
+    tracing::debug!(context.request_id, hook = name, duration_ms = elapsed.as_secs_f64() * 1e3, "hook responded");
     Ok(respond(answer, context.request_id))
 }
 

@@ -29,8 +29,8 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), HttpError> {
         StatusCode::MISDIRECTED_REQUEST,
         Code::Forbidden,
         format!(
-            "This server answers only to localhost and its configured hosts, and the request names {:?}. If that is meant \
-             to be this server, add the name with --host, or to http.hosts in its configuration.",
+            "This server responds only to localhost and its configured hosts, and the request specifies {:?}. If that \
+             is meant to be this server, add the name with --host, or to http.hosts in its configuration.",
             host.unwrap_or("no host")
         ),
     ))

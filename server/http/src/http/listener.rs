@@ -250,6 +250,6 @@ async fn refuse_requests(connections: Connections, message: &'static str, opened
     };
     let opened = Box::pin(async { opened.await.unwrap_or_default() });
     if let Err(error) = serve_fixed(connections, refuse, opened, Some(OPENING_WAIT_MAX)).await {
-        tracing::error!(%error, "requests are not served while the data folder opens");
+        tracing::error!(%error, "requests are not served while the data directory opens");
     }
 }

@@ -74,7 +74,8 @@ impl Operation {
             None => return Err(wrong("The body is empty. Send {\"query\": \"...\"} as JSON.")),
             Some(b'[') => {
                 return Err(wrong(
-                    "Batches are served only over HTTP, as one list of objects, and answered only as JSON.",
+                    "Batches are served only over HTTP, as one list of objects, and their results are returned only as \
+                     JSON.",
                 ));
             }
             Some(b'{') => {}

@@ -163,7 +163,7 @@ impl Job {
         input: String,
     ) -> Result<Job, HttpError> {
         let Ok(Ok(turn)) = tokio::time::timeout(TURN_WAIT_MAX, service.simulator_turn().acquire_owned()).await else {
-            let message = "Another simulation is running on this server. Stop it, or wait for its end.";
+            let message = "Another simulation is running on this server. Stop it, or wait for it to finish.";
             return Err(HttpError::of(Code::RateLimited, message));
         };
         let slot = service.occupancy().open_stream(&service.metrics().live.http_streams)?;
@@ -194,7 +194,7 @@ impl Job {
         let collected = tokio::select! {
             collected = collect_lines(&mut self.process) => collected,
             () = self.service.stopping() => Err(HttpError::of(Code::Unavailable, "The server is stopping.")),
-            () = tokio::time::sleep(self.service.options().operation_max) => Err(failed("it did not answer in time")),
+            () = tokio::time::sleep(self.service.options().operation_max) => Err(failed("it did not respond in time")),
         };
         self.process.end().await;
         collected

@@ -97,7 +97,7 @@ impl KeyLoader {
             Some(source) => format!("{source} has only {}", own.join(", ")),
             None => "neither --encryption-key-file nor --encryption-key-command is set".to_owned(),
         });
-        Some(format!("this node lacks the master key {master} of the database {database}: {cause}"))
+        Some(format!("this node is missing the master key {master} of the database {database}: {cause}"))
     }
 
     /// Follows the source until the task is dropped.

@@ -98,7 +98,7 @@ fn run_in_group(command: &str, group: i32, time_max: Duration) -> io::Result<Vec
         let _ = ended.send((output, child.wait()));
     })?;
     let Ok((output, status)) = end.recv_timeout(time_max) else {
-        let message = format!("the command did not end within {} s", time_max.as_secs());
+        let message = format!("the command did not finish within {} s", time_max.as_secs());
         return Err(io::Error::new(io::ErrorKind::TimedOut, message));
     };
     match (output?, status?) {
@@ -138,7 +138,7 @@ mod tests {
             assert!(problem.contains(cause) && !problem.contains("abab"), "{problem}");
         }
         let hung = run("sleep 600 & wait", Duration::from_millis(50)).unwrap_err();
-        assert!(hung.to_string().contains("did not end"), "{hung}");
+        assert!(hung.to_string().contains("did not finish"), "{hung}");
     }
 
     #[test]

@@ -16,8 +16,8 @@ type Labels = [(&'static str, String); 1];
 pub(super) type Sampled = (&'static str, &'static str, fn(&Counters) -> &AtomicU64, f64);
 
 const COUNTERS: [Sampled; 5] = [
-    ("operations", "Operations and SQL statements that have ended", |all| &all.operations, 1.0),
-    ("failed_operations", "Operations and SQL statements that ended with an error", |all| &all.failures, 1.0),
+    ("operations", "Operations and SQL statements that have finished", |all| &all.operations, 1.0),
+    ("failed_operations", "Operations and SQL statements that failed with an error", |all| &all.failures, 1.0),
     ("operation_seconds", "The total duration of operations and SQL statements", |all| &all.operation_micros, 1e6),
     ("conflicts", "Attempts of transactions that ended in a conflict", |all| &all.conflicts, 1.0),
     ("retries", "Attempts that the server began after an earlier one had failed", |all| &all.retries, 1.0),

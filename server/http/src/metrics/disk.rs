@@ -30,8 +30,8 @@ impl DiskGauges {
     /// Adds them to a registry.
     pub fn register(&self, registry: &mut Registry) {
         let registry = registry.sub_registry_with_prefix("disk");
-        registry.register("free_bytes", "Free bytes on the data folder's disk", self.free_bytes.clone());
-        let help = "Free bytes below which writes that add data are refused";
+        registry.register("free_bytes", "Free bytes on the data directory's disk", self.free_bytes.clone());
+        let help = "Free bytes below which writes that add data are rejected";
         registry.register("reserve_bytes", help, self.reserve_bytes.clone());
         let help = "Nodes, including this one, that are known to be below their reserve";
         registry.register("full_nodes", help, self.full_nodes.clone());

@@ -17,7 +17,7 @@ impl FeedGauges {
     pub fn register(&self, registry: &mut Registry) {
         let lag = "Committed entries that this learner's feed had not brought at the last heartbeat";
         registry.register("lag_entries", lag, self.lag_entries.clone());
-        let fallbacks = "Feeds that this node ended as the leader, because they did not keep up";
+        let fallbacks = "Feeds that this node closed as the leader, because they did not keep up";
         registry.register("fallbacks", fallbacks, self.fallbacks.clone());
     }
 

@@ -45,7 +45,7 @@ pub fn register_counters(registry: &mut Registry, databases: &[(&str, &Counters)
     let attempts = by_outcome(&JOB_OUTCOMES, databases);
     registry.register("job_attempts", "Attempts of jobs and deliveries on this node, by outcome", attempts);
     let mails = by_outcome(&MAIL_OUTCOMES, databases);
-    registry.register("account_mails", "Account mails and notices on this node, by outcome", mails);
+    registry.register("account_mails", "Account emails and notices on this node, by outcome", mails);
 }
 
 fn by_outcome(outcomes: &[Outcome], databases: &[(&str, &Counters)]) -> Family<[(&'static str, String); 2], Counter> {

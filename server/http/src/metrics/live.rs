@@ -22,8 +22,8 @@ const COUNTERS: [Sampled; 5] = [
     ("evaluations", "Evaluations of live queries", |live| live.evaluations),
     ("stream_batches", "Batches that change streams have read", |live| live.stream_batches),
     ("messages", "Messages for subscribers", |live| live.messages),
-    ("refused", "Subscriptions that a limit of the node refused or ended", |live| live.refused),
-    ("cut_offs", "Times that the node ended its subscriptions for lack of a leader", |live| live.cut_offs),
+    ("refused", "Subscriptions that a limit of the node rejected or closed", |live| live.refused),
+    ("cut_offs", "Times that the node closed its subscriptions because it had no leader", |live| live.cut_offs),
 ];
 
 /// The metrics with the prefix `vivarium_live`.

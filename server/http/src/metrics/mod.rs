@@ -356,7 +356,11 @@ pub async fn encode_transient(all: &Databases) -> String {
     if let Some(count) = crate::master_keys::missing_count(all.main().node()) {
         let missing: Gauge = Gauge::default();
         missing.set(i64::try_from(count).unwrap_or(i64::MAX));
-        registry.register("master_keys_missing", "Master keys that the data needs, and their source lacks", missing);
+        registry.register(
+            "master_keys_missing",
+            "Master keys that the data needs, but that are missing from their source",
+            missing,
+        );
     }
     register_round_trips(&mut registry, all.main().node());
     process::register(&mut registry);
@@ -382,7 +386,7 @@ impl RaftGauges {
             ("lag_entries", "Entries known to be committed that are not applied here", &self.lag_entries),
             (
                 "follower_lag_entries_max",
-                "Entries that the slowest follower lacks; 0 when this node is not the leader",
+                "Entries that the slowest follower is missing; 0 when this node is not the leader",
                 &self.follower_lag_entries_max,
             ),
             ("voters", "Voting nodes", &self.voters),

@@ -85,7 +85,7 @@ impl SqlSessions {
         session.backend.terminate();
         let (admin, caller) = (name_of(admin), name_of(&session.caller));
         let database = &*session.caller.database_name;
-        tracing::warn!(admin, database, caller, request_id = id, "an admin ended an SQL session");
+        tracing::warn!(admin, database, caller, request_id = id, "an admin terminated an SQL session");
         true
     }
 
@@ -102,7 +102,7 @@ impl SqlSessions {
         let found = open.iter().find(|(_, session)| session.backend.id() == pid && session.is_beside(caller));
         let Some((id, session)) = found else { return Ok(false) };
         if id != own && !session.is_open_to(caller) {
-            return Err(ApiError::new(Code::Forbidden, "only an admin may cancel or end this session"));
+            return Err(ApiError::new(Code::Forbidden, "only an admin may cancel or terminate this session"));
         }
         match signal {
             Signal::Cancel => session.backend.cancel(),

@@ -165,7 +165,7 @@ fn files_that_no_schema_takes_whole_are_refused() {
         ("a.json", r#"[{"uid":"0x1","name":"x"},{"uid":"0x1","dgraph.type":"A"}]"#, "An export of Dgraph"),
         ("a.csv", "a,a\n1,2\n", "--columns \"a#2=a2\""),
         ("a.csv", "Datum;Betrag, EUR\n01.02.2024;12,50\n", "--delimiter ';'"),
-        ("a.csv", "Ann,34,2024-01-02\nBob,45,2024-02-03\n", "\"34\" is no name"),
+        ("a.csv", "Ann,34,2024-01-02\nBob,45,2024-02-03\n", "\"34\" is not a name"),
         ("a.csv", "Exported,2024-05-01\nsku,qty\nA,1\n", "--skip 1"),
         ("a.csv", "Ann,1990,2020\nBob,1985,2019\n", "--skip 0"),
         ("a.json", r#"{"data":[{"a":1}],"links":[{"b":1}]}"#, "--records data or --records links"),

@@ -63,7 +63,7 @@ fn form(text: &str) -> Form {
 
 fn question(title: &str) -> InputError {
     let reason = Reason::advised(
-        format_args!("\"{title}\" is no name, so the first line may not be the header."),
+        format_args!("\"{title}\" is not a name, so the first line may not be the header."),
         " If the file has none, name its columns with \
          --columns a,b,c; if notes stand above it, pass --skip with the number of their lines; if this is \
          the header, --skip 0.",

@@ -55,7 +55,7 @@ impl<'c> LinkTable<'c> {
             let is_empty =
                 |end: &Value| end.is_null() || end.as_object().is_some_and(|key| key.values().all(Value::is_null));
             let end = row.shift_remove(name).filter(|end| !is_empty(end));
-            end.ok_or_else(|| format!("A link has two ends, and this line names no {name}."))
+            end.ok_or_else(|| format!("A link has two ends, and this line does not specify {name}."))
         });
         let mut record = Map::new();
         match near? {

@@ -107,7 +107,8 @@ impl Stream {
             phrases.push(format!("{} left out", counted(self.holes, "null")));
         }
         if self.misfits > 0 {
-            phrases.push(format!("{} of another form than --records says left out", counted(self.misfits, "value")));
+            phrases
+                .push(format!("{} of another form than --records specifies left out", counted(self.misfits, "value")));
         }
         phrases
     }

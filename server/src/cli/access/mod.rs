@@ -34,7 +34,7 @@ enum Command {
     ///
     /// It prints each rule with its line, and the condition that fails with the record's values.
     Why(why::Why),
-    /// Find what one user can see, gain and write of another's records; needs no server
+    /// Find out which of another user's records a user can read, gain access to or write; needs no server
     ///
     /// It builds records for two users in a temporary database, and tries the writes of one against those of the other.
     /// It prints each finding that access.txt does not accept, and then exits with 1.

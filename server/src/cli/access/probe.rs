@@ -32,7 +32,7 @@ const INDENT: &str = "       ";
 
 #[derive(Args)]
 pub struct Probe {
-    /// A project's root, or its folder vivarium/
+    /// A project's root, or its directory vivarium/
     #[arg(value_name = "FOLDER", default_value = ".", conflicts_with = "schema")]
     folder: PathBuf,
     /// Probe this schema instead of a project's

@@ -129,15 +129,15 @@ impl Coverage {
     pub fn check_whole(&self) -> Result<(), CliError> {
         if let Some(first) = self.unusable.first() {
             let problems: String = self.unusable.iter().map(|each| format!("{}\n", each.problem)).collect();
-            let advice = "The other generations are whole. To clear this error, put the files back, or move the rest \
-                          of the unusable generations to another folder.";
+            let advice = "The other generations are intact. To clear this error, put the files back, or move the rest \
+                          of the unusable generations to another directory.";
             return Err(CliError::new(first.exit, problems + &self.describe_breaks() + advice));
         }
         if self.gaps.is_empty() && self.forks.is_empty() {
             return Ok(());
         }
-        let advice =
-            "All other moments can be restored. To clear this error, move the earlier generations to another folder.";
+        let advice = "All other points in time can be restored. To clear this error, move the earlier generations to \
+                      another directory.";
         Err(CliError::new(Exit::Found, self.describe_breaks() + advice))
     }
 

@@ -37,11 +37,11 @@ pub struct Backup {
     command: Option<Command>,
     #[command(flatten)]
     server: ServerArgs,
-    /// Back up this data folder instead of a running server; may be repeated for nodes that together hold all shards
+    /// Back up this data directory instead of a running server; may be repeated for nodes that together hold all shards
     #[arg(long, value_name = "DIR")]
     data: Vec<PathBuf>,
-    /// The output file (with --follow or --keep, a folder), or s3://BUCKET/PATH; `-` for standard output
-    /// [default: standard output, unless it is a terminal]
+    /// The output file (with --follow or --keep, a directory), or s3://BUCKET/PATH; `-` for standard output [default:
+    /// standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Encrypt the backup to this age public key; may be repeated
@@ -50,11 +50,11 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
-    /// Add a dated file to the folder --out, verify it, and delete all but this many of the newest;
-    /// with --follow, keep this many generations
+    /// Add a dated file to the directory --out, verify it, and delete all but this many of the newest; with --follow,
+    /// keep this many generations
     #[arg(long, value_name = "COUNT", requires = "out", value_parser = series::count)]
     keep: Option<usize>,
-    /// Back up continuously to the folder --out; resumes a backup that is already there
+    /// Back up continuously to the directory --out; resumes a backup that is already there
     #[arg(long, requires = "out", conflicts_with = "data")]
     follow: bool,
     /// With --follow: take a new snapshot this often, such as 12h or 7d [default: never]
@@ -90,8 +90,8 @@ struct Verify {
 /// The arguments that name a backup to read.
 #[derive(Args)]
 pub(super) struct BackupInput {
-    /// The backup file or the folder of a continuous backup, as a local path or as s3://BUCKET/PATH; `-` for standard
-    /// input
+    /// The backup file or the directory of a continuous backup, as a local path or as s3://BUCKET/PATH; `-` for
+    /// standard input
     pub file: PathBuf,
     /// Decrypt the backup with this age identity file; may be repeated
     #[arg(long, value_name = "FILE")]
@@ -182,7 +182,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>
     let looked = DataFolder::inspect(folder).map_err(|error| unusable_folder(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
-        return Err(CliError::new(Exit::Folder, format!("The data folder {} does not exist.", folder.display())));
+        return Err(CliError::new(Exit::Folder, format!("The data directory {} does not exist.", folder.display())));
     }
     let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
     let awaits_replacement = awaits_replacement.map_err(|error| unusable_folder(folder, &error.into()))?;
@@ -196,7 +196,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>
             Error::Storage(Storage::Locked { .. }) => CliError::new(
                 Exit::Folder,
                 format!(
-                    "The data folder {} is in use by a server. Omit --data and specify the server with --url.",
+                    "The data directory {} is in use by a server. Omit --data and specify the server with --url.",
                     folder.display()
                 ),
             ),
@@ -217,7 +217,9 @@ fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<Databas
     let databases = Databases::new(node.clone(), settings.limits.clone()).list_local();
     let databases = databases.map_err(|abort| CliError::new(Exit::Folder, abort.into_failure().message))?;
     let found = databases.iter().find(|info| info.name == name && info.is_live());
-    found.map(|info| info.id).ok_or_else(|| CliError::new(Exit::Usage, format!("The folder has no database {name}.")))
+    found
+        .map(|info| info.id)
+        .ok_or_else(|| CliError::new(Exit::Usage, format!("The directory has no database {name}.")))
 }
 
 async fn back_up_node(
@@ -230,9 +232,9 @@ async fn back_up_node(
     let missing = ShardSet::ALL - snapshot.holdings().held;
     if !missing.is_empty() {
         let message = format!(
-            "{} has only part of its cluster's data: it lacks {missing}. No backup was made. Omit --data and \
+            "{} has only part of its cluster's data: it is missing {missing}. No backup was made. Omit --data and \
              specify any running node with --url. If the cluster has lost its majority, stop all survivors, and repeat \
-             --data for each of their folders.",
+             --data for each of their directories.",
             folder.display()
         );
         return Err(CliError::new(Exit::Refused, message));
@@ -242,7 +244,7 @@ async fn back_up_node(
     let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot start a backup: {error}.")))?;
     save(copy.reader(), to, |fault, failure_note| {
         let message = format!(
-            "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
+            "{} cannot be backed up: {fault}. `vivarium check` reports the corruption. {failure_note}",
             folder.display()
         );
         BackupError::new(if is_corruption(&fault) { ErrorKind::Damaged } else { ErrorKind::Folder }, message)
@@ -290,7 +292,7 @@ async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(Te
             failure.exit = Exit::Damaged;
         }
         if is_in_copy {
-            failure.message += " The merged store is built in TMPDIR, which needs room for all data.";
+            failure.message += " The merged store is built in TMPDIR, which needs enough free space for all data.";
         }
         failure
     })?;

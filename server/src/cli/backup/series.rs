@@ -149,7 +149,7 @@ impl Series {
 
 fn create_folder(dir: &Path) -> Result<(), CliError> {
     if dir == Path::new("-") || dir.is_file() {
-        return Err(CliError::new(Exit::Usage, "With --keep, --out names a folder."));
+        return Err(CliError::new(Exit::Usage, "With --keep, --out must specify a directory."));
     }
     DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|error| CliError::file("create", dir, &error))
 }

@@ -16,7 +16,7 @@ pub struct Add {
     /// The new node's address for peer connections, as HOST:PORT
     #[arg(value_name = "HOST:PORT")]
     address: Option<String>,
-    /// The new node's data folder [default: ./node-N]
+    /// The new node's data directory [default: ./node-N]
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
     /// The address that peers connect to, as HOST:PORT [default: the listening address]
@@ -30,7 +30,7 @@ pub struct Add {
     region: Option<String>,
     #[command(flatten)]
     tls: PeerTlsFiles,
-    /// Read the token from this data folder of any node; its server may be running
+    /// Read the token from this data directory of any node; its server may be running
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
@@ -140,10 +140,12 @@ fn token(data: &Path, cluster: &str) -> Result<String, CliError> {
         Some(token) => {
             let other = token.cluster();
             let message =
-                format!("The folder {dir} belongs to cluster {other}, but the server belongs to cluster {cluster}.");
+                format!("The directory {dir} belongs to cluster {other}, but the server belongs to cluster {cluster}.");
             Err(CliError::new(Exit::Folder, message))
         }
-        None => Err(CliError::new(Exit::Folder, format!("The folder {dir} belongs to no cluster, and has no token."))),
+        None => {
+            Err(CliError::new(Exit::Folder, format!("The directory {dir} belongs to no cluster, and has no token.")))
+        }
     }
 }
 
@@ -173,7 +175,7 @@ fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, ha
         "The line below is its join token. Anyone with it can join and read all data, so treat it as a password. Save \
          it in a file `token` on the new node's machine"
     } else {
-        "Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file \
+        "Save its join token (`vivarium cluster token --data DIR` prints it from any node's directory) in a file \
          `token` on the new node's machine"
     };
     let placeholder = if commands.cluster_listen == HOST_PORT {
@@ -246,7 +248,7 @@ mod tests {
             tls: &tls,
         };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
-        Cluster c has 3 of at most 48 nodes. Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file `token` on the new node's machine, replace HOST:PORT with the address at which other nodes reach the new node, and run there:
+        Cluster c has 3 of at most 48 nodes. Save its join token (`vivarium cluster token --data DIR` prints it from any node's directory) in a file `token` on the new node's machine, replace HOST:PORT with the address at which other nodes reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen HOST:PORT

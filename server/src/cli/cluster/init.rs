@@ -15,7 +15,7 @@ const LISTEN: &str = "127.0.0.1:4100";
 /// Initialize a data folder as the first node of a cluster, and print the join token.
 #[derive(Args)]
 pub struct Init {
-    /// The data folder: a new one, or that of a standalone node
+    /// The data directory: a new one, or that of a standalone node
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
     /// This node's address for peer connections, as HOST:PORT [default: 127.0.0.1:4100]
@@ -55,9 +55,9 @@ impl Init {
             tls: &self.tls,
         };
         output::print_info(&format!(
-            "The folder {dir} is the first node of a cluster. The line below is its join token. Anyone with it can join \
-             and read all data, so treat it as a password. Start this node:\n\n    {serve}\n\nand then set up each \
-             other node, with a folder, {files} of its own, and the token in a file:\n\n    {join}\n    \
+            "The directory {dir} is the first node of a cluster. The line below is its join token. Anyone with it can \
+             join and read all data, so treat it as a password. Start this node:\n\n    {serve}\n\nand then set up \
+             each other node, with a directory, {files} of its own, and the token in a file:\n\n    {join}\n    \
              {serve_other}\n\n`vivarium cluster add` prints these commands for a running cluster.\n",
             dir = self.data.display(),
             serve = first.serve(),

@@ -20,7 +20,7 @@ const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(2);
 /// Join an existing cluster with a new data folder.
 #[derive(Args)]
 pub struct Join {
-    /// The node's data folder: a new or empty one
+    /// The node's data directory: a new or empty one
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
     /// This node's address for peer connections, as HOST:PORT
@@ -47,7 +47,7 @@ impl Join {
     pub fn run(self) -> Result<(), CliError> {
         let token = self.token.read()?.ok_or_else(|| {
             let message = "Pass the join token with --token, --token-file or VIVARIUM_TOKEN. `vivarium cluster token` prints it \
-                           from a member's folder.";
+                           from a member's directory.";
             CliError::new(Exit::Usage, message)
         })?;
         let options = config::cluster(Some(self.cluster_listen.clone()), self.advertise.clone(), &self.tls)?
@@ -65,7 +65,7 @@ impl Join {
         let confirming = confirm_membership(&self.data, &options, &token, &self.member, &system);
         if has_joined && !runtime.block_on(confirming).map_err(|error| failure(&self.data, &error))? {
             output::print_info(&format!(
-                "Warning: the folder has joined before, and {} did not confirm that it is still a member.\n",
+                "Warning: the directory has joined before, and {} did not confirm that it is still a member.\n",
                 self.member
             ));
         }
@@ -78,8 +78,8 @@ impl Join {
             tls: &self.tls,
         };
         output::print_info(&format!(
-            "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt becomes a voter once it has caught up, unless \
-             enough nodes vote already.\n",
+            "The directory {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt becomes a voter once it \
+             has caught up, unless enough nodes vote already.\n",
             dir = self.data.display(),
             serve = commands.serve()
         ));

@@ -23,9 +23,9 @@ use vivarium_consensus::Error;
 /// Create, inspect and change a cluster.
 #[derive(Subcommand)]
 pub enum Cluster {
-    /// Initialize a data folder as the first node of a cluster, and print the join token
+    /// Initialize a data directory as the first node of a cluster, and print the join token
     Init(init::Init),
-    /// Join an existing cluster with a new data folder
+    /// Join an existing cluster with a new data directory
     Join(join::Join),
     /// Print the join token and the commands that add a node to a server's cluster
     Add(add::Add),
@@ -39,7 +39,7 @@ pub enum Cluster {
     Remove(remove::Remove),
     /// Transfer leadership to another node
     TransferLeader(transfer::Transfer),
-    /// Print the join token of a data folder's cluster, or generate one for a new cluster
+    /// Print the join token of a data directory's cluster, or generate one for a new cluster
     Token(token::Token),
     /// Recover from permanent quorum loss by making one surviving node the only voter
     Recover(recover::Recover),

@@ -11,7 +11,7 @@ use vivarium_http::config::{ServeFlags, Settings};
 /// with a corrupt log.
 #[derive(Args)]
 pub struct Recover {
-    /// A surviving node's data folder; its server must be stopped. Repeat it for each survivor: the first continues,
+    /// A surviving node's data directory; its server must be stopped. Repeat it for each survivor: the first continues,
     /// with the shards and writes of all
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR", required = true)]
     data: Vec<PathBuf>,
@@ -88,7 +88,7 @@ impl Recover {
         }
         format!(
             "Nothing was changed. {what}\nWith --force the node continues from there, and the old log is set aside. If a backup is newer, \
-             restore that to a new folder instead. If the log's disk is not mounted, mount it and run this again.\n"
+             restore that to a new directory instead. If the log's disk is not mounted, mount it and run this again.\n"
         )
     }
 
@@ -102,8 +102,8 @@ impl Recover {
         if report.forced {
             return format!(
                 "Node {node} is the only voter of cluster {cluster} now, at version {version} ({instant}).{kept}\n\n\
-                 Any writes that reached none of the given folders are missing.{dropped} Stop the other nodes \
-                 ({others}), move their folders aside, and keep those until their writes are known to be elsewhere \
+                 Any writes that reached none of the given directories are missing.{dropped} Stop the other nodes \
+                 ({others}), move their directories aside, and keep those until their writes are known to be elsewhere \
                  (`vivarium backup --data` reads them). Never serve them again: this node and those that join it \
                  refuse to talk to them, but together they could still commit writes as the old cluster. Then start \
                  this node and join new nodes:\n\n    vivarium serve --data {dir} --cluster-listen HOST:PORT\n    \
@@ -116,11 +116,11 @@ impl Recover {
              Last known voters: {voters}. The newest store ends at entry {applied_index}, version {version} \
              ({instant}). The log is kept up to entry {last_index} of term {last_term}, even unacknowledged \
              entries.{dropped}\n\n\
-             What may be lost: acknowledged writes that reached none of the given folders. If another node survived \
-             too, even one awaiting replacement, add its folder with another --data.\n\n\
-             Do this only when the others cannot form a majority again. They must be stopped and their folders moved aside, \
-             because together they could still commit writes as the old cluster. If a majority can come back with its \
-             data and is not awaiting replacement, start it instead: nothing is lost then.\n"
+             What may be lost: acknowledged writes that reached none of the given directories. If another node \
+             survived too, even one awaiting replacement, add its directory with another --data.\n\n\
+             Do this only when the others cannot form a majority again. They must be stopped and their directories \
+             moved aside, because together they could still commit writes as the old cluster. If a majority can come \
+             back with its data and is not awaiting replacement, start it instead: nothing is lost then.\n"
         )
     }
 }

@@ -78,8 +78,9 @@ impl Remove {
             return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&format!(
-            "Node {node} is removed, and its number will not be reused. Voters: {}. Stop its process and delete \
-             its folder, unless it stopped by itself and told you to keep the folder. To replace it, run `vivarium cluster join` with a new folder.",
+            "Node {node} is removed, and its number will not be reused. Voters: {}. Stop its process and delete its \
+             directory, unless it stopped by itself and told you to keep the directory. To replace it, run `vivarium \
+             cluster join` with a new directory.",
             voters.join(", ")
         ));
         Ok(())

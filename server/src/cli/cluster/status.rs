@@ -106,7 +106,7 @@ fn summary(cluster: &Cluster) -> String {
     };
     let replaced = cluster.members.iter().filter_map(|member| {
         let old = member.replaces.as_ref()?;
-        Some(format!(" Node {} replaced node {old}, whose log was damaged.", member.node))
+        Some(format!(" Node {} replaced node {old}, whose log was corrupt.", member.node))
     });
     let count = |part: &str| cluster.members.iter().filter(|member| member.part == part).count();
     let learners = match count("VOTER") >= *voters_max && count("LEARNER") > 0 {
@@ -173,9 +173,11 @@ mod tests {
         cluster.members[2].replaces = Some("3".into());
         assert_eq!(
             summary(&cluster),
-            "Cluster c. Connected to node 1 (no known leader, term 4). Node 10 replaced node 3, whose log was damaged."
+            "Cluster c. Connected to node 1 (no known leader, term 4). Node 10 replaced node 3, whose log was corrupt."
         );
         cluster.members[1].reachable = Some(false);
-        assert!(summary(&cluster).contains("reaches 1 of 3 voters, which is no majority. Start or reconnect node 2"));
+        assert!(
+            summary(&cluster).contains("reaches 1 of 3 voters, which is not a majority. Start or reconnect node 2")
+        );
     }
 }

@@ -9,10 +9,10 @@ use vivarium_storage::runtime::Runtime;
 /// Print the join token of a data folder's cluster, or generate one for a new cluster.
 #[derive(Args)]
 pub struct Token {
-    /// The data folder of any node; its server may be running
+    /// The data directory of any node; its server may be running
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR", required_unless_present = "new")]
     data: Option<PathBuf>,
-    /// Generate a token for creating a cluster with `serve --join`; no folder is read or changed
+    /// Generate a token for creating a cluster with `serve --join`; no directory is read or changed
     #[arg(long)]
     new: bool,
 }
@@ -28,7 +28,7 @@ impl Token {
             return output::data(&vivarium_consensus::Token::generate(&Runtime::system()).to_string());
         };
         if !data.is_dir() {
-            let message = format!("The data folder {} does not exist.", data.display());
+            let message = format!("The data directory {} does not exist.", data.display());
             return Err(CliError::new(Exit::Folder, message));
         }
         match vivarium_consensus::token(&data).map_err(|error| failure(&data, &error))? {
@@ -36,8 +36,8 @@ impl Token {
             None => {
                 let dir = data.display();
                 let message = format!(
-                    "The folder {dir} belongs to no cluster. Make it the first node of one with `vivarium cluster init \
-                     --data {dir}`."
+                    "The directory {dir} belongs to no cluster. Make it the first node of one with `vivarium cluster \
+                     init --data {dir}`."
                 );
                 Err(CliError::new(Exit::Folder, message))
             }

@@ -132,7 +132,7 @@ fn wait_for_cluster(specs: &[NodeSpec], region_count: Option<u16>) -> Result<Str
             return Ok(leader);
         }
         if Instant::now() >= until {
-            let message = "The nodes did not find each other in time. To start over, delete the demo's folder.";
+            let message = "The nodes did not find each other in time. To start over, delete the demo's directory.";
             return Err(CliError::new(Exit::Unreachable, message));
         }
         pause(POLL_INTERVAL);

@@ -50,10 +50,10 @@ const RECORDS: &[(&str, &str)] = &[
     ("Review", include_str!("../../../demo/shop/Review.jsonl")),
 ];
 
-/// Start a server with sample data, in its own data folder.
+/// Start a server with sample data, in its own data directory.
 #[derive(Args)]
 #[command(
-    mut_arg("data", |data| data.help("The data folder; created if missing [default: ./vivarium-demo, with --nodes \
+    mut_arg("data", |data| data.help("The data directory; created if missing [default: ./vivarium-demo, with --nodes \
                                       ./vivarium-demo-cluster]")),
     mut_arg("log_filter", |filter| filter.help("Log levels, such as \"info,vivarium_consensus=debug\" [default: info, \
                                                 without the steps of a start and a stop]")),
@@ -92,7 +92,7 @@ impl Demo {
         if nodes > 1 {
             if self.flags.config.is_some() {
                 output::print_info(
-                    "With several nodes, the demo takes only its folder and addresses from the configuration.",
+                    "With several nodes, the demo takes only its directory and addresses from the configuration.",
                 );
             }
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
@@ -163,7 +163,7 @@ fn next_steps(address: SocketAddr, data: &Path) -> String {
     format!(
         "Next, open http://{address} in a browser for a tour of the shop.\n\
          For an app of your own, run `{} init ~/my-app`.\n\n\
-         Ctrl-C stops the demo; its data stays in {}.\nTo start afresh, stop it and delete that folder.\n",
+         Ctrl-C stops the demo; its data stays in {}.\nTo start over, stop it and delete that directory.\n",
         program.display(),
         data.display()
     )

@@ -44,7 +44,7 @@ pub struct Dev {
     #[arg(long, value_name = "ROLE,...", value_delimiter = ',')]
     types_as: Vec<String>,
     /// The app's command, such as vite. It gets the server's URL in VIVARIUM_URL, also with the prefixes VITE_,
-    /// NEXT_PUBLIC_, NUXT_PUBLIC_ and PUBLIC_. When the command ends, the server stops too, and the other way round
+    /// NEXT_PUBLIC_, NUXT_PUBLIC_ and PUBLIC_. When the command exits, the server stops too, and vice versa
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
     /// Which of the processes this is

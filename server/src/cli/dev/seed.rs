@@ -104,7 +104,7 @@ fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
     if file.extension().is_none_or(|extension| extension != "jsonl") {
         let message = format!(
             "{} is not a .jsonl file. Write its records to COLLECTION.jsonl, one JSON object on each line, or move it \
-             out of the folder.",
+             out of the directory.",
             file.display()
         );
         return Err(CliError::new(Exit::Refused, message));

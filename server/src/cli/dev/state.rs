@@ -100,8 +100,8 @@ impl State {
         let is_ours = fs::read(path(IGNORE)).is_ok_and(|text| text.starts_with(IGNORE_TEXT.as_bytes()));
         if !is_ours {
             let message = format!(
-                "`vivarium dev` did not make the folder {}, and needs that name for its data. Nothing was changed. \
-                 Move the folder elsewhere.",
+                "`vivarium dev` did not create the directory {}, and needs that name for its data. Nothing was \
+                 changed. Move the directory elsewhere.",
                 folder.display()
             );
             return Err(CliError::new(Exit::Folder, message));

@@ -30,8 +30,8 @@ const LOCK_FILE: &str = "temporary-server.lock";
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Tests")]
 pub struct TemporaryArgs {
-    /// Serve a seeded database from a temporary folder on a free port, until standard input ends. It prints one line of
-    /// JSON with its URL and its admin key. testDatabase() of the TypeScript client starts it
+    /// Serve a seeded database from a temporary directory on a free port, until standard input closes. It prints one
+    /// line of JSON with its URL and its admin key. testDatabase() of the TypeScript client starts it
     #[arg(long, conflicts_with_all = ["reset", "accept", "types_as", "command"])]
     pub temporary: bool,
     /// The schema, with the seed beside it [default: vivarium/schema.graphql]
@@ -43,7 +43,7 @@ pub struct TemporaryArgs {
     /// The configuration [default: config.toml beside the schema]
     #[arg(long, value_name = "FILE", requires = "temporary")]
     config: Option<PathBuf>,
-    /// The port on 127.0.0.1 that gets all requests of functions, and all mail
+    /// The port on 127.0.0.1 that gets all requests of functions, and all email
     #[arg(long, value_name = "PORT", requires = "temporary")]
     capture: Option<u16>,
     /// A value of tx.env; may be repeated

@@ -21,8 +21,8 @@ const TEMPLATE_NAME: &str = "vivarium-app";
 /// Create a new app, add Vivarium to an existing app, or update an app's client library.
 #[derive(Args)]
 pub struct Init {
-    /// The app's folder. A new or empty folder gets a small React app. An existing app, which has a package.json, gets
-    /// only the folder vivarium/
+    /// The app's directory. A new or empty directory gets a small React app. An existing app, which has a package.json,
+    /// gets only the directory vivarium/
     folder: PathBuf,
 }
 
@@ -70,9 +70,10 @@ fn add_to_app(root: &Path) -> Result<String, CliError> {
         ));
     }
     Ok(format!(
-        "The app now has the client in {}, beside its schema. Install it, and start the database with your app:\n\n{}    \
-         {}\n\n\
-         vivarium/.dev/ will hold the data and an admin key. Do not let your development server serve that folder.\n",
+        "The app now has the client in {}, beside its schema. Install it, and start the database with your \
+         app:\n\n{}    {}\n\n\
+         vivarium/.dev/ will hold the data and an admin key. Do not let your development server serve that \
+         directory.\n",
         folder.display(),
         change_to(root),
         manager.first_commands().join("\n    ")
@@ -84,15 +85,15 @@ fn refuse_used(root: &Path) -> Result<(), CliError> {
     let entries = match root.read_dir() {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(CliError::file("read the folder", root, &error)),
+        Err(error) => return Err(CliError::file("read the directory", root, &error)),
     };
     for entry in entries {
-        let name = entry.map_err(|error| CliError::file("read the folder", root, &error))?.file_name();
+        let name = entry.map_err(|error| CliError::file("read the directory", root, &error))?.file_name();
         let name = name.to_string_lossy().to_uppercase();
         if ![".", "README", "LICENSE"].iter().any(|start| name.starts_with(start)) {
             let message = format!(
-                "The folder {} is not empty, and has no package.json. Nothing was changed. Name a new folder, or the \
-                 root of an app.",
+                "The directory {} is not empty, and has no package.json. Nothing was changed. Specify a new directory, \
+                 or the root of an app.",
                 root.display()
             );
             return Err(CliError::new(Exit::Usage, message));

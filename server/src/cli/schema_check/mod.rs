@@ -23,7 +23,7 @@ use vivarium_schema::{Catalog, api, counted, sdl};
 
 #[derive(Args)]
 pub struct Check {
-    /// The files and folders of the app that are searched for calls of graphql()
+    /// The files and directories of the app that are searched for calls of graphql()
     #[arg(value_name = "PATH", default_value = ".")]
     paths: Vec<PathBuf>,
     /// Save the app's operations in this file, for a later --against
@@ -32,7 +32,7 @@ pub struct Check {
     /// Fail if the schema breaks an operation that --save has saved in one of these files
     #[arg(long, value_name = "FILE", num_args = 1..)]
     against: Vec<PathBuf>,
-    /// With --against: the schema that the server has now. What it already breaks is no failure
+    /// With --against: the schema that the server has now. Operations that it already breaks do not count as failures
     #[arg(long, value_name = "FILE", requires = "against")]
     applied: Option<PathBuf>,
     /// Do only the work of --save and --against, and print the findings as JSON instead of failing

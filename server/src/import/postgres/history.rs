@@ -59,7 +59,7 @@ impl History {
             return Err(went_back(&format!("its log ends at {end}, before {needed}")));
         }
         if earlier.timeline != now.timeline && now.branch(&earlier.timeline, session)?.is_none_or(|at| at < needed) {
-            return Err(went_back(&format!("its timeline {} lacks the log up to {needed}", now.timeline)));
+            return Err(went_back(&format!("its timeline {} is missing the log up to {needed}", now.timeline)));
         }
         Ok(History { last: earlier.last, ..now })
     }
@@ -117,7 +117,9 @@ impl Overlap {
     /// When the last applied transaction should have come by now.
     pub fn has_ended(&self, received: Lsn) -> Result<bool, CliError> {
         match &self.awaited {
-            Some(Mark { lsn, .. }) if *lsn <= received => Err(went_back(&format!("it lacks the transaction at {lsn}"))),
+            Some(Mark { lsn, .. }) if *lsn <= received => {
+                Err(went_back(&format!("it is missing the transaction at {lsn}")))
+            }
             awaited => Ok(awaited.is_none()),
         }
     }

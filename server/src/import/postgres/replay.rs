@@ -111,7 +111,7 @@ impl<'a> Replay<'a> {
         let Some(report) = self.follower.mapping()?.1 else { return Ok(()) };
         output::print_info(&report);
         if self.follower.settings.strict {
-            let message = "All earlier commits are imported, but --strict refuses a schema that lacks these.";
+            let message = "All earlier commits are imported, but --strict rejects a schema that is missing these.";
             return Err(CliError::new(Exit::Refused, message));
         }
         Ok(())

@@ -93,7 +93,8 @@ impl<'a> Kept<'a> {
             }
             if let Some(first) = stale.first() {
                 output::print_info(&format!(
-                    "Warning: {} keeps {} that the source lacks and that others here refer to, such as {first}.",
+                    "Warning: {} keeps {} that the source does not have and that others here refer to, such as \
+                     {first}.",
                     table.collection,
                     counted(stale.len(), "record")
                 ));

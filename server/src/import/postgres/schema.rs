@@ -52,7 +52,7 @@ pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOption
             output::print_info("The database already has these tables. Its schema is unchanged.");
             return map(source, &catalog, settings);
         };
-        output::print_info("The schema gets the tables, columns and enum labels that it lacks.");
+        output::print_info("The missing tables, columns and enum labels are added to the schema.");
         sdl
     } else {
         let translation = translated(source, &catalog, settings)?;
@@ -198,7 +198,7 @@ fn announce(remarks: &[Remark], settings: &PostgresOptions) -> Result<(), CliErr
     if settings.strict {
         return Err(CliError::new(
             Exit::Refused,
-            "--strict refuses anything that is not carried over unchanged. Nothing was imported.",
+            "--strict rejects anything that is not carried over unchanged. Nothing was imported.",
         ));
     }
     Ok(())

@@ -83,8 +83,8 @@ impl Slot {
     /// A warning that the slot retains WAL, with the command that drops it.
     pub fn advice(&self, url: &DatabaseUrl) -> String {
         format!(
-            "The replication slot {0} makes PostgreSQL keep its log until this command has read it. When you stop following for good:\n  \
-             psql '{1}' -c \"SELECT pg_drop_replication_slot('{0}')\"",
+            "The replication slot {0} makes PostgreSQL keep its log until this command has read it. When you stop \
+             following permanently:\n  psql '{1}' -c \"SELECT pg_drop_replication_slot('{0}')\"",
             self.0,
             url.public.replace('\'', "%27")
         )

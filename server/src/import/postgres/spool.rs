@@ -112,6 +112,6 @@ pub fn failed(error: io::Error) -> CliError {
     let folder = std::env::temp_dir();
     CliError::new(
         Exit::File,
-        format!("Cannot use a temporary file in {}: {error}. Set TMPDIR to use another folder.", folder.display()),
+        format!("Cannot use a temporary file in {}: {error}. Set TMPDIR to use another directory.", folder.display()),
     )
 }

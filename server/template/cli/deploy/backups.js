@@ -51,7 +51,7 @@ export async function fetchBackup() {
     closeSync(output);
     rmSync(work, { recursive: true });
   }
-  console.log(`\nThe backup is checked. To bring it back, run: npm run restore -- ${path}`);
+  console.log(`\nThe backup is verified. To restore it, run: npm run restore -- ${path}`);
 }
 
 /** The paths of the checked backups on this machine, the oldest first. */
@@ -76,7 +76,7 @@ export async function verifyBackup(backup, host) {
     return JSON.parse(await run('vivarium', ['backup', 'verify', '--json', '--', backup], { failure }));
   } else {
     const commands = [...fetchedBackups(), ...onHost].map(each => `\n  npm run restore -- ${each}`);
-    const problem = backup ? `There is no backup ${backup}.` : 'Name the backup to restore.';
+    const problem = backup ? `There is no backup ${backup}.` : 'Specify the backup to restore.';
     const choice =
       commands.length > 0 ? `Choose one:\n${commands.join('')}` : `Neither ${FOLDER}/ nor the host has one.`;
     throw new Failure(`${problem} Nothing was changed. ${choice}`);

@@ -81,7 +81,7 @@ class Deployment {
     } catch (error) {
       if (!(error instanceof Failure && this.#hasRestored)) throw error;
       const advice = 'But the data is restored, so run `npm run deploy`: another restore would undo new writes.';
-      const pause = 'Jobs and the mails for signing in stay paused until the schema and the functions are applied.';
+      const pause = 'Jobs and sign-in emails stay paused until the schema and the functions are applied.';
       throw new Failure(`${error.message}\n${advice}\n${pause}`);
     }
   }
@@ -116,7 +116,7 @@ class Deployment {
 
     await requestApp(this.#settings, { areNamesRight, id: this.#id });
     if (backup === undefined && !this.#facts.has('data') && fetchedBackups().length > 0) {
-      console.warn('Warning: The database on this host is new and empty. To bring back a backup, run: npm run restore');
+      console.warn('Warning: The database on this host is new and empty. To restore a backup, run: npm run restore');
     }
     console.log(`==> ${EMAIL_STEP}`);
     await this.#host.step('check_email', [this.#settings.mailFrom]);

@@ -98,7 +98,7 @@ const tomlKey = name => (/^[\w-]+$/.test(name) ? name : tomlValue(name));
 
 /** @type {(value: unknown) => string} */
 function tomlValue(value) {
-  if (value === null) throw new Failure('"config" in deploy.json has a null, which TOML lacks. Leave the setting out.');
+  if (value === null) throw new Failure('"config" in deploy.json has a null, which TOML cannot store. Omit it.');
   if (Array.isArray(value)) return `[${value.map(tomlValue).join(', ')}]`;
   if (isTable(value)) {
     const members = Object.entries(value).map(([name, member]) => `${tomlKey(name)} = ${tomlValue(member)}`);

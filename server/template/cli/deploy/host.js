@@ -75,7 +75,7 @@ export class Host {
       yield `${SCRIPT}\n${[step, ...words].map(quote).join(' ')}\0`;
       yield* input;
     }
-    const failure = `The step ${step} failed on ${this.#name}. Mend the cause above, and run the command again.`;
+    const failure = `The step ${step} failed on ${this.#name}. Fix the cause above, and run the command again.`;
     const command = ['-o', 'ControlMaster=no', ...this.#words(this.#sudo + INTERPRETER)];
     return run('ssh', command, { failure, input: scriptAndInput(), output });
   }

@@ -43,11 +43,11 @@ async function problemOf(url, body) {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(REQUEST_MS_MAX) });
     const text = await response.text();
-    if (!response.ok) return `${url} answers with the status ${response.status}`;
-    return body === undefined || text === body ? '' : `${url} is answered by another machine, or from a cache`;
+    if (!response.ok) return `${url} returns the status ${response.status}`;
+    return body === undefined || text === body ? '' : `${url} is served by another machine, or from a cache`;
   } catch (error) {
     const { cause, message } = /** @type {Error} */ (error);
-    return `${url} does not answer: ${cause instanceof Error && cause.message ? cause.message.trim() : message}`;
+    return `${url} does not respond: ${cause instanceof Error && cause.message ? cause.message.trim() : message}`;
   }
 }
 

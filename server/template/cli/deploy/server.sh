@@ -42,7 +42,7 @@ exec 2> >(tee -p /dev/null >&2)
 
 # A step of an interrupted run may still be at work.
 exec 9> /run/vivarium-deploy.lock
-flock --nonblock 9 || { echo "Waiting for a step of another run to end..." >&2 && flock 9; }
+flock --nonblock 9 || { echo "Waiting for a step of another run to finish..." >&2 && flock 9; }
 # A killed step may have left copies of all data.
 rm -rf /var/tmp/vivarium-deploy.??????
 work=$(mktemp -d /var/tmp/vivarium-deploy.XXXXXX)
@@ -120,7 +120,7 @@ inspect() {
     done
     check_app "$domain"
     [ "$command" = restore ] || [ ! -e $STATE/restoring ] ||
-        fail "A restore did not finish. Run it again. To give it up, delete $STATE/restoring on the host."
+        fail "A restore did not finish. Run it again. To abandon it, delete $STATE/restoring on the host."
     is_active caddy || [ -z "$(ss -Hltn 'sport = :80 or sport = :443' 2> /dev/null)" ] ||
         fail "Another program on the host listens on port 80 or 443, which Caddy needs."
     for path; do
@@ -156,7 +156,7 @@ inspect_package() { # inspect_package COMMAND FILE: fails unless it fits the hos
         installed=$(dpkg-query --show --showformat '${Version}' vivarium)
         # A restore replaces the data, so it may go back to an earlier release.
         [ "$command" = restore ] || dpkg --compare-versions "$version" ge "$installed" ||
-            fail "The package has Vivarium $version, but the host has the newer $installed. Name that package in deploy.json."
+            fail "The package has Vivarium $version, but the host has the newer $installed. Specify that package in deploy.json."
         # Two builds of a checkout have the same version.
         if [ "$version" = "$installed" ] &&
             [ "$(dpkg-deb --info "$1" md5sums)" = "$(dpkg-query --control-show vivarium md5sums)" ]; then return; fi
@@ -357,7 +357,7 @@ switch_pages() { # Standard input is as `builtFiles` of deploy.js writes it.
     read -r -d '' size
     head -c "$size" > "$release.json"
     while true; do
-        IFS= read -r -d '' name || fail "The pages did not arrive whole."
+        IFS= read -r -d '' name || fail "The pages were not uploaded completely."
         [ -n "$name" ] || break
         read -r -d '' size
         mkdir -p "$(dirname "$release/$name")"
@@ -418,7 +418,7 @@ room_for_backups() {
     local disk size free reserve growth small gib=$((1 << 30))
     disk=$(df --block-size 1 --output=size,avail "$1" | tail -n 1)
     read -r size free <<< "$disk"
-    # Below its reserve, the database refuses writes. It must also be able to grow until the next backup.
+    # Below its reserve, the database rejects writes. It must also be able to grow until the next backup.
     reserve=$(setting storage.reserve_bytes)
     reserve=${reserve:-$((size / 2 < gib ? size / 2 : gib))}
     growth=$((size / 10 < 10 * gib ? size / 10 : 10 * gib))
@@ -455,14 +455,14 @@ make_room() { # make_room FOLDER BYTES: deletes as few spare backups as it takes
     while read -r room _ < <(room_for_backups "$1" $freed) && [ "$room" -lt "$2" ]; do
         if [ ${#chosen[@]} = ${#spares[@]} ]; then
             touch "$1/short-of-room"
-            fail "The disk has no room for a backup beside the database's reserve. Enlarge it, or delete files on it."
+            fail "The disk does not have enough free space for a backup in addition to the database's reserve. Enlarge it, or delete files on it."
         fi
         chosen+=("${spares[${#chosen[@]}]}")
         freed=$((freed + $(stat --format %s "${chosen[-1]}")))
     done
     for spare in "${chosen[@]}"; do
         rm "$spare"
-        echo "Warning: The disk is short of room, so $spare was deleted early." >&2
+        echo "Warning: The disk is low on space, so $spare was deleted early." >&2
         touch "$1/short-of-room"
     done
 }
@@ -499,7 +499,7 @@ back_up_into() { # back_up_into FOLDER --keep COUNT [OPTION...]: takes no room t
     echo "$printed" >&2
     room=$(room_for_backups "$folder")
     if [ "${room#* }" -lt 0 ]; then
-        echo "Warning: The disk is short of room, so the backup took some of what the database needs to grow." >&2
+        echo "Warning: The disk is low on space, so the backup took some of what the database needs to grow." >&2
         touch "$folder/short-of-room"
     fi
 }
@@ -523,7 +523,7 @@ END
 
 warn_of_backups() {
     if [ -e $NIGHTLY/short-of-room ]; then
-        echo "Warning: The host's disk is short of room, so it may keep fewer nightly backups, or take none. Enlarge it." >&2
+        echo "Warning: The host's disk is low on space, so it may keep fewer nightly backups, or take none. Enlarge it." >&2
     fi
     if systemctl is-failed --quiet vivarium-backup; then
         echo "Warning: The last nightly backup failed. On the host, see: journalctl -u vivarium-backup" >&2
@@ -534,13 +534,13 @@ warn_of_reserve() { # A restore may use the reserve, and keeps the data that it 
     local room
     room=$(room_for_backups $DATA)
     [ "${room% *}" -ge 0 ] ||
-        echo "Warning: The host's disk is below the database's reserve, so the database refuses writes.
+        echo "Warning: The host's disk is below the database's reserve, so the database rejects writes.
 $(advise_on_room $DATA)" >&2
 }
 
 print_backup() { # print_backup DOMAIN
     check_app "$1"
-    is_active vivarium || fail "Vivarium does not run on the host, so it cannot take a backup."
+    is_active vivarium || fail "Vivarium is not running on the host, so it cannot take a backup."
     warn_of_backups
     admin backup --out -
 }
@@ -622,7 +622,7 @@ refuse_restore() { # refuse_restore ADVICE: for a cause in the log that has no a
     fail "$(cat "$work/log")
 
 The data was not replaced. $advice
-To give the restore up, delete $STATE/restoring on the host."
+To abandon the restore, delete $STATE/restoring on the host."
 }
 
 unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the present data has erased
@@ -632,7 +632,7 @@ unpack_with_erasures() { # unpack_with_erasures FILE: leaves out what the presen
     vivarium backup --data $DATA --out - > "$work/replaced" 2> "$work/log" || status=$?
     if [ $status != 0 ]; then
         [ $status = $EXIT_DAMAGED ] ||
-            refuse_restore "Its erasures cannot be read. Mend the cause, and run the restore again.
+            refuse_restore "Its erasures cannot be read. Fix the cause, and run the restore again.
 Or bring all erased records back: run \`npm run restore -- BACKUP --without-erasures\`."
         unpack "$1"
         echo "Warning: The replaced data is unreadable. Records that were erased since the backup are back." >&2
@@ -646,7 +646,7 @@ Or bring all erased records back: run \`npm run restore -- BACKUP --without-eras
         return
     fi
     # Such data has no erasures for this backup. An example is the empty database of a new host.
-    [ $status = $EXIT_UNRELATED ] || refuse_restore "Mend the cause, and run the restore again.
+    [ $status = $EXIT_UNRELATED ] || refuse_restore "Fix the cause, and run the restore again.
 If an erasure cannot be repeated, choose a newer backup. Or bring all erased records back, and erase them again: note
 their ids from \`vivarium audit\`, and run \`npm run restore -- BACKUP --without-erasures\`."
     unpack "$1"
@@ -669,11 +669,11 @@ restore() { # restore PATH [without-erasures]: a dash stands for standard input
         unpack_with_erasures "$backup"
     else
         unpack "$backup"
-        echo "Warning: The replaced data is missing, or lacks its file FORMAT. Records that were erased since the backup are back." >&2
+        echo "Warning: The replaced data is missing, or has no FORMAT file. Records that were erased since the backup are back." >&2
     fi
     if [ -e $HELD ] && ! $HELD/vivarium backup --data $DATA-restoring --out - > /dev/null 2> "$work/log"; then
         rm -r $DATA-restoring
-        refuse_restore "The package's release cannot read this backup. Choose one from before the upgrade, or name a newer package."
+        refuse_restore "The package's release cannot read this backup. Choose one from before the upgrade, or specify a newer package."
     fi
 
     # The backup's functions may be what destroyed the data. Its jobs stay paused until a run has applied the app's.

@@ -43,15 +43,15 @@ const QUESTIONS = {
     known: ({ domain }) => `db.${domain}`,
   },
   mailUrl: {
-    text: 'The mail service, without a password, such as smtp://smtp.example.com or https://api.resend.com/emails',
+    text: 'The email service, without a password, such as smtp://smtp.example.com or https://api.resend.com/emails',
     form: /^(smtp|http)s?:\/\/[^\s@?]+$/,
   },
   mailUser: {
-    text: 'The user at the mail service (it is saved, so give no token), or nothing if it needs no password',
+    text: 'The user at the email service (it is saved, so do not enter a token), or nothing if it needs no password',
     form: /^.*$/,
     known: ({ mailUrl }) => (mailUrl.startsWith('http') ? '' : undefined),
   },
-  mailFrom: { text: 'The sender of mails, such as hello@example.com', form: /^.+@.+$/ },
+  mailFrom: { text: 'The sender of emails, such as hello@example.com', form: /^.+@.+$/ },
   package: { text: "The path of Vivarium's .deb, which `make deb` builds", form: /^.+\.deb$/ },
 };
 
@@ -101,7 +101,7 @@ export function recipientOf(name, { mailUrl, mailUser }) {
 export async function askForSecrets(names, settings) {
   const secrets = new Map();
   if (names.length === 0) return secrets;
-  console.log(`Secrets stay hidden. No backup has them, so keep your own copies. For a file, answer ${FROM_FILE}PATH.`);
+  console.log(`Secrets stay hidden. No backup has them, so keep your own copies. For a file, enter ${FROM_FILE}PATH.`);
   for (const name of names) secrets.set(name, await askForSecret(name, settings));
   for await (const line of pipedLines ?? []) if (line.trim()) throw severalLines();
 
@@ -115,8 +115,8 @@ export async function askForSecrets(names, settings) {
 /** @type {(name: string, settings: Settings) => Promise<string>} */
 async function askForSecret(name, { mailUrl }) {
   const ofMail = mailUrl.startsWith('http')
-    ? "The mail service's Authorization header, such as Bearer THE-KEY"
-    : 'The password at the mail service';
+    ? "The email service's Authorization header, such as Bearer THE-KEY"
+    : 'The password at the email service';
   process.stdout.write(`${name === 'mail' ? ofMail : `The secret ${name}`}: `);
   const answer = await readLine('', new Writable({ write: (_echo, _encoding, done) => done() }));
   if (process.stdin.isTTY) console.log();
@@ -137,7 +137,7 @@ function readSecret(/** @type {string} */ path) {
 }
 
 function severalLines() {
-  return new Failure(`An answer has several lines. For such a secret, answer ${FROM_FILE}PATH. Nothing was changed.`);
+  return new Failure(`An answer has several lines. For such a secret, enter ${FROM_FILE}PATH. Nothing was changed.`);
 }
 
 /** @type {(path: string) => string} */

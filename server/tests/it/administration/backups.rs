@@ -55,7 +55,7 @@ fn a_restore_lists_the_keys_that_return_and_ends_all_sessions() {
     instance.cli("key revoke contractor").succeed();
     let dir = instance.stop();
     let (_, message) = cli(&dir, "restore backup --data restored").exit(0);
-    assert!(message.contains("contractor (old token)") && message.contains("All sessions have ended"), "{message}");
+    assert!(message.contains("contractor (old token)") && message.contains("All sessions were revoked"), "{message}");
     let restored = Instance::serve(dir, "restored");
     assert!(!restored.accepts(&session));
     assert!(restored.accepts(&restored.session("sign-in", "ada@example.org")));

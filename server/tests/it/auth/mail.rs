@@ -293,7 +293,8 @@ fn a_mail_that_the_hook_keeps_rejecting_is_given_up_and_can_be_requested_again()
     }
     let series = r#"vivarium_account_mails_total{database="main",outcome="given_up"}"#;
     until("it is counted", || (app.get("/metrics", Some(&app.admin)).metric(series) == Some(1)).then_some(()));
-    let job = json!({ "name": "@account", "detail": format!("VERIFY to {ADA}"), "error": "The answer was HTTP 422." });
+    let job =
+        json!({ "name": "@account", "detail": format!("VERIFY to {ADA}"), "error": "The response was HTTP 422." });
     assert_eq!(app.administer("", "{ jobs(failed: true) { name detail error } }")["jobs"], json!([job]));
 
     app.post("/auth/mail", None, &json!({ "kind": "VERIFY", "email": ADA }));

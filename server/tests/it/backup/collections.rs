@@ -56,7 +56,7 @@ fn a_dropped_collection_comes_back_from_history_and_from_a_backup() {
     // The variables for the URL and the database are no mistake.
     run("restore blog.backup --data folder").succeed();
     let (report, message) = run("restore blog.backup --collection Tag --json").exit(4);
-    assert!(message.contains("3 of the records, values and links could not come back"), "{message}");
+    assert!(message.contains("3 of the records, values and links could not be restored"), "{message}");
     let report: Value = serde_json::from_str(&report).unwrap();
     assert_eq!(column(&report["losses"], "coordinate"), ["Post.main", "Post.tags"]);
     assert_eq!(ask(STATE, json!({})), state);

@@ -153,7 +153,7 @@ fn assert_unusable_requests_fail(source: &Instance) {
     refuse("copy --at yesterday", 2, "expected a time");
     refuse("copy/000001.backup --at 5", 2, "--follow");
     refuse("data", 8, "without a continuous backup");
-    refuse("copy/000001.log", 8, "specify the folder copy");
+    refuse("copy/000001.log", 8, "specify the directory copy");
     let printed_form =
         ["restore", &dir.text("copy"), "--at", "2001-01-01 08:00:00 UTC", "--data", &dir.text("refused")];
     assert!(fail(1, &printed_form).contains("it begins at"));

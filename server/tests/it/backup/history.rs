@@ -40,7 +40,7 @@ fn an_older_disk_is_refused_until_a_recovery_has_recorded_its_loss() {
     let lost = back_up_beyond_an_image(&dir);
     let serve = || Server::start(&["--data", &dir.text("image")]);
     let server = serve();
-    cli(&dir, &format!("backup --follow --out copy --url {}", server.url)).fail(4, "has another history");
+    cli(&dir, &format!("backup --follow --out copy --url {}", server.url)).fail(4, "has a different history");
     server.stop();
     assert_eq!(cli(&dir, "backup verify copy").json()["generations"].as_array().unwrap().len(), 1);
 

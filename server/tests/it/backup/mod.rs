@@ -298,7 +298,7 @@ fn what_is_wrong_with_a_backup_is_named_and_nothing_is_restored() {
         flipped[at] ^= 0x20;
         std::fs::write(&file, flipped).unwrap();
         let words = said(&file, if part == 0 { 8 } else { 1 });
-        assert!(words.contains(if part == 0 { "not a Vivarium backup" } else { "damaged at byte" }), "{words}");
+        assert!(words.contains(if part == 0 { "not a Vivarium backup" } else { "corrupt at byte" }), "{words}");
         std::fs::write(&file, &whole[..at]).unwrap();
         let words = said(&file, 1);
         assert!(words.contains(&format!("truncated after {at} bytes")), "{words}");
@@ -314,7 +314,7 @@ fn a_folder_in_use_or_not_empty_is_left_alone() {
     let backup = backup(&test_dir);
     let backup = backup.to_str().unwrap();
     let before = files(&test_dir.path("data"));
-    assert!(fail(5, &["restore", backup, "--data", &test_dir.text("data")]).contains("a data folder already"));
+    assert!(fail(5, &["restore", backup, "--data", &test_dir.text("data")]).contains("a data directory already"));
     std::fs::create_dir(test_dir.path("letters")).unwrap();
     test_dir.write("letters/a.txt", "dear");
     assert!(fail(5, &["restore", backup, "--data", &test_dir.text("letters")]).contains("a.txt"));
@@ -458,7 +458,7 @@ fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
         std::fs::write(&file, flipped).unwrap();
         let words = said(&file, 1);
         // A corrupt length may point past the end.
-        assert!(words.contains("damaged") || words.contains("truncated"), "{words}");
+        assert!(words.contains("corrupt") || words.contains("truncated"), "{words}");
     }
     let file = test_dir.path("shop.backup.xz");
     std::fs::write(&file, b"\xfd7zXZ\0 and so on, and so on").unwrap();

@@ -64,7 +64,7 @@ fn an_upload_in_parts_is_whole_or_absent_and_a_cut_download_goes_on() {
     fill(&source.server);
     for (requests, fault, words) in [
         ("partNumber=2", Fault::Refuse(507, "StorageFull"), "The store is full"),
-        ("partNumber=2", Fault::Cut, "gave no complete answer"),
+        ("partNumber=2", Fault::Cut, "did not send a complete response"),
         ("POST /backups/big?uploadId", Fault::Refuse(200, "InternalError"), "InternalError"),
     ] {
         store.fail(requests, fault);
@@ -102,21 +102,21 @@ fn a_series_belongs_to_one_cluster_and_each_failure_is_named() {
     // An endpoint that is no store.
     with_store(source.cli(series), &source.server.url).fail(4, "Cannot read s3://backups/nightly/");
     run("backup --out s3://other/a").fail(4, "Create the bucket");
-    run("backup --out s3://backups").fail(2, "is a folder");
+    run("backup --out s3://backups").fail(2, "is a directory");
     run("backup --out s3://backups/a/../b").fail(2, "s3://BUCKET/PATH");
     run("restore s3://backups/none --data refused").fail(8, "does not exist");
     run("backup verify s3://backups/nightly").fail(8, &format!("a backup file such as s3://backups/{}", keys[3]));
-    run("backup --out s3://backups/nightly").fail(2, "is the folder of a continuous backup");
+    run("backup --out s3://backups/nightly").fail(2, "is the directory of a continuous backup");
     run("backup --out s3://backups/nightly/000001.backup").fail(2, "is reserved");
-    run("backup --out s3://backups/nightly/mine --keep 1").fail(2, "is an object, not a folder");
+    run("backup --out s3://backups/nightly/mine --keep 1").fail(2, "is an object, not a directory");
     store.state().objects.insert("nightly".to_owned(), Vec::new());
-    run("restore s3://backups/nightly --data refused").fail(8, "is both an object and a folder");
+    run("restore s3://backups/nightly --data refused").fail(8, "is both an object and a directory");
     store.state().objects.remove("nightly");
     store.fail("GET", Fault::ServeFolder);
     run("restore s3://backups/nightly --data refused").fail(8, "a backup file such as");
     store.fail("PUT", Fault::Hang);
     let hurried = run("backup --out s3://backups/a").env("VIVARIUM_BACKUP_RETRY_MS", "0");
-    hurried.env("VIVARIUM_BACKUP_TIMEOUT_MS", "200").fail(3, "gave no complete answer");
+    hurried.env("VIVARIUM_BACKUP_TIMEOUT_MS", "200").fail(3, "did not send a complete response");
     store.fail("PUT", Fault::Refuse(400, "ExpiredToken"));
     run(series).env("AWS_SESSION_TOKEN", TOKEN).fail(4, "400 ExpiredToken [secret]\"");
     assert_eq!(store.keys(), keys);

@@ -57,7 +57,7 @@ fn each_command_names_the_pause_that_remains() {
     let instance = Instance::serve(dir, "data");
     instance.cli("jobs resume").fail(0, "run `vivarium expiry confirm-clock`");
     instance.cli("jobs pause").succeed();
-    instance.cli("expiry confirm-clock").fail(0, "`vivarium jobs resume` ends the pause");
+    instance.cli("expiry confirm-clock").fail(0, "Run `vivarium jobs resume` to resume them");
     assert_eq!(instance.cli("jobs resume").exit(0).1, "Resumed jobs and deliveries.");
 }
 

@@ -190,11 +190,11 @@ fn a_copy_of_the_original_is_guarded_by_the_schema_of_the_tenant_that_was_put_ba
     tenant.cli("database drop shop").succeed();
     let restore = "restore all.backup --database shop --encryption-key-file keys";
     let (_, said) = tenant.cli(&format!("{restore} --as shop")).exit(0);
-    assert!(said.contains("The copy is closed") && !said.contains("in clear"), "{said}");
+    assert!(said.contains("The copy is closed") && !said.contains("in plaintext"), "{said}");
 
     tenant.cli("schema apply guarded.graphql --force --database shop").succeed();
     let (_, said) = tenant.cli(&format!("{restore} --as past")).exit(0);
-    assert!(said.contains("The copy is closed") && said.contains("encrypts today: Row.card."), "{said}");
+    assert!(said.contains("The copy is closed") && said.contains("now encrypts: Row.card."), "{said}");
 }
 
 #[test]

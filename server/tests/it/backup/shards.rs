@@ -71,7 +71,7 @@ fn a_backup_through_a_node_that_lacks_shards_is_whole_or_refused() {
     let mut bytes = std::fs::read(table).unwrap();
     bytes[40] ^= 1;
     std::fs::write(table, bytes).unwrap();
-    cli(dir, "check --data node-3/data").fail(1, "is damaged");
+    cli(dir, "check --data node-3/data").fail(1, "is corrupt");
 }
 
 #[test]

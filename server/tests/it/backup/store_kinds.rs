@@ -188,5 +188,5 @@ fn a_restore_fetches_each_object_once_waits_for_a_busy_store_and_skips_a_damaged
 
     // An address at which no store has answered is not waited for, however long the setting allows.
     let unanswered = with_store(restore("refused"), &format!("http://{}", free_address()));
-    unanswered.env("VIVARIUM_BACKUP_RETRY_MS", "86400000").fail(3, "gave no complete answer");
+    unanswered.env("VIVARIUM_BACKUP_RETRY_MS", "86400000").fail(3, "did not send a complete response");
 }

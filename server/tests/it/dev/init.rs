@@ -99,7 +99,7 @@ fn a_folder_of_something_else_is_refused_unchanged() {
     let project = empty();
     project.dir.write("thesis.tex", "mine");
     assert!(project.run(2, &["init", "."]).contains("is not empty, and has no package.json"));
-    assert!(project.run(8, &["init", "thesis.tex"]).contains("Cannot read the folder thesis.tex"));
+    assert!(project.run(8, &["init", "thesis.tex"]).contains("Cannot read the directory thesis.tex"));
     project.dir.write("package.json", "{}");
     project.save("client/src/index.ts", "mine");
     assert!(project.run(2, &["init", "."]).contains("did not write ./vivarium/client"));

@@ -124,7 +124,8 @@ fn the_check_lists_all_errors_of_the_schema_and_of_the_operations_in_one_run() {
     );
     project.dir.write("app.ts", "graphql('{ notes(first: -1) { nodes { id } } }');");
     let printed = project.run(4, &["schema", "check"]);
-    for error in ["User.name must say who reads it", "Note.parent and Note.replies", "first cannot be negative"] {
+    for error in ["User.name must specify who can read it", "Note.parent and Note.replies", "first cannot be negative"]
+    {
         assert!(printed.contains(error), "{printed}");
     }
 }

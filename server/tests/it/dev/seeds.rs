@@ -67,7 +67,7 @@ fn a_reset_deletes_only_what_dev_made() {
     let project = Project::new(SCHEMA);
     project.save(".dev/.gitignore", "*\n");
     project.save(".dev/data/precious", "stays");
-    assert!(project.run(5, &["dev", "--reset", "--", "true"]).contains("did not make the folder"));
+    assert!(project.run(5, &["dev", "--reset", "--", "true"]).contains("did not create the directory"));
     assert_eq!(project.read(".dev/data/precious"), "stays");
 }
 

@@ -47,5 +47,5 @@ fn a_restore_warns_if_the_backup_with_the_erasures_lacks_a_copy() {
         instance.cli(line).succeed();
     }
     cli(&instance.stop(), "restore all.backup --data new --erasures-from main.backup")
-        .fail(0, "lacks the database twin");
+        .fail(0, "does not have the database twin");
 }

@@ -176,8 +176,8 @@ fn a_function_signs_one_object_of_a_store_and_its_requests_are_signed() {
     for (request, words) in [
         (json!({ "method": "PUT", "path": "/a" }), "needs its length"),
         (json!({ "method": "POST", "path": "/a" }), "method is one of"),
-        (json!({ "path": "/" }), "names one object"),
-        (json!({ "path": "/a?acl" }), "names one object"),
+        (json!({ "path": "/" }), "must specify one object"),
+        (json!({ "path": "/a?acl" }), "must specify one object"),
         (json!({ "path": "/../other/a" }), "path"),
         (json!({ "path": "/a", "expires": "P8D" }), "expires is a duration"),
     ] {

@@ -114,7 +114,7 @@ fn a_broken_upload_writes_nothing() {
     for (parts, words) in [
         (vec![right.clone(), operations.clone(), file.part("0")], "has the parts operations and map"),
         (vec![operations.clone(), file.part("0")], "has the parts operations and map"),
-        (vec![operations.clone(), right.clone()], "which the request lacks"),
+        (vec![operations.clone(), right.clone()], "which is missing from the request"),
         (vec![operations.clone(), right.clone(), file.part("0"), file.part("0")], "comes twice"),
         (vec![operations.clone(), right, file.part("1")], "is not in the map"),
         (vec![operations.clone(), map(json!(["variables.file"])), file.part("0")], "must be JSON like"),

@@ -34,13 +34,14 @@ fn a_module_is_applied_kept_and_removed_with_the_schema() {
     let (plan, notes) = instance.cli("schema apply app.graphql --functions ./app.js").exit(0);
     assert!(notes.starts_with("The schema is at version 1.") && !plan.contains("Warning"), "{plan}{notes}");
     assert!(notes.contains("set functions.secret_files.events") && notes.contains("set functions.destinations."));
-    let last = "uses the destination provider, which this node lacks: set functions.destinations.provider.";
+    let last = "uses the destination provider, which this node does not have: set functions.destinations.provider.";
     assert!(notes.ends_with(last), "{notes}");
     dir.write("edited.graphql", &format!("{SCHEMA} # edited"));
     assert!(instance.cli("schema diff edited.graphql").exit(0).1.ends_with(last));
     dir.write("names.js", &format!("{MODULE}{NAMES}"));
     let (_, notes) = instance.cli("schema diff app.graphql --functions names.js").exit(0);
-    let named = Vec::from_iter(notes.lines().filter_map(|line| Some(line.split_once("lacks: set functions.")?.1)));
+    let named =
+        Vec::from_iter(notes.lines().filter_map(|line| Some(line.split_once("does not have: set functions.")?.1)));
     assert_eq!(named.join(" "), MISSING, "{notes}");
     assert_eq!(instance.cli("schema print --functions").succeed(), MODULE.trim().replace('\n', "\r\n"));
     instance.cli("schema diff app.graphql --exit-code").succeed();

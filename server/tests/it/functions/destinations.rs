@@ -47,7 +47,7 @@ fn a_secret_reaches_its_destination_and_neither_the_queue_nor_the_log() {
     let quoted = format!("{API_KEY} is wrong in {}", request.body);
     request.answer("500 Oops", &quoted);
     let told = until("the application is told", || app.entries().pop());
-    assert_eq!(told, "The answer was HTTP 500: [secret] is wrong in key=[secret]&back=app");
+    assert_eq!(told, "The response was HTTP 500: [secret] is wrong in key=[secret]&back=app");
     let (_, log) = app.server.stop();
     assert!(log.contains("TRACE") && !log.contains("marked-"), "a secret is in the log");
 }
@@ -60,7 +60,8 @@ fn an_answer_arrives_whole_or_is_refused_for_its_size() {
     assert!(app.provider.is_idle());
     first.answer("200 OK\r\nlink: <a>\r\nlink: <b>", &"x".repeat(400_000));
     app.provider.receive().answer("200 OK", &"x".repeat(400_001));
-    let flood = "The answer was HTTP 200, with more than 400000 bytes. Ask for less, or raise answer_bytes_max of the destination.";
+    let flood = "The response was HTTP 200, with more than 400000 bytes. Request less data, or raise answer_bytes_max \
+                 of the destination.";
     app.await_entries(&["<a>, <b> 400000", flood]);
 }
 
@@ -68,7 +69,7 @@ fn an_answer_arrives_whole_or_is_refused_for_its_size() {
 fn an_attempt_ends_at_the_timeout_of_its_destination() {
     let app = start("timeout_ms = 200");
     app.mutate("ask");
-    app.await_entries(&["No answer: no reply within 0.2 s"]);
+    app.await_entries(&["No response: no reply within 0.2 s"]);
 }
 
 #[test]

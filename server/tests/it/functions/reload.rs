@@ -46,7 +46,7 @@ fn destinations_secrets_and_the_filter_are_reloaded_together_or_not_at_all() {
     added.receive().answer("200 OK", "");
     let signed = app.server.request("POST", "/hooks/events", &[("x-signature", &sign(secret, "event"))], b"event");
     assert_eq!(signed.status, 200, "{}", signed.text());
-    app.server.await_log("hook answered");
+    app.server.await_log("hook responded");
     let (status, log) = app.server.stop();
     assert!(status.success() && !log.contains("the-next"), "{log}");
 }
@@ -61,7 +61,7 @@ fn a_certificate_that_peers_would_refuse_is_not_taken() {
     let expiry = |audience| reported_expiry(server.get("/metrics", None).text(), audience);
     authority.sign_until("localhost", &dir.path(""), EXPIRY_SECONDS + 1);
     let line = reload(&server);
-    assert!(line.contains("nothing was reloaded") && line.contains("other nodes would refuse"), "{line}");
+    assert!(line.contains("nothing was reloaded") && line.contains("other nodes would reject"), "{line}");
     assert_eq!([expiry("peers"), expiry("clients")], [Some(EXPIRY_SECONDS), None]);
     authority.sign_until("127.0.0.1", &dir.path(""), EXPIRY_SECONDS + 2);
     assert!(reload(&server).contains("reloaded [functions]"));

@@ -117,13 +117,13 @@ fn the_queue_repeats_a_4xx_under_one_message_id_and_gives_up_a_5xx() {
     call(&app, "send", &mail(&json!({ "to": "busy@example.com" })));
     let first = server.receive();
     let (id, error) = failed_job("jobs");
-    assert_eq!(error, "The answer was SMTP 451: 4.3.0 try later");
+    assert_eq!(error, "The response was SMTP 451: 4.3.0 try later");
     command(&app, &format!("jobs retry {id}")).succeed();
     assert_eq!(header(&server.receive(), "Message-ID"), header(&first, "Message-ID"));
     command(&app, &format!("jobs drop {id}")).succeed();
 
     call(&app, "send", &mail(&json!({ "to": "unknown@example.com" })));
-    assert_eq!(failed_job("jobs(failed: true)").1, "The answer was SMTP 550: 5.1.1 no such user");
+    assert_eq!(failed_job("jobs(failed: true)").1, "The response was SMTP 550: 5.1.1 no such user");
     let rejected = std::iter::repeat_with(|| server.receive()).find(|session| session.contains("<unknown@")).unwrap();
     assert_ne!(header(&rejected, "Message-ID"), header(&first, "Message-ID"));
 }
@@ -168,7 +168,7 @@ fn addresses_and_subjects_stay_text() {
         (json!({ "json": mail(&json!({}))["json"], "headers": { "X-Tag": "a" } }), "no header"),
     ] {
         let answer = call(&app, "fetch", &options);
-        assert!(answer.starts_with("554 Vivarium has not sent") && answer.contains(reason), "{options}: {answer}");
+        assert!(answer.starts_with("554 Vivarium did not send") && answer.contains(reason), "{options}: {answer}");
     }
     assert!(server.is_idle());
 }
@@ -267,6 +267,6 @@ fn a_code_arrives_and_one_that_is_refused_is_counted_and_can_be_requested_again(
         await_count("given_up", count);
     }
     await_count("retried", 0);
-    let line = app.await_log("a mail was not sent");
+    let line = app.await_log("an email was not sent");
     assert!(line.contains("status 550") && !line.contains("unknown@"), "{line}");
 }

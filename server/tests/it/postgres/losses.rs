@@ -21,7 +21,7 @@ fn long_a_source_that_went_back_in_time_is_noticed() {
 
     for (since, words) in [
         (String::new(), "its log ends at"),
-        (grow(300_000), "it lacks the transaction"),
+        (grow(300_000), "it is missing the transaction"),
         (
             format!("INSERT INTO items VALUES (2); {} INSERT INTO items VALUES (3);", grow(300_000)),
             "another transaction",
@@ -47,7 +47,7 @@ fn long_a_source_that_went_back_in_time_is_noticed() {
     postgres.copy_data("snapshot", "data");
     postgres.restart();
     postgres.run(&grow(300_000));
-    run(&postgres, "its timeline 1 lacks");
+    run(&postgres, "its timeline 1 is missing");
 
     postgres.write("data/standby.signal", "");
     postgres.restart();

@@ -26,7 +26,7 @@ fn a_restart_keeps_what_no_follower_has_brought() {
          UPDATE users SET boss = 7 WHERE id = 2;",
     );
     let follower = Follower::following(&postgres, &target, &["--restart"]);
-    assert!(follower.said.contains("User keeps 1 record that the source lacks"), "{}", follower.said);
+    assert!(follower.said.contains("User keeps 1 record that the source does not have"), "{}", follower.said);
     follower.stop();
     let rows = "SELECT id, email, team, boss FROM users WHERE id <> 3 ORDER BY id; SELECT * FROM teams ORDER BY id;";
     assert_eq!(target.sql(rows), postgres.run(rows));
@@ -74,7 +74,9 @@ fn a_follower_reports_new_declarations_and_strict_refuses_them_at_the_end() {
     postgres.run(declarations);
     follower.after("unique key (1), check (1), default (1).").stop();
     postgres.run("INSERT INTO t VALUES (1);");
-    Follower::start(&postgres, &target, &["--strict"]).interrupted().end(4, "--strict refuses a schema that lacks");
+    Follower::start(&postgres, &target, &["--strict"])
+        .interrupted()
+        .end(4, "--strict rejects a schema that is missing");
     assert_eq!(target.sql("SELECT * FROM t;"), "1|2\n");
     target.sql(declarations);
     Follower::following(&postgres, &target, &["--strict"]).stop();

@@ -61,7 +61,7 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
         for mut viewer in viewers(log, invariant) {
             let answer = Answer::of(&database.execute(viewer.request.clone().into(), &viewer.session).await);
             if !matches!(answer, Answer::Data(_)) {
-                return Err(input(operation, &format!("The invariant {} is refused: {answer}", operation.name)));
+                return Err(input(operation, &format!("The invariant {} was rejected: {answer}", operation.name)));
             }
             viewer.see(invariant, answer).map_err(|finding| finding.violation())?;
             if let Some(reason) = viewer.failure.filter(|_| !invariant.is_final) {
@@ -306,7 +306,7 @@ impl Viewer {
     fn see(&mut self, invariant: &Invariant, answer: Answer) -> Result<Value, Box<Finding>> {
         let operation = &invariant.operation;
         let Answer::Data(data) = answer else {
-            self.failure = Some(format!("it is refused with {answer}"));
+            self.failure = Some(format!("it was rejected with {answer}"));
             return Ok(std::mem::replace(&mut self.answer, json!({ "refused": true })));
         };
         if let Some(error) = operation.full_page(&data) {

@@ -69,7 +69,7 @@ async fn refused_writes(past: &Past<'_>, log: &Log, before: u64) -> Result<Vec<F
                 let Some(cell) = past.stored(collection, id, version).await? else { continue };
                 let broken = checks.iter().find(|(_, check)| !check.holds(Document::trusted(&cell.value)));
                 if let Some((name, _)) = broken.filter(|_| found.insert(log.steps[step].place)) {
-                    let message = format!("it writes a record that the migration's check of {name} refuses");
+                    let message = format!("it writes a record that the migration's check of {name} rejects");
                     findings.push(log.finding("migration", step, message));
                 }
             }

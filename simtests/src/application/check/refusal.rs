@@ -10,12 +10,12 @@ pub(super) fn check(log: &Log) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, step) in log.steps.iter().enumerate() {
         if log.declared(index).must_be_refused && step.record.has_succeeded() {
-            findings.push(log.finding("expect", index, "it must be refused, but it succeeded".to_owned()));
+            findings.push(log.finding("expect", index, "it must be rejected, but it succeeded".to_owned()));
         }
 
         let Outcome::Refused { code, message } = &step.record.outcome else { continue };
         if log.declared(index).must_be_refused && step.is_selection_refused {
-            let message = format!("it must be refused, but only its selection was: {message}");
+            let message = format!("it must be rejected, but only its selection was: {message}");
             findings.push(log.finding("expect", index, message));
         }
 
@@ -27,7 +27,7 @@ pub(super) fn check(log: &Log) -> Vec<Finding> {
             || ALWAYS_ALLOWED.contains(&code.as_str())
             || is_migrated && INVALID.contains(&code.as_str());
         if !is_allowed {
-            let message = format!("it was refused with {name}, which its `refusals` do not list: {message}");
+            let message = format!("it was rejected with {name}, which its `refusals` do not list: {message}");
             findings.push(log.finding("expect", index, message));
         }
     }

@@ -117,8 +117,7 @@ impl Replay {
             }
             let (again, first) = (Answer::of(&response), Answer::of(&witnessed.response));
             if again != first {
-                let message =
-                    format!("it was answered {first}, but after the same commits alone it is answered {again}");
+                let message = format!("it returned {first}, but after the same commits alone it returns {again}");
                 return Ok(Some((commit.step, message)));
             }
         }

@@ -37,7 +37,7 @@ fn misreported(past: &Past<'_>, step: &LoggedStep) -> Option<String> {
             Some(format!("it was acknowledged at version {version}, but its commit is {committed:?}"))
         }
         (Outcome::Refused { code, .. }, Some(version)) => {
-            Some(format!("it was refused with {code}, but committed at version {version}"))
+            Some(format!("it was rejected with {code}, but committed at version {version}"))
         }
         _ => None,
     })
@@ -53,7 +53,7 @@ async fn wrong_answer(past: &Past<'_>, step: &LoggedStep) -> Result<Option<Strin
             _ => !call.request.query.contains("SNAPSHOT"),
         };
         if is_comparable && right != Answer::Data(call.data.clone()) {
-            return Ok(Some(format!("it was answered {}, but version {version} has {right}", call.data)));
+            return Ok(Some(format!("it returned {}, but version {version} has {right}", call.data)));
         }
     }
     Ok(None)

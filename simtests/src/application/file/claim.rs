@@ -90,7 +90,9 @@ impl Claim {
     pub(super) fn named<'w>(claims: &[Claim], words: impl Iterator<Item = &'w str>) -> Result<Variables, String> {
         let parse = |word: &str| {
             let Some((path, text)) = word.split_once('=').filter(|(path, _)| !path.is_empty()) else {
-                return Err(format!("\"{word}\" is no claim: write a role, and then claims as in \"user org=acme\"."));
+                return Err(format!(
+                    "\"{word}\" is not a claim: write a role, and then claims as in \"user org=acme\"."
+                ));
             };
             let known = claims.iter().find(|claim| claim.path == path);
             // A function or the next schema may read a claim that this schema does not.

@@ -62,7 +62,7 @@ impl Route {
         }
         let given = used.given("answers").and_then(|answers| answers.as_list()).unwrap_or_default();
         let answers = given.iter().map(|answer| {
-            let usage = "An answer has a status from 200 to 599, and may have json, headers as [{ name, value }], and \
+            let usage = "A response has a status from 200 to 599, and may have json, headers as [{ name, value }], and \
                          takesMs up to 60000.";
             Answer::parse(&template(answer)).ok_or_else(|| used.source.error(answer.location(), usage))
         });
@@ -261,10 +261,10 @@ query All { refunds { totalCount } }"#;
     fn mistakes_are_named_with_their_place() {
         let cases = [
             ("Refund @collection", "Refund", "w:2:1: Refund records requests, so it needs @collection too."),
-            ("402", "99", "w:3:66: An answer has a status"),
-            ("status: 402", "status: 402, body: 1", "w:3:66: An answer has a status"),
-            ("status: 402", "status: 402, takesMs: 60001", "w:3:66: An answer has a status"),
-            ("status: 402", "status: 402, headers: [{ name: \"a\" }]", "w:3:66: An answer has a status"),
+            ("402", "99", "w:3:66: A response has a status"),
+            ("status: 402", "status: 402, body: 1", "w:3:66: A response has a status"),
+            ("status: 402", "status: 402, takesMs: 60001", "w:3:66: A response has a status"),
+            ("status: 402", "status: 402, headers: [{ name: \"a\" }]", "w:3:66: A response has a status"),
             ("\"post\"", "\"send\"", "w:2:35: `method` is one of"),
             ("\"/orders", "\"orders", "w:2:49: `path` begins with a slash"),
             ("name: \"sms\"", "nam: \"sms\"", "w:5:55: @destination has no argument nam"),

@@ -106,7 +106,7 @@ const BAD: &[(&str, &str)] = &[
     ("query Q @step(as: ^user) { sales { totalCount } }", "a text in double quotes"),
     ("query Q @step(as: ^\"clerc\") { products { totalCount } }", "Did you mean clerk?"),
     ("query Q @step(as: ^\"admin org=a\") { __typename }", "has no JWT"),
-    ("query Q @step(as: ^\"user org=a b\") { __typename }", "\"b\" is no claim"),
+    ("query Q @step(as: ^\"user org=a b\") { __typename }", "\"b\" is not a claim"),
     ("query Q(^$jwt_orgs: ID) @step(as: \"user org=a\") { __typename }", "Did you mean jwt_org?"),
     ("query Q @step(as: \"clerk\") { ^sales { totalCount } }", "In the API of \"clerk\""),
     ("query Q ^@setup { sales { totalCount } }", "belongs on a mutation, not on this query"),
@@ -180,7 +180,7 @@ fn mistakes_in_a_webhook_are_named() {
         ("n: $n", "n: $m", "Paid does not declare $m."),
         ("{ __typename }", "{ deleteSale(by: { id: 1 }) { deletedId } }", "select only { __typename }"),
         ("json:", "headers: [{ name: \"a\" }], json:", "A header is written as"),
-        ("refusals: []", "expect: \"n > 0\"", "no answer to test"),
+        ("refusals: []", "expect: \"n > 0\"", "no response to test"),
         ("refusals: []", "refusals: [NOT_FOUND]", "texts in double quotes"),
         ("@step(refusals: [])", "@setup", "give only one"),
     ];
@@ -229,7 +229,7 @@ fn a_step_that_must_be_refused_may_use_what_only_an_admin_has() {
     assert!(peek.must_be_refused && peek.refusals.is_none() && peek.operation.caller.is_user());
     assert!(found("refused: false", "totalCount").contains("In the API of \"user\""));
     assert!(found("refused: true", "totalCuont").contains("totalCuont"));
-    assert!(found("refused: true, expect: \"true\"", "totalCount").contains("has no answer"));
+    assert!(found("refused: true, expect: \"true\"", "totalCount").contains("has no response"));
 }
 
 #[test]
@@ -245,7 +245,9 @@ fn a_seed_becomes_a_setup_on_its_own_lines_and_leaves_the_steps_to_be_generated(
     assert!(application.steps().all(|step| step.operation.position.file == GENERATED));
     let [record] = &application.records[..] else { panic!("the file has one record") };
     assert_eq!((record.collection.as_str(), record.position.line), ("Sale", 2));
-    assert!(errors(&[("s", SCHEMA), ("Sale.jsonl", "[]")]).starts_with("Sale.jsonl:1:1: This line is no JSON object."));
+    assert!(
+        errors(&[("s", SCHEMA), ("Sale.jsonl", "[]")]).starts_with("Sale.jsonl:1:1: This line is not a JSON object.")
+    );
     assert!(errors(&[("s", SCHEMA), ("Sold.jsonl", "{}")]).contains("the name of a collection"));
 }
 
@@ -312,13 +314,13 @@ fn what_tests_less_than_it_seems_to_is_named_and_stays_valid() {
     assert_eq!(warnings(&edit("other", "edit")), format!("{unused} \"other\". []"));
     assert_eq!(
         warnings(&edit("stokc", "edit")),
-        format!("{unused} \"stokc\", and $stock of Save gets drawn values. [Save]")
+        format!("{unused} \"stokc\", and $stock of Save gets generated values. [Save]")
     );
     let split = warnings(&edit("stock", "edti"));
-    assert!(split.contains("$stock of Save in the flow \"edti\" gets drawn values. [Save]"), "{split}");
+    assert!(split.contains("$stock of Save in the flow \"edti\" gets generated values. [Save]"), "{split}");
     assert!(split.contains("2: Save is the only step of the flow \"edti\". Did you mean edit? []"), "{split}");
     let constant = warnings(&format!("query Idle @invariant(expr: \"1 == 1\") {{ sales {{ totalCount }} }}\n{STOCK}"));
-    assert_eq!(constant, "1: The invariant Idle reads nothing of its answer, so no data can break it. [Idle]");
+    assert_eq!(constant, "1: The invariant Idle reads nothing from its response, so no data can break it. [Idle]");
     let from_mutation = |root: &str| {
         let text = edit("stock", "edit").replace("query Look", "mutation Look");
         warnings(&text.replace(r#"product(by: { sku: "a" }) { stock @export(as: "stock") }"#, root))

@@ -310,13 +310,13 @@ impl Valid<'_> {
         if let Some(step) = step.filter(|step| must_be_refused(Some(*step)))
             && (step.given("expect").is_some() || !operation.exports.is_empty())
         {
-            let message = "A step that must be refused has no answer, so it can have neither `expect` nor @export.";
+            let message = "A step that must be rejected has no response, so it can have neither `expect` nor @export.";
             return Err(step.error("refused", message).into());
         }
         let webhook = webhook.map(|webhook| Webhook::compile(webhook, &operation, catalog)).transpose()?;
         if let Some(step) = step.filter(|step| webhook.is_some() && step.given("expect").is_some()) {
             return Err(step
-                .error("expect", "A webhook has no answer to test: use `refusals`, or an invariant.")
+                .error("expect", "A webhook has no response to test: use `refusals`, or an invariant.")
                 .into());
         }
         if operation.kind == OperationKind::Subscription {
@@ -372,7 +372,7 @@ impl Valid<'_> {
                     }
                     None if name.starts_with("jwt_") && scope.known.contains_key("jwt_sub") => {
                         let meant = did_you_mean(name, scope.known.keys().map(String::as_str));
-                        Some(format!("${name} is no claim of \"{}\".{meant}", operation.caller))
+                        Some(format!("${name} is not a claim of \"{}\".{meant}", operation.caller))
                     }
                     None => None,
                 };

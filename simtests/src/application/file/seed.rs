@@ -93,7 +93,7 @@ pub(super) fn records(sources: &[Source], catalog: &Catalog) -> Result<Vec<SeedR
         for (line, text) in (1..).zip(source.text[source.content()].lines()).filter(|(_, it)| !it.trim().is_empty()) {
             let position = Position { file: source.name.clone(), line, column: 1 };
             let fields = serde_json::from_str(text).ok().filter(Json::is_object);
-            let fields = fields.ok_or_else(|| Error::new(&position, "This line is no JSON object."))?;
+            let fields = fields.ok_or_else(|| Error::new(&position, "This line is not a JSON object."))?;
             records.push(SeedRecord { collection: collection.name.clone(), position, fields });
         }
     }

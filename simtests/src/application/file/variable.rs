@@ -103,7 +103,7 @@ impl Draw {
         };
         match given[..] {
             ["of"] => match draw.given("of").and_then(|list| list.as_list()).unwrap_or_default() {
-                [] => Err(draw.error("of", "The list is empty, so nothing can be drawn from it.")),
+                [] => Err(draw.error("of", "The list is empty, so no value can be picked from it.")),
                 choices => choices.iter().map(checked).collect::<Result<_, _>>().map(Draw::Of),
             },
             ["max", "min"] => {

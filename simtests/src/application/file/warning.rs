@@ -42,7 +42,7 @@ impl Application {
         }
         for invariant in self.invariants.iter().filter(|invariant| !invariant.expression.reads_answer()) {
             let name = &invariant.operation.name;
-            let message = format!("The invariant {name} reads nothing of its answer, so no data can break it.");
+            let message = format!("The invariant {name} reads nothing from its response, so no data can break it.");
             let error = Error::new(&invariant.expression.position, message);
             warnings.push(Warning { error, voids: Some(name.clone()) });
         }
@@ -113,7 +113,7 @@ impl Application {
 /// A step that must be refused, and that its caller's API refuses before any rule is asked.
 fn invalid_step(step: &Step) -> Option<Warning> {
     let Error { position, message } = step.invalidity.as_ref()?;
-    let message = format!("{} tests only that the API refuses this: {message}", step.operation.name);
+    let message = format!("{} tests only that the API rejects this: {message}", step.operation.name);
     Some(Warning { error: Error::new(position, message), voids: None })
 }
 
@@ -141,7 +141,7 @@ fn unused_export(flow: &Flow, at: usize, export: &Export, drawn: &[Drawn<'_>]) -
             } else {
                 format!(" in the flow \"{}\"", meant.flow.name)
             };
-            message += &format!(", and ${} of {}{place} gets drawn values.", meant.variable.name, name_of(meant));
+            message += &format!(", and ${} of {}{place} gets generated values.", meant.variable.name, name_of(meant));
         }
         None => message.push('.'),
     }

@@ -37,8 +37,8 @@ const HEADER: &str = "\
 
 const GUESSES: &str = "
 # The schema does not say what functions need, so this workload guesses. Until you remove the next line, it is no failure
-# if a function refuses every call, if another export never runs, or if code throws after a request while no @destination
-# is declared.
+# if a function rejects every call, if another export never runs, or if code throws after a request while no
+# @destination is declared.
 extend schema @guessed
 ";
 

@@ -110,7 +110,8 @@ impl<'a> Shaper<'a> {
             }
             Selection::FragmentSpread(spread) => {
                 let name = spread.fragment_name.as_str();
-                let fragment = &definitions.fragments.get(name).ok_or(format!("it lacks the fragment {name}"))?.node;
+                let fragment =
+                    &definitions.fragments.get(name).ok_or(format!("it is missing the fragment {name}"))?.node;
                 let inner = fragment.type_condition.as_str();
                 (format!("... on {inner}"), &spread.directives, inner, fragment.selection_set.as_slice())
             }

@@ -131,7 +131,7 @@ impl Shape {
         let name = sent.name.as_deref();
         let operation =
             operations.find(|each| name.is_none_or(|name| each.name.as_ref().is_some_and(|own| *own == name)));
-        let operation = operation.ok_or("its document lacks it")?;
+        let operation = operation.ok_or("it is missing from its document")?;
         let (draft, directives, inputs) = Shaper::draft((catalog, api), &definitions, operation)?;
         if draft.body.starts_with("__") && draft.body.lines().all(|line| line.trim_start().starts_with("__")) {
             return Err("it reads only the schema".to_owned());

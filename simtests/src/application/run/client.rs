@@ -254,8 +254,8 @@ impl Flow<'_> {
         }
         let reason = match fate {
             CallFate { request: Delivery::Lost, .. } => "the request was lost",
-            CallFate { answer: Delivery::Lost, .. } => "the answer was lost",
-            _ => "no answer came in time",
+            CallFate { answer: Delivery::Lost, .. } => "the response was lost",
+            _ => "no response arrived in time",
         };
         let answer = await_answer(answered, patience, reason).await;
         run.end_attempt(attempt, &answer);

@@ -84,7 +84,7 @@ impl Run {
         let attempt = &mut log.requests[sent].attempt;
         (attempt.ended_micros, attempt.is_answer_lost) = (Some(trace::micros()), fate.is_answer_lost);
         delivery.finish(match reply {
-            None => Err("no answer came in time".to_owned()),
+            None => Err("no response arrived in time".to_owned()),
             Some(_) if fate.is_answer_lost => Err("the connection was reset".to_owned()),
             Some(reply) => Ok(reply),
         });

@@ -36,7 +36,7 @@ impl Run {
         let time_max = FINISH_TIME_MAX + Duration::from_micros(due_micros.saturating_sub(trace::micros()));
         let (subject, message) = match timeout(time_max, finish).await {
             Ok(None) => return,
-            Ok(Some(reason)) => ("refused", format!("the migration is refused: {reason}")),
+            Ok(Some(reason)) => ("refused", format!("the migration was rejected: {reason}")),
             Err(_) => ("unfinished", format!("the migration is unfinished {FINISH_TIME_MAX:?} after healing")),
         };
         self.log().findings.push(Finding {
@@ -62,7 +62,7 @@ impl Run {
     }
 
     fn note_end(&self, refusal: Option<String>) {
-        trace::event("operator", &format!("the migration ends; refusal: {refusal:?}"), &[]);
+        trace::event("operator", &format!("the migration finishes; rejection: {refusal:?}"), &[]);
         if let Some(record) = &mut self.log().migration {
             (record.ended_micros, record.refusal) = (Some(trace::micros()), refusal);
         }

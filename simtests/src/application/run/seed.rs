@@ -34,7 +34,7 @@ pub(super) async fn import(database: &Database, catalog: &Catalog, records: &[Se
             let left_at_last = written.waiting.first().filter(|_| stage == Stage::Last);
             if let Some(BulkRefusal { row, field, message, .. }) = written.refused.first().or(left_at_last) {
                 let field = if field.is_empty() { String::new() } else { format!(" at {field}") };
-                return Err(input(batch[*row].record, &format!("The record is refused{field}: {message}")));
+                return Err(input(batch[*row].record, &format!("The record was rejected{field}: {message}")));
             }
             for BulkRefusal { row, begun, .. } in written.waiting {
                 waiting.push(Pending { is_begun: batch[row].is_begun || begun, ..batch[row] });

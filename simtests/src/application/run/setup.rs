@@ -132,7 +132,7 @@ impl Run {
     /// The schema was checked with the files, so its errors now are about the module.
     fn refusal(&self, error: &database::Error) -> String {
         let (database::Error::Schema(errors), Some(module)) = (error, &self.plan.functions) else {
-            return format!("The schema is refused: {error}");
+            return format!("The schema was rejected: {error}");
         };
         let line = |error: &SchemaError| match error.rule {
             SchemaError::MODULE => format!("{}: {}", locate(module, error.line, error.column), error.message),

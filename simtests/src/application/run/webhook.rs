@@ -112,7 +112,7 @@ pub(super) async fn call(database: &Database, request: HookRequest) -> Response 
     let failure = match database.call_hook(request).await {
         Ok(answer) if answer.status < 300 => None,
         Ok(answer) => {
-            let message = format!("The hook answers {}.", answer.status);
+            let message = format!("The hook returned {}.", answer.status);
             Some(ApiError::new(Code::Rejected, message))
         }
         Err(failure) => Some(failure),

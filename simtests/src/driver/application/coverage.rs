@@ -112,14 +112,14 @@ impl Coverage {
     /// What was never exercised, except for the steps, invariants, collections and exports that are named.
     pub fn gaps(&self, excused: &[String]) -> Vec<String> {
         let steps = self.steps.iter().filter(|step| !step.is_exercised() && !excused.contains(&step.name));
-        let unreached = "no seed reached it; an earlier step ends its flow, or more seeds are needed";
+        let unreached = "no seed reached it; an earlier step stops its flow, or more seeds are needed";
         let steps = steps.map(|step| gap(&never_exercised(step, unreached), &step.name));
         let invariants = self.invariants.iter().filter(|one| !excused.contains(&one.name)).filter_map(|one| {
             if let Some(words) = blindness(one).filter(|_| !one.has_matched) {
                 return Some(gap(&words, &one.name));
             }
             let why = match one.commits {
-                0 if self.changed_data => "was never checked: its users were gone, or its answers are unknown",
+                0 if self.changed_data => "was never checked: its users were gone, or its responses are unknown",
                 _ if !one.saw_data => "saw only empty data",
                 _ => return None,
             };
@@ -159,7 +159,7 @@ impl Coverage {
             let mut warning = format!("--allow coverage:{name} was not needed.");
             if let Some(step) = self.steps.iter().find(|step| step.name == *name && step.succeeded > 0) {
                 let times = count(step.succeeded, "time");
-                warning += &format!(" {name} succeeded {times}. If it must be refused, give it @step(refused: true).");
+                warning += &format!(" {name} succeeded {times}. If it must be rejected, give it @step(refused: true).");
             }
             warnings.push(warning);
         }
@@ -187,10 +187,10 @@ impl Coverage {
     /// A table of the steps, and a line for each invariant, exhausted variable, unfinished job and allowed finding.
     pub fn table(&self) -> String {
         let width = self.steps.iter().map(|step| step.name.len()).max().unwrap_or(0).max("step".len());
-        let mut rows = vec![format!("  {:width$}  succeeded  refused  commonest refusal", "step")];
+        let mut rows = vec![format!("  {:width$}  succeeded  rejected  most common error", "step")];
         for step in &self.steps {
             let (refused, refusal) = (refused(step), commonest_refusal(step).unwrap_or_default());
-            rows.push(format!("  {:width$}  {:>9}  {refused:>7}  {refusal}", step.name, step.succeeded));
+            rows.push(format!("  {:width$}  {:>9}  {refused:>8}  {refusal}", step.name, step.succeeded));
         }
         let checked = |one: &InvariantRecord| match one.is_final {
             true => format!("  {} was checked at the end of {}", one.name, count(one.commits, "seed")),
@@ -200,7 +200,7 @@ impl Coverage {
         rows.extend(self.events.rows());
         rows.extend(self.routes.rows());
         for step in &self.steps {
-            rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which ended its flow", step.name)));
+            rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which stopped its flow", step.name)));
         }
         for (name, (seeds, reason)) in &self.unfinished_jobs {
             rows.push(format!("  a job of {name} was left in {}: {reason}", count(*seeds, "seed")));
@@ -236,14 +236,14 @@ pub fn never_ran(exports: &ExportCoverage, invariants: &[InvariantRecord]) -> Op
 /// Says that a step never ended as it is meant to, and why; `otherwise` is the reason if its counts have none.
 pub fn never_exercised(step: &OperationCounts, otherwise: &str) -> String {
     let why = refusal_words(step).unwrap_or_else(|| otherwise.to_owned());
-    let never = if step.must_be_refused { "was never refused by the application" } else { "never succeeded" };
+    let never = if step.must_be_refused { "was never rejected by the application" } else { "never succeeded" };
     printable(&format!("{} ({}) {never}: {why}", step.name, step.location))
 }
 
 /// Why a step did not succeed, if its counts tell.
 pub fn refusal_words(step: &OperationCounts) -> Option<String> {
     match commonest_refusal(step) {
-        Some(refusal) => Some(format!("refused {}, mostly with {refusal}", count(refused(step), "time"))),
+        Some(refusal) => Some(format!("rejected {}, mostly with {refusal}", count(refused(step), "time"))),
         None if step.skipped > 0 => Some("its `if` was always false".to_owned()),
         None => exhaustion(step),
     }
@@ -303,7 +303,7 @@ mod tests {
         let mut coverage = Coverage::new(&record(0, &[]));
         coverage.add(&record(0, &[("A", 2), ("B", 3)]));
         coverage.add(&record(0, &[("A", 2)]));
-        let gap = "Buy (w:3) never succeeded: refused 7 times, mostly with A: no.";
+        let gap = "Buy (w:3) never succeeded: rejected 7 times, mostly with A: no.";
         assert_eq!(coverage.gaps(&[]), [format!("{gap} If that is intended: --allow coverage:Buy")]);
         assert_eq!(coverage.gaps(&["Buy".into()]), ["no step succeeded, so nothing was tested"]);
         coverage.add(&record(1, &[]));
@@ -316,7 +316,7 @@ mod tests {
         calm.operations[0].must_be_refused = true;
         let mut coverage = Coverage::new(&calm);
         coverage.add(&record(0, &[("TRANSACTION_CONFLICT", 2)]));
-        assert!(coverage.gaps(&[])[0].starts_with("Buy (w:3) was never refused by the application"));
+        assert!(coverage.gaps(&[])[0].starts_with("Buy (w:3) was never rejected by the application"));
         coverage.add(&record(0, &[("FORBIDDEN", 1)]));
         assert!(coverage.gaps(&[]).is_empty());
     }

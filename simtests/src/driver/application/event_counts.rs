@@ -93,7 +93,7 @@ impl EventCounts {
             let answers = if answers.is_empty() { "none".to_owned() } else { answers.join(", ") };
             let requests = count(*requests, "request");
             let attempts = count(*attempts, "attempt");
-            rows.push(format!("  {name} got {requests} in {attempts}, and answered {answers}"));
+            rows.push(format!("  {name} got {requests} in {attempts}, and returned {answers}"));
             if *dropped > 0 {
                 let dropped = count(*dropped, "repeat");
                 rows.push(format!(

@@ -136,7 +136,7 @@ pub(super) fn contents(plan: &Plan) -> String {
     if let Some(cluster) = &plan.cluster {
         kinds.extend(cluster.faults.iter().map(|scheduled| report::fault_kind(&scheduled.fault)));
         let others = [
-            (cluster.calls.answers_lost > 0, "lost answers"),
+            (cluster.calls.answers_lost > 0, "lost responses"),
             (cluster.calls.requests_lost > 0, "lost requests"),
             (cluster.calls.late > 0, "late calls"),
             (cluster.calls.doubled > 0, "doubled requests"),

@@ -85,7 +85,7 @@ impl Migrated {
                     successes += same.filter(|step| step.has_succeeded()).count() as u64;
                 }
             }
-            let why = refusal_words(counts).unwrap_or_else(|| "its flow ended before it was sent".to_owned());
+            let why = refusal_words(counts).unwrap_or_else(|| "its flow stopped before it was sent".to_owned());
             let words =
                 format!("({}) never succeeded after the migration: {}", counts.location, why.trim_end_matches('.'));
             if successes >= SUCCESSES_MIN {

@@ -21,7 +21,8 @@ const STATISTICS_BYTES_MAX: usize = 64 * BYTES_MAX;
 #[command(next_help_heading = "Applications")]
 pub struct ApplicationOptions {
     /// GraphQL files: type definitions are the schema, operations the workload. With only a schema, operations are
-    /// generated. In an app's root, the schema, the seed and the functions are by default those of its folder vivarium/.
+    /// generated. In an app's root, the schema, the seed and the functions are by default those of its directory
+    /// vivarium/.
     #[arg(group = "input", conflicts_with_all = ["workload", "black_box", "images"])]
     pub files: Vec<PathBuf>,
     /// Read `{"files": [{"name", "text"}], "functions": {"name", "text"}, "migrate": {"name", "text"}}` from standard input,
@@ -31,7 +32,7 @@ pub struct ApplicationOptions {
     /// The JavaScript or TypeScript module with the schema's functions.
     #[arg(long, value_name = "FILE", requires = "input")]
     pub functions: Option<PathBuf>,
-    /// Apply this schema at a drawn moment of each run.
+    /// Apply this schema at a random moment of each run.
     #[arg(long, value_name = "FILE", requires = "input")]
     pub migrate: Option<PathBuf>,
     /// Write the results to this file as JUnit XML.

@@ -44,7 +44,7 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         for step in steps.filter(|step| !step.is_exercised() && flows.contains(&step.flow.as_str())) {
             output.say(&format!(
                 "note: {}",
-                coverage::never_exercised(step, "its flow ended before it, or no answer came")
+                coverage::never_exercised(step, "its flow stopped before it, or no response arrived")
             ));
         }
         let next = plan.application.as_ref().and_then(ApplicationPlan::next_schema);

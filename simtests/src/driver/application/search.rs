@@ -98,7 +98,7 @@ impl<'a> Search<'a> {
             if is_generated && results.gaps.as_ref().is_none_or(|gaps| !gaps.is_empty() || !results.stopped.is_empty())
             {
                 self.output
-                    .say(&format!("generated.graphql is no file: `{} init` prints it from the schema.", program()));
+                    .say(&format!("generated.graphql is not a file: `{} init` prints it from the schema.", program()));
             }
         } else {
             results.told = self.tell(vec![Failure { plan, report }])?;

@@ -19,8 +19,10 @@ impl Binder<'_> {
             return self.call("@@", vec![column, text]);
         }
         let language = self.language(&column.expr).ok_or_else(|| {
-            Error::unsupported("@@ on anything but a column with @search")
-                .with_hint("Give the field @search in the SDL. Use @@ in the query that names its table, not on a subquery's result.")
+            Error::unsupported("@@ on anything but a column with @search").with_hint(
+                "Give the field @search in the SDL. Use @@ in the query that references its table, not on a \
+                            subquery's result.",
+            )
         })?;
         if matches!(column.ty.element().unwrap_or(column.ty), Type::Json | Type::Jsonb) {
             return Err(Error::unsupported("@@ for the words of JSON").with_hint("Use search('table', text) in FROM."));

@@ -179,7 +179,7 @@ fn every_kind_of_foreign_key_is_kept_and_the_summary_begins_with_those_that_chan
       foreign key h: applies to all partitions of visits
       foreign key g: keeps only ON DELETE RESTRICT: this statement with SET NULL ( is not supported
       policy own on docs: left out: write an @access rule
-      column type users.t1, users.t2, users.t3, users.t4, users.t5 and 2 more: timestamps without a zone are taken as UTC; --time-zone names another
+      column type users.t1, users.t2, users.t3, users.t4, users.t5 and 2 more: timestamps without a zone are taken as UTC; --time-zone specifies another
       partition old_visits: its rows are in visits
       The schema that --dry-run writes lists all of them in comments.
     ");

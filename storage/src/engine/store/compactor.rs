@@ -351,7 +351,7 @@ impl Compactor {
             _ => false,
         };
         if !fits {
-            tracing::warn!(table = table.name(), bytes = extent.bytes, "the disk has no room to compact a table");
+            tracing::warn!(table = table.name(), bytes = extent.bytes, "the disk has no free space to compact a table");
             return Ok(false);
         }
         sometimes("a table is merged for its dead rows");

@@ -114,7 +114,7 @@ class AsyncTransport:
                             delivered, after = position, message.token
                             self.session.observe(message.version)
                             yield message
-                delay = retry.delay(node, NetworkError(f"{node} ended the stream"), None)
+                delay = retry.delay(node, NetworkError(f"{node} closed the stream"), None)
             except httpx.RequestError as cause:
                 delay = retry.delay(node, broken(node, cause), None)
             except _InterruptedError as end:

@@ -92,7 +92,7 @@ class Collection(Generic[T]):
             ]
         if near is not None:
             if not isinstance(near, Mapping):
-                raise TypeError('`near` names the field of its origin: near={"embedding": vector}')
+                raise TypeError('`near` must specify the field of its origin: near={"embedding": vector}')
             search["near"] = {self._codec.path([field])[0]: origin for field, origin in near.items()}
         page = {"search": search, "first": limit, "offset": offset}
         found = self._edges({**filter_params(self._codec, where, filters), **page})

@@ -16,7 +16,7 @@ use crate::{GlobalId, Input, scalar};
 use vivarium_storage::{DocumentId, ValueRef};
 
 pub(super) const NO_CALLER: &str =
-    "it names no caller. Add role: \"user\" for signed-in users, or role: \"public\" for every caller.";
+    "it does not specify a caller. Add role: \"user\" for signed-in users, or role: \"public\" for every caller.";
 
 /// The rules of a field.
 pub(super) fn field_rules(uses: &Directives<'_>) -> Vec<Rule> {

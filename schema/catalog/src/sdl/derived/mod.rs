@@ -193,7 +193,9 @@ impl<'a, 'b> Resolver<'a, 'b> {
             let found = paths.name(part.target);
             match abstract_type {
                 Some(each) if !each.members.contains(&part.target) => {
-                    return Err(format!("it leads to {found}, which {type_name} lacks: add it there, or leave it out"));
+                    return Err(format!(
+                        "it leads to {found}, which {type_name} does not have: add it there, or leave it out"
+                    ));
                 }
                 None if found != type_name => {
                     return Err(format!("it leads to {found}, and the field has the type {type_name}"));

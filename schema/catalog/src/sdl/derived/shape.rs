@@ -14,7 +14,7 @@ const REFUSED: [(&[&str], &str); 4] = [
     (&["unique", "index", "check", "precision", "search", "encrypted"], STORE_IT),
     (&["default", "updatedAt", "autoIncrement", "sequence", "readOnly", "vector", "convert"], "Remove that."),
     (&["column", "foreignKey"], "SQL does not show the field: remove that."),
-    (&["relation"], "The relations that it names have their own: remove that."),
+    (&["relation"], "The relations that it references have their own: remove that."),
 ];
 
 pub(in crate::sdl) const STORE_IT: &str = "Declare an ordinary field instead, and let a @trigger keep it current.";

@@ -89,7 +89,7 @@ impl Action {
         };
         let awaited = pending.awaited_destination().filter(|_| self.caller.has_diagnostics());
         let awaited = awaited.map(|name| format!(" It was waiting for the destination {name:?}.")).unwrap_or_default();
-        let message = format!("The action {} did not end within {limit} ms{setting}.{awaited}", self.name);
+        let message = format!("The action {} did not finish within {limit} ms{setting}.{awaited}", self.name);
         ApiError::new(Code::DeadlineExceeded, message).with("limit", limit)
     }
 }

@@ -107,7 +107,10 @@ impl Asked {
         let upload = parse(&given)?;
         let Some(url) = upload.stored_url() else {
             if upload.content(&self.request.uploads).is_none() {
-                return Err(bad_file("It is no upload of this request, and lacks the url of a stored file.").into());
+                return Err(bad_file(
+                    "It is not an upload of this request, and does not have the url of a stored file.",
+                )
+                .into());
             }
             let (file, content) = upload.resolve(&self.request.uploads).map_err(|reason| bad_file(&reason))?;
             return Ok(Found { file, origin: Origin::Request(content) });

@@ -224,7 +224,8 @@ fn check_not_paused(database: &Database, transaction: &mut Transaction) -> Resul
         Some(Pause::Restored) => "this database is a restored copy",
         Some(_) => "the jobs of this database are paused",
     };
-    let message = format!("Actions do not run, because {reason}. An admin can end that with `vivarium jobs resume`.");
+    let message =
+        format!("Actions do not run, because {reason}. An admin can resume them with `vivarium jobs resume`.");
     Err(ApiError::new(Code::Unavailable, message).of_kind(ErrorKind::ActionsPaused).into())
 }
 

@@ -183,7 +183,7 @@ impl<'a> Pending<'a> {
     fn answer_of(&self, Fetch { number, request, .. }: &Fetch, outcome: Result<Reply, String>) -> Answer {
         let name = &request.destination;
         let limits = self.action.asked.database.destination_limits(name);
-        let outcome = outcome.map_err(|reason| format!("No answer: {reason}."));
+        let outcome = outcome.map_err(|reason| format!("No response: {reason}."));
         let json = match outcome.and_then(|reply| reply.members_with_bytes(&limits)) {
             Ok(members) => format!(r#"{{"number":{number},"data":{{{members}}}}}"#),
             Err(reason) => {

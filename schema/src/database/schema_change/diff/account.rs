@@ -54,7 +54,7 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
         }
         (known, collection) => {
             let removed = known.map(|known| {
-                let sentence = "Removes @account: its users can no longer sign in, and their sessions end.";
+                let sentence = "Removes @account: its users can no longer sign in, and their sessions are revoked.";
                 Consequence::access(&known.name, sentence.to_owned(), Effect::ConcernsAll(known.id))
             });
             let added = collection.map(|collection| {
@@ -73,9 +73,9 @@ impl<'a> Users<'a> {
     fn login(self) -> Option<(String, Effect)> {
         match self.argument(|account| account.login) {
             Argument::Absent | Argument::Kept(..) => None,
-            Argument::Removed => {
-                self.for_all("Removes login from @account: nobody can sign in with a password, and all sessions end.")
-            }
+            Argument::Removed => self.for_all(
+                "Removes login from @account: nobody can sign in with a password, and all sessions are revoked.",
+            ),
             Argument::Set(field) => self.for_nulls(
                 field,
                 format!("Users sign in with their {} from now on. Those without one cannot sign in.", field.name),
@@ -87,7 +87,7 @@ impl<'a> Users<'a> {
         match self.argument(|account| account.verified) {
             Argument::Absent | Argument::Kept(..) => None,
             Argument::Removed => {
-                let sentence = "Removes verified from @account: logins need no verification. /auth/sign-up answers with a \
+                let sentence = "Removes verified from @account: logins need no verification. /auth/sign-up returns a \
                                 session, and /auth/email needs the password.";
                 Some((sentence.to_owned(), Effect::None))
             }
@@ -104,7 +104,7 @@ impl<'a> Users<'a> {
         let change = |method: SignInMethod| {
             let way = match method {
                 SignInMethod::Password => "with a password",
-                SignInMethod::Code => "with a code that is mailed to them",
+                SignInMethod::Code => "with a code that is emailed to them",
                 SignInMethod::Provider => "through a provider",
                 SignInMethod::Passkey => "with a passkey",
             };
@@ -185,13 +185,14 @@ impl<'a> Users<'a> {
             let Some(old) = known.value(value.number).filter(|old| old.name != value.name) else { continue };
             let (old, new) = (&old.name, &value.name);
             for coordinate in rules_for(self.next, old) {
-                let sentence =
-                    format!("A rule still says role: \"{old}\". Users whose role becomes {new} lose that access.");
+                let sentence = format!(
+                    "A rule still references role: \"{old}\". Users whose role becomes {new} lose that access."
+                );
                 consequences.push(Consequence::access(&coordinate, sentence, Effect::None));
             }
             for coordinate in rules_for(self.next, new).intersection(&rules_for(self.previous, new)) {
                 let sentence =
-                    format!("A rule already says role: \"{new}\". Users whose role was {old} gain that access.");
+                    format!("A rule already references role: \"{new}\". Users whose role was {old} gain that access.");
                 consequences.push(Consequence::access(coordinate, sentence, Effect::None));
             }
         }

@@ -354,7 +354,7 @@ impl DataCounter<'_> {
     /// Describes what happens to unconvertible values.
     fn unconvertible(&self, owner: Owner, field: FieldId) -> String {
         match self.lost_values(owner, field) {
-            None => "refused if one does not fit".to_owned(),
+            None => "rejected if one does not fit".to_owned(),
             Some(0) => "all fit".to_owned(),
             Some(1) => "1 does not fit and becomes null".to_owned(),
             Some(count) => format!("{count} do not fit and become null"),

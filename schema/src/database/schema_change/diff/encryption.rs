@@ -10,17 +10,21 @@ impl Differ<'_> {
     /// Compares a field with the one whose values or name it takes over.
     pub(super) fn encrypted(&mut self, coordinate: &str, old: &Field, field: &Field) {
         if field.encrypted && !old.encrypted {
-            let what = "Encrypts the field; its indexes serve only equality. Earlier values stay in clear in history, \
-                        in files until they are compacted, and in the backups that are made until that history ends. \
-                        `vivarium encryption status` says when.";
+            let what = "Encrypts the field; its indexes serve only equality. Earlier values stay in plaintext in \
+                        history, in files until they are compacted, and in the backups that are made until that \
+                        history expires. `vivarium encryption status` shows when.";
             self.add(coordinate, Safety::NeedsBackfill, what);
         } else if old.encrypted && !field.encrypted {
-            self.add(coordinate, Safety::Breaking, "No longer encrypts the field: its values may be stored in clear.");
+            self.add(
+                coordinate,
+                Safety::Breaking,
+                "No longer encrypts the field: its values may be stored in plaintext.",
+            );
         } else if self.decrypts_member(old, field) {
             self.add(
                 coordinate,
                 Safety::Breaking,
-                "No longer encrypts all members that it did: they may be stored in clear.",
+                "No longer encrypts all members that it did: they may be stored in plaintext.",
             );
         }
     }

@@ -170,7 +170,7 @@ impl Differ<'_> {
         } else {
             (Safety::Breaking, format!("Changes the type from {from} to {to}. "))
         };
-        let refused = if self.related().is_converted(old) { "; refused if it does not fit" } else { "" };
+        let refused = if self.related().is_converted(old) { "; rejected if it does not fit" } else { "" };
         if let Some((least, what, effect)) = self.related().inverse_changed(owner, old, field) {
             self.add_with(coordinate, safety.max(least), format!("{typed}{what}"), effect);
         } else if from == to {
@@ -333,7 +333,7 @@ impl Differ<'_> {
         if old.vector != field.vector {
             let (safety, text) = match field.vector {
                 Some(new) if new.narrows(old.vector) => {
-                    (Safety::NeedsBackfill, "Changes @vector; refused if a value does not fit.")
+                    (Safety::NeedsBackfill, "Changes @vector; rejected if a value does not fit.")
                 }
                 Some(new) if old.vector.is_some_and(|old| old.metric == new.metric) => {
                     (Safety::Safe, "Changes whether the search for the nearest vectors is approximate.")
@@ -352,11 +352,11 @@ impl Differ<'_> {
                 Some(new) if narrower => (
                     Safety::NeedsBackfill,
                     format!(
-                        "Narrows the precision, and rewrites the values with scale {new}; refused if one does not fit."
+                        "Narrows the precision, and rewrites the values with scale {new}; rejected if one does not fit."
                     ),
                 ),
                 None if narrower => {
-                    (Safety::NeedsBackfill, "Narrows the precision; refused if a value does not fit.".to_owned())
+                    (Safety::NeedsBackfill, "Narrows the precision; rejected if a value does not fit.".to_owned())
                 }
                 Some(_) => {
                     (Safety::NeedsBackfill, "Widens the precision, and writes more digits after the point.".to_owned())
@@ -383,7 +383,8 @@ impl Differ<'_> {
             && before != after
         {
             let text = if is_one_to_one(self.next, field) {
-                "Makes the relation one to one, and builds its index again; refused if two records refer to the same one."
+                "Makes the relation one to one, and builds its index again; rejected if two records refer to the same \
+                 one."
             } else {
                 "Lets several records refer to the same one, and builds the index of the relation again."
             };
@@ -418,21 +419,22 @@ fn added(field: &Field) -> (Safety, &'static str) {
             (Safety::Safe, "Adds the relation.")
         }
         _ if field.computed.is_some() => {
-            (Safety::NeedsBackfill, "Adds the field and computes it for each record; refused where that fails.")
+            (Safety::NeedsBackfill, "Adds the field and computes it for each record; rejected where that fails.")
         }
         _ if field.required && field.can_be_filled() => {
             (Safety::NeedsBackfill, "Adds the field. Existing records get the default.")
         }
         _ if field.auto_increment.is_some() && field.required => (
             Safety::Breaking,
-            "Adds the field as required, and only new records are numbered: refused if there are records.",
+            "Adds the field as required, and only new records are numbered: rejected if there are records.",
         ),
         _ if field.auto_increment.is_some() => {
             (Safety::Safe, "Adds the field. Only new records are numbered; existing ones stay null.")
         }
         _ if field.required => (
             Safety::Breaking,
-            "Adds the field as required, so every create must set it. This is refused if there are records: make the field optional, or add @default.",
+            "Adds the field as required, so every create must set it. This is rejected if there are records: make the \
+             field optional, or add @default.",
         ),
         FieldKind::ToOne { .. } => (Safety::NeedsBackfill, "Adds the relation and its index."),
         _ => (Safety::Safe, "Adds the field."),
@@ -445,10 +447,10 @@ fn missing(old: &Field, field: &Field) -> String {
     let value = match field {
         _ if old.required || !field.required => "",
         field if field.can_be_filled() => " Records without a value get the default.",
-        _ => " Refused if a record has no value.",
+        _ => " Rejected if a record has no value.",
     };
     let is_stricter = old.list.is_some() && elements(field) && !elements(old);
-    let element = if is_stricter { " Refused if an element is null." } else { "" };
+    let element = if is_stricter { " Rejected if an element is null." } else { "" };
     format!("{value}{element}")
 }
 

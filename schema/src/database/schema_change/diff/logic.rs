@@ -166,7 +166,7 @@ pub(super) fn access_changes(previous: &Catalog, next: &Catalog) -> Vec<(String,
     }
     if previous.mail != next.mail {
         let sender = next.mail.as_deref().unwrap_or("the mail hook");
-        changes.push(("schema".to_owned(), format!("The mails of accounts go to {sender}.")));
+        changes.push(("schema".to_owned(), format!("Account emails go to {sender}.")));
     }
     let sentence = match (&previous.module, &next.module) {
         (Some(old), None) => Some(format!("Removes the module {}.", old.name)),

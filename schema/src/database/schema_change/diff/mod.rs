@@ -157,7 +157,7 @@ impl Differ<'_> {
 
     fn collection(&mut self, known: &Collection, collection: &Collection) {
         let name = &collection.name;
-        self.renamed(&known.name, name, "Its records stay; every operation that names the type has to change.");
+        self.renamed(&known.name, name, "Its records stay; every operation that references the type has to change.");
         if (&known.singular, &known.plural) != (&collection.singular, &collection.plural) {
             let text = format!(
                 "Renames the root fields {} and {} to {} and {}.",
@@ -221,7 +221,7 @@ impl Differ<'_> {
             self.renamed(
                 &known.name,
                 &embedded.name,
-                "Values stay; every operation that names the type has to change.",
+                "Values stay; every operation that references the type has to change.",
             );
             self.fields(Owner::of(known), Owner::of(embedded));
             self.checks(Owner::of(known), Owner::of(embedded));
@@ -240,7 +240,11 @@ impl Differ<'_> {
                 self.add(&each.name, Safety::Safe, "Adds the enum.");
                 continue;
             };
-            self.renamed(&known.name, &each.name, "Values stay; every operation that names the type has to change.");
+            self.renamed(
+                &known.name,
+                &each.name,
+                "Values stay; every operation that references the type has to change.",
+            );
             if (&known.sql_name, &known.sql_schema) != (&each.sql_name, &each.sql_schema) {
                 self.add(&each.name, Safety::Safe, "Changes the name of its type in SQL.");
             }
@@ -294,7 +298,7 @@ impl Differ<'_> {
     fn values(&mut self, known: &EnumType, each: &EnumType) {
         let mut renamed_to = renames::values(known, each);
         for old in known.values.iter().filter(|old| each.value(old.number).is_none()) {
-            let text = "Removes the value; refused if a record holds it.";
+            let text = "Removes the value; rejected if a record holds it.";
             self.remove(format!("{}.{}", each.name, old.name), text, Effect::None, renamed_to.remove(&old.name));
         }
         for value in &each.values {
@@ -362,7 +366,8 @@ impl Differ<'_> {
             }
         }
         if known.analyzer().zip(collection.analyzer()).is_some_and(|(old, new)| old != new) {
-            let text = "Changes the analyzer of @search: search and matches find other records, and rank them anew.";
+            let text =
+                "Changes the analyzer of @search: search and matches find other records, and rank them differently.";
             self.add(&collection.name, Safety::Safe, text);
         } else if known.synonyms != collection.synonyms {
             self.add(&collection.name, Safety::Safe, "Changes the synonyms, which rebuilds nothing.");
@@ -371,7 +376,7 @@ impl Differ<'_> {
         for index in collection.indexes.iter().filter(declared) {
             match known.index(index.id) {
                 None if index.unique => {
-                    let text = format!("Builds the unique key {}; refused if there are duplicates.", index.name);
+                    let text = format!("Builds the unique key {}; rejected if there are duplicates.", index.name);
                     self.add_with(&collection.name, Safety::NeedsBackfill, text, reads);
                 }
                 None => {
@@ -400,7 +405,7 @@ impl Differ<'_> {
             self.add(coordinate(before, check), Safety::Safe, "Removes a @check.");
         }
         for check in after.checks.iter().filter(|check| !has(before, check)) {
-            let text = "Adds a @check; refused if a record breaks it.";
+            let text = "Adds a @check; rejected if a record violates it.";
             self.add_with(coordinate(after, check), Safety::NeedsBackfill, text, reads(after));
         }
     }

@@ -81,7 +81,7 @@ impl RelationDiff<'_> {
         };
         Some((
             safety,
-            format!("Adds the relation, populated from {other}; refused if a record is related {unconvertible}."),
+            format!("Adds the relation, populated from {other}; rejected if a record is related {unconvertible}."),
         ))
     }
 

@@ -59,8 +59,8 @@ impl Differ<'_> {
 
     pub(super) fn large_cascade(&mut self, known: &Collection, collection: &Collection) {
         let sentence = match (known.has_large_cascade, collection.has_large_cascade) {
-            (false, true) => "Adds @largeCascade: a delete takes along any number of records.",
-            (true, false) => "Removes @largeCascade: a delete that would change too many records is refused.",
+            (false, true) => "Adds @largeCascade: a delete cascades to any number of records.",
+            (true, false) => "Removes @largeCascade: a delete that would change too many records is rejected.",
             _ => return,
         };
         self.add(&collection.name, Safety::Safe, sentence);

@@ -19,11 +19,11 @@ impl Differ<'_> {
             self.add(
                 &collection.name,
                 Safety::Breaking,
-                "Changes @table(name:): SQL that names the table has to change.",
+                "Changes @table(name:): SQL that references the table has to change.",
             );
         }
         if known.table_schema() != collection.table_schema() {
-            let text = "Changes @table(schema:): SQL that names the table has to change.";
+            let text = "Changes @table(schema:): SQL that references the table has to change.";
             self.add(&collection.name, Safety::Breaking, text);
         }
         if known.index_mappings != collection.index_mappings {
@@ -52,7 +52,7 @@ impl Differ<'_> {
         if (&before.names, &before.link_table) != (&after.names, &after.link_table) {
             self.add(coordinate, Safety::Breaking, "Changes its name in SQL: statements that use it have to change.");
         } else if after.column_type.is_some_and(|ty| ty.narrows(&after.modifiers, old)) {
-            let text = "Narrows its SQL type; refused if a value does not fit.";
+            let text = "Narrows its SQL type; rejected if a value does not fit.";
             self.add(coordinate, Safety::NeedsBackfill, text);
         } else if old.on_update() != field.on_update() {
             let text = format!("Changes what a new key of its target does: ON UPDATE {}.", field.on_update().words());

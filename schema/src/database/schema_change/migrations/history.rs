@@ -33,7 +33,7 @@ impl<'s> History<'s> {
         if pending.len() == folder.len() && reached + 1 < number(&first.name) {
             return Err(Error::Refused(format!(
                 "The database is older than the first migration, {}: it has not run migration {:04}. Apply an earlier \
-                 commit that still has that folder first.",
+                 commit that still has that directory first.",
                 first.name,
                 reached + 1
             )));
@@ -75,7 +75,7 @@ impl<'s> History<'s> {
         let Some(at) = recorded.iter().position(|entry| identity(&entry.name) == identity(&name)) else {
             return Err(Error::Refused(format!(
                 "Nothing was applied: the database has not run the migration {name}. Run `vivarium schema apply` with \
-                 the folder that has schema.graphql and migrations/, or restart `vivarium dev`."
+                 the directory that has schema.graphql and migrations/, or restart `vivarium dev`."
             )));
         };
         let (done, later) = recorded.split_at(at + 1);

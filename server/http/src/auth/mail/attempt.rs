@@ -75,7 +75,7 @@ impl Attempt<'_> {
         let message = self.issue(order, sending).await.map_err(|abort| {
             let failure = abort.into_failure();
             let reason = self.database.loggable(&failure.message);
-            tracing::warn!(database, reason, "cannot prepare the mail");
+            tracing::warn!(database, reason, "cannot prepare the email");
             let text = format!("Its token could not be issued: {}", failure.message);
             // The schema no longer has this kind of email.
             if failure.code == Code::NotFound { MailOutcome::Rejected(text) } else { MailOutcome::Failed(text) }
@@ -119,7 +119,7 @@ impl Attempt<'_> {
                 let key = (database, &notice.to, notice.kind.name());
                 if limiter.take(key, Rate::per_hour(NOTICES_PER_HOUR_MAX), Instant::now()).is_err() {
                     let reason = "its recipient has had too many notices of this kind";
-                    tracing::warn!(database, reason, "a mail was not sent");
+                    tracing::warn!(database, reason, "an email was not sent");
                     return false;
                 }
                 Allowance::Notices
@@ -134,7 +134,7 @@ impl Attempt<'_> {
         }
 
         let reason = "the database has reached rate_limits.mails_per_day";
-        tracing::warn!(database, reason, "a mail was not sent");
+        tracing::warn!(database, reason, "an email was not sent");
         self.note_lost(draft).await;
         self.database.counters().mails_given_up.fetch_add(1, Relaxed);
         false
@@ -160,7 +160,7 @@ impl Attempt<'_> {
                     continue;
                 }
                 Ok(reply) => MailOutcome::Refused(Box::new(reply)),
-                Err(reason) => MailOutcome::Failed(format!("No answer: {reason}")),
+                Err(reason) => MailOutcome::Failed(format!("No response: {reason}")),
             };
             remaining.push((receiver, call));
             if !is_temporary(&outcome) {
@@ -203,7 +203,7 @@ impl Attempt<'_> {
             _ if self.mailer.prints => Err(MailOutcome::Skipped),
             Some(_) => {
                 let kind = members.get("kind").and_then(Value::as_str);
-                tracing::warn!(database, kind, reason = "the mail function made no request", "a mail was not sent");
+                tracing::warn!(database, kind, reason = "the mail function made no request", "an email was not sent");
                 Err(MailOutcome::Skipped)
             }
             None => Err(MailOutcome::Failed(format!("This node cannot send it: {NO_HOOK}."))),

@@ -126,7 +126,7 @@ impl Client {
         // GitHub refuses with 200.
         match body["error"].as_str() {
             None if status.is_success() => Ok(body),
-            error => Err(invalid_proof(format!("{url} answered {}: {}", status.as_u16(), error_name(error)))),
+            error => Err(invalid_proof(format!("{url} returned {}: {}", status.as_u16(), error_name(error)))),
         }
     }
 }
@@ -143,12 +143,12 @@ fn read(response: Response<Body>) -> Result<(StatusCode, Value), String> {
     let mut bytes = Vec::new();
     let length = response.into_body().into_reader().take(ANSWER_BYTES_MAX + 1).read_to_end(&mut bytes);
     if length.map_err(|error| error.to_string())? as u64 > ANSWER_BYTES_MAX {
-        return Err(format!("the answer is larger than {ANSWER_BYTES_MAX} bytes"));
+        return Err(format!("the response is larger than {ANSWER_BYTES_MAX} bytes"));
     }
     let body = match untrusted_json::from_slice::<Value>(&bytes) {
         Ok(body) => body,
         Err(_) if status.is_client_error() => Value::Null,
-        Err(_) => return Err("the answer is not JSON".to_owned()),
+        Err(_) => return Err("the response is not JSON".to_owned()),
     };
     // GitHub also reports its rate limits with 403, and the secondary ones may have only a message.
     let names_a_limit = body["message"].as_str().is_some_and(|message| message.contains("rate limit"));

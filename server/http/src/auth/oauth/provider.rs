@@ -112,7 +112,8 @@ impl Provider {
             }
             Protocol::Github(github) => (github.authorization_endpoint(), Github::SCOPE, Github::LOGIN_HINT, None),
         };
-        let mut url = Url::parse(&endpoint).map_err(|_| self.client.outage("its authorization endpoint is no URL"))?;
+        let mut url =
+            Url::parse(&endpoint).map_err(|_| self.client.outage("its authorization endpoint is not a URL"))?;
         let challenge = BASE64_URL_SAFE_NO_PAD.encode(Digest::of(flow.derive(VERIFIER).as_bytes()).0);
         url.query_pairs_mut()
             .append_pair("response_type", "code")

@@ -95,7 +95,9 @@ impl ProviderSettings {
             ProviderKind::Oidc if self.url.is_some() || self.api_url.is_some() => {
                 Some("`url` and `api_url` are for kind = \"github\"")
             }
-            ProviderKind::Github if self.issuer.is_some() => Some("GitHub has no `issuer`; `url` names another server"),
+            ProviderKind::Github if self.issuer.is_some() => {
+                Some("GitHub has no `issuer`; `url` specifies another server")
+            }
             ProviderKind::Github if self.client_secret_file.is_none() || self.redirects.is_empty() => {
                 Some("GitHub needs `client_secret_file` and `redirects`")
             }

@@ -116,7 +116,7 @@ impl Credential {
         str::from_utf8(&handle)
             .ok()
             .and_then(GlobalId::parse)
-            .ok_or_else(|| invalid_proof("userHandle is no user's id"))
+            .ok_or_else(|| invalid_proof("userHandle is not a user's id"))
     }
 
     /// What it says about a new passkey. Every platform has the attestation object, and browsers also repeat its contents
@@ -204,7 +204,7 @@ impl RelyingParty {
     ) -> Result<(Vec<u8>, u32), ApiError> {
         let json = decode(Some(&credential.response.client_data), "clientDataJSON")?;
         let client =
-            untrusted_json::from_slice::<Value>(&json).map_err(|_| invalid_proof("clientDataJSON is no JSON"))?;
+            untrusted_json::from_slice::<Value>(&json).map_err(|_| invalid_proof("clientDataJSON is not JSON"))?;
         let Some((site, &[flags, a, b, c, d, ..])) = data.split_first_chunk::<32>() else {
             return Err(invalid_proof("authenticatorData is too short"));
         };

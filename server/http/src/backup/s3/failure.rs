@@ -63,14 +63,14 @@ impl Failure {
     pub fn describe(&self) -> String {
         match self {
             Failure::Silent(reason) => {
-                format!("gave no complete answer ({reason}). Check the endpoint and the network.")
+                format!("did not send a complete response ({reason}). Check the endpoint and the network.")
             }
-            Failure::Foreign => "does not answer like an S3-compatible store. Check the endpoint.".to_owned(),
+            Failure::Foreign => "does not respond like an S3-compatible store. Check the endpoint.".to_owned(),
             Failure::Refused { status, code, message, region } => {
                 let said = format!("{status} {code} {message}");
                 let said = String::from_iter(said.chars().filter(|it| !it.is_control()).take(QUOTED_CHARACTERS_MAX));
                 let region = region.as_ref().map(|region| format!(" The bucket is in the region {region}."));
-                format!("answered \"{}\".{}{}", said.trim_end(), region.unwrap_or_default(), advice(*status, code))
+                format!("returned \"{}\".{}{}", said.trim_end(), region.unwrap_or_default(), advice(*status, code))
             }
         }
     }
@@ -93,7 +93,7 @@ fn is_of_key(status: u16, code: &str) -> bool {
 fn advice(status: u16, code: &str) -> &'static str {
     match (status, code) {
         (_, "NoSuchBucket") => " Create the bucket, or correct its name.",
-        (_, "NoSuchKey") => " If the endpoint ends in the bucket, remove that.",
+        (_, "NoSuchKey") => " If the endpoint ends with the bucket name, remove the name.",
         (_, "RequestTimeTooSkewed") => " Correct the clock of this machine.",
         _ if is_misdirected(status, code) => " Check the region and the endpoint.",
         (_, "AccessDenied") => {
@@ -101,7 +101,7 @@ fn advice(status: u16, code: &str) -> &'static str {
              set backup.server_side_encryption."
         }
         _ if is_of_key(status, code) => " Check the access key and its secret.",
-        (507, _) => " The store is full: make room.",
+        (507, _) => " The store is full: free up space.",
         _ => "",
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn compose(call: &Call, body: &[u8], addresses: Addresses) -> Result<
 fn check_options(request: &Outgoing) -> Result<(), &'static str> {
     let has_own_header = request.headers.iter().any(|(name, _)| !HEADERS.contains(&name.as_str()));
     if request.method != "POST" || !request.path.is_empty() || has_own_header {
-        return Err("a mail has no method, path or query, and no header but Idempotency-Key");
+        return Err("an email has no method, path or query, and no header but Idempotency-Key");
     }
     Ok(())
 }

@@ -196,7 +196,7 @@ impl MailServer {
 
 impl Failure {
     fn unsent(reason: &str) -> Failure {
-        Failure::Refused(Box::new(Reply::smtp(UNSENT, format!("Vivarium has not sent this mail: {reason}."))))
+        Failure::Refused(Box::new(Reply::smtp(UNSENT, format!("Vivarium did not send this email: {reason}."))))
     }
 
     fn no_answer(reason: &str) -> Failure {

@@ -46,6 +46,6 @@ pub async fn session(
     match database.file_credential(token).await? {
         Some(FileCredential::Session(session)) => Ok(session),
         Some(FileCredential::Jwt(text)) => guard::session(context, database, Credential::Bearer(text.expose())).await,
-        None => Err(context.reject_token("the file token is invalid, has expired, or its session has ended")),
+        None => Err(context.reject_token("the file token is invalid, has expired, or its session is no longer valid")),
     }
 }

@@ -164,7 +164,7 @@ async fn take_turn(
         return Ok(Some(turn));
     }
     context.audit("rate-limited", "uploads_max");
-    let message = "Too many uploads are in progress (rate_limits.uploads_max). Wait until one has ended.";
+    let message = "Too many uploads are in progress (rate_limits.uploads_max). Wait until one has finished.";
     Err(HttpError::of(Code::RateLimited, message).with_header(header::RETRY_AFTER, retry_after(Duration::from_secs(1))))
 }
 
@@ -209,9 +209,9 @@ impl Parts {
             files.push(content);
         }
         match map.missing() {
-            Some(name) => {
-                Err(HttpError::bad_request(format!("The map names the file \"{name:.40}\", which the request lacks.")))
-            }
+            Some(name) => Err(HttpError::bad_request(format!(
+                "The map references the file \"{name:.40}\", which is missing from the request."
+            ))),
             None => Ok(files),
         }
     }

@@ -291,7 +291,7 @@ impl Backslashes {
 fn backslashes(text: &str) -> InputError {
     let reason = Reason::advised(
         format_args!("{text} is ambiguous"),
-        ": pass --format copy if a database wrote the file, without quotes and with \\n for a line end, or \
+        ": pass --format copy if a database wrote the file, without quotes and with \\n for a line break, or \
          --format csv if not.",
     );
     InputError::ambiguous("format", reason)

@@ -104,7 +104,8 @@ impl Check {
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
         problems.extend(self.lagging().map(|(node, lag)| format!("Node {node} is behind; entries to apply: {lag}.")));
-        let lacks_key = |node: &String| format!("Node {node} lacks a master key: see `vivarium encryption status`.");
+        let lacks_key =
+            |node: &String| format!("Node {node} is missing a master key: see `vivarium encryption status`.");
         problems.extend(self.nodes_missing_keys.iter().map(lacks_key));
         for member @ Member { node, part, .. } in members {
             if member.is_stalled() {

@@ -142,7 +142,7 @@ impl Layout {
         if has_lost_majority {
             lines.push(
                 "No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many \
-                 are lost for good, stop all survivors and pass their folders to `vivarium cluster recover`."
+                 are lost permanently, stop all survivors and pass their directories to `vivarium cluster recover`."
                     .to_owned(),
             );
         }
@@ -161,7 +161,8 @@ impl Layout {
         }
         if !outvoted.is_empty() {
             lines.push(format!(
-                "No majority of the replicas of {outvoted} is reachable: the log grows on every node until writes are refused."
+                "No majority of the replicas of {outvoted} is reachable: the log grows on every node until writes are \
+                 rejected."
             ));
         }
         if !few.is_empty() {
@@ -175,7 +176,7 @@ impl Layout {
             } else if has_lost_majority {
                 String::new()
             } else {
-                format!(". If it is lost for good, run `vivarium cluster remove {node}`")
+                format!(". If it is lost permanently, run `vivarium cluster remove {node}`")
             };
             lines.push(sentence(&format!("node {node} is unreachable{upgrade}. Start it{remedy}")));
         }

@@ -47,7 +47,7 @@ pub struct Shards {
     /// Exit with 1 unless the next node may be stopped: all nodes respond and vote, and every shard has its replicas
     #[arg(long)]
     check: bool,
-    /// End the wait for the check after this time, such as 90s or 2h
+    /// Stop waiting for the check after this time, such as 90s or 2h
     #[arg(long, value_name = "DURATION", requires_all = ["check", "wait"], value_parser = quantity::seconds)]
     timeout: Option<Limit>,
     #[command(flatten)]

@@ -66,9 +66,9 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     3     -     8       8       -         -       unreachable
     4     -     4       4       -         -       unreachable
     Target: 3 replicas of each of the 64 shards. Replicas left to copy: 32. `vivarium cluster shards --wait` shows the progress.
-    No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many are lost for good, stop all survivors and pass their folders to `vivarium cluster recover`.
+    No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many are lost permanently, stop all survivors and pass their directories to `vivarium cluster recover`.
     No reachable node has shards 60-63: requests that need this data fail.
-    No majority of the replicas of shards 0-7 is reachable: the log grows on every node until writes are refused.
+    No majority of the replicas of shards 0-7 is reachable: the log grows on every node until writes are rejected.
     Too few replicas serve shards 8-15.
     Node 3 is unreachable. Start it.
     Node 4 is unreachable. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.

@@ -98,7 +98,7 @@ impl Connection {
 
     /// The next message, which must come.
     pub(super) fn answer(&mut self) -> Result<Frame, CliError> {
-        self.receive(Instant::now() + ANSWER_TIMEOUT)?.ok_or_else(|| lost("the server does not answer"))
+        self.receive(Instant::now() + ANSWER_TIMEOUT)?.ok_or_else(|| lost("the server does not respond"))
     }
 
     /// The next message, if it is whole by the deadline.

@@ -65,7 +65,7 @@ impl Stream {
                     }
                 }
                 (b'd', ..) => return Err(unexpected("an unknown replication message")),
-                (b'c' | b'C', ..) => return Err(lost("the server has ended the stream")),
+                (b'c' | b'C', ..) => return Err(lost("the server closed the stream")),
                 _ => {}
             }
         }

@@ -23,8 +23,8 @@ pub fn shared() -> Map<String, Value> {
         ("query", "orderBy", paths(), "Paths of fields, separated by commas. `-` in front sorts descending."),
         ("query", "first", count(), "The size of the page."),
         ("query", "after", text(), "Begins behind this cursor."),
-        ("query", "last", count(), "The size of a page at the end, instead of `first`."),
-        ("query", "before", text(), "Ends in front of this cursor."),
+        ("query", "last", count(), "Returns this many records from the end of the list. Use it instead of `first`."),
+        ("query", "before", text(), "Returns the records before this cursor."),
         ("query", "offset", count(), "Skips so many records."),
         ("query", "totalCount", scalar(Scalar::Boolean), "Also counts all records that match."),
         ("query", "consistency", one_of(&["strong", "stale", "snapshot"]), "How fresh the read is."),
@@ -32,14 +32,19 @@ pub fn shared() -> Map<String, Value> {
         ("query", "maxAffected", count(), "Nothing is written if more records match."),
         ("header", "If-Match", like(r#"^(\*|(W/)?"[0-9]+(-[0-9a-f]+)?")$"#), "Only at the version of this `ETag`."),
         ("header", "If-None-Match", text(), "With GET, an `ETag` that the client has. With PUT, `*` only creates."),
-        ("header", "Idempotency-Key", like("^[ -~]{1,255}$"), "A repetition under the same key gets the first answer."),
-        ("header", "Prefer", text(), "`return=minimal` answers without a body."),
+        (
+            "header",
+            "Idempotency-Key",
+            like("^[ -~]{1,255}$"),
+            "A retry with the same key returns the response to the first request.",
+        ),
+        ("header", "Prefer", text(), "`return=minimal` returns a response without a body."),
         ("header", "Prefer-Version", like("^[0-9]+$"), "A stale read waits for this `Vivarium-Version`."),
         (
             "header",
             "Prefer-Staleness",
             scalar(Scalar::Duration),
-            "The `maxStaleness` of a read that names no consistency.",
+            "The `maxStaleness` of a read that does not specify a consistency level.",
         ),
     ];
     let define = |(place, name, schema, description): (&str, &str, Value, &str)| {
