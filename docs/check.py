@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the manual: runs its examples against a real server, and checks its links and its length.
+"""Tests the manual: runs its examples against a real server, and checks its links, terms and length.
 
 Usage: docs/check.py BINARY
 
@@ -30,6 +30,7 @@ import re
 import signal
 import subprocess
 import sys
+import tomllib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -47,6 +48,7 @@ from harness.process import Failure, Process, start_process, temporary_folder
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
 FILTERS = DOCS / "reference/filters.md"
+CONFIGURATION = DOCS / "reference/configuration.md"
 PAGES_WITH_EXAMPLES = [
     ROOT / "README.md",
     DOCS / "tutorial.md",
@@ -64,8 +66,30 @@ SAVED = re.compile(r"\w+ (file|append) (\S+)")
 SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
 # Ends a process that hangs, and with it the wait for its output.
 PROCESS_SECONDS_MAX = 120
-# The most words that each folder may have, code included, as `wc -w` counts them. To add text, remove some.
-WORD_BUDGETS = {"guide": 45_600, "reference": 46_000, "operating": 22_100, "internals": 34_300, "decisions": 15_800}
+# The most words that the pages of each pattern may have, code included, as `wc -w` counts them. To add text, remove some.
+WORD_BUDGETS = {
+    "README.md": 900,
+    "CHANGELOG.md": 1_500,
+    "docs/*.md": 160_000,
+    "docs/guide/*.md": 45_000,
+    "docs/reference/*.md": 43_700,
+    "docs/operating/*.md": 22_400,
+    "docs/internals/*.md": 31_500,
+    "docs/decisions/*.md": 15_500,
+}
+# The pages that take a new user to a deployed app, which the index lists under "The basics".
+BASICS_PAGES_MAX = 7
+BASICS_WORDS_MAX = 7_000
+# How many of the searches in searches.toml may miss their section.
+SEARCH_MISSES_MAX = 2
+# The unambiguous words that the glossary in CONTRIBUTING.md replaces.
+REPLACED_TERMS = re.compile(
+    r"\b(refus(e[sd]?|ing|als?)|mend(s|ed)?|lacks|visitors?|unproved|outlasts?|mails|mailed"
+    r"|data\s+folders?|in\s+clear|takes?\s+along|stored\s+writes?|planted\s+bugs?)\b",
+    re.IGNORECASE,
+)
+# What a unit in limits.md stands for in a setting.
+UNITS = {"": 1, "MiB": 1 << 20, "s": 1_000, "min": 60_000}
 
 
 class CheckError(Exception):
@@ -291,6 +315,75 @@ def check_operators(reader: Reader) -> None:
     refuse("not named", [name for name in sorted(names) if f"`{name}`" not in FILTERS.read_text()])
 
 
+def check_options(binary: Path) -> None:
+    """configuration.md has a row for each option of `serve`, with its variable, and for no other option."""
+    usage = subprocess.check_output([binary, "serve", "--help"], env={}, text=True)
+    actual = set()
+    for entry in re.split(r"^ +(?:-\w, )?(?=--[a-z-]+(?: <| {2}|$))", usage, flags=re.MULTILINE)[1:]:
+        variable = re.search(r"\[env: (\w+)", entry)
+        actual.add((entry.split()[0], variable[1] if variable else ""))
+    actual -= {("--help", ""), ("--version", "")}
+
+    documented = set(re.findall(r"^\| `(--[a-z-]+)[^|]*\| `?(\w*)", CONFIGURATION.read_text(), re.MULTILINE))
+    refuse("only in the help or only in the table", [" ".join(option) for option in sorted(actual ^ documented)])
+
+
+def check_directives() -> None:
+    """The manual describes each directive of the schema compiler, with each of its arguments."""
+    source = (ROOT / "schema/catalog/src/sdl/directive.rs").read_text()
+    table = source.partition("const RULES")[2].partition("\n];")[0]
+    rules = re.split(r"\b(?:now|repeatable)\(\s*(?=\")", table)[1:]
+    if not rules:
+        raise CheckError("directive.rs has no table RULES")
+
+    reference = (DOCS / "reference/directives.md").read_text()
+    sections = re.split(r"^#+ ", reference, flags=re.MULTILINE)
+    # The reference links to the guide for the arguments of access rules.
+    guide = (DOCS / "guide/access.md").read_text()
+    unsupported = {("default", "expr"), ("account", "pendingSignUps")}
+
+    findings = []
+    for rule in rules:
+        name = rule.split('"')[1]
+        if not any(f"`@{name}`" in section.partition("\n")[0] for section in sections):
+            findings.append(f"@{name}")
+        text = guide if name in ("access", "account") else ""
+        text += "".join(section for section in sections if f"`@{name}`" in section)
+        for argument in re.findall(r'\("(\w+)", ArgumentType', rule):
+            if (name, argument) not in unsupported and not re.search(rf"`{argument}`|\b{argument}:", text):
+                findings.append(f"@{name}({argument}:)")
+    refuse("not described", findings)
+
+
+def check_limit_defaults() -> None:
+    """limits.md has the defaults of the file in configuration.md, which a test of the server compares with the code."""
+    file = tomllib.loads(next(block.text for block in blocks(CONFIGURATION) if block.kind == "toml"))
+    defaults = file["limits"] | file["rate_limits"] | {f"http.{key}": value for key, value in file["http"].items()}
+
+    compared = []
+    for row in re.findall(r"^\| (.*) \|$", (DOCS / "reference/limits.md").read_text(), re.MULTILINE):
+        cells = row.split(" | ")
+        names = [re.sub(r"^`((rate_)?limits\.)?|`$", "", cell) for cell in cells]
+        setting = next((name for name in names if name in defaults), None)
+        if setting and (printed := re.match(r"([\d,]*\d)(?: (MiB|s|min)\b)?", cells[1])):
+            compared.append((setting, int(printed[1].replace(",", "")) * UNITS[printed[2] or ""]))
+    if not compared:
+        raise CheckError("no row has a setting and its default")
+    refuse("not the default", [f"{setting} = {value}" for setting, value in compared if value != defaults[setting]])
+
+
+def check_searches(binary: Path) -> None:
+    groups = tomllib.loads((DOCS / "searches.toml").read_text()).values()
+    misses = []
+    for query, addresses in (search for group in groups for search in group.items()):
+        printed = subprocess.check_output([binary, "docs", "search", query], text=True)
+        hits = re.findall(r"^(\S+)  \(", printed, re.MULTILINE)[:3]
+        if not any(hit in addresses or hit.partition("#")[0] in addresses for hit in hits):
+            misses.append(f"{query}: {', '.join(hits)}")
+    if len(misses) > SEARCH_MISSES_MAX:
+        refuse("not among the first three hits", misses)
+
+
 def repository_files(pattern: str) -> list[Path]:
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", pattern]
     names = subprocess.check_output(command, cwd=ROOT, text=True).split("\0")
@@ -333,13 +426,38 @@ def check_index() -> None:
     refuse("not listed", [str(page.relative_to(ROOT)) for page in repository_files("docs/*.md") if page not in listed])
 
 
+def check_terms() -> None:
+    """Code, link targets and generated benchmark tables keep their words. So do the glossary and others' licences."""
+    exempt = {ROOT / "CONTRIBUTING.md", ROOT / "playground/dist/LICENSES.md"}
+    findings = []
+    for page in sorted(set(repository_files("*.md")) - exempt):
+        text = FENCE.sub("", page.read_text())
+        prose = re.sub(r"<!-- bench:.*?<!-- /bench:|`[^`]*`|\]\([^)]*\)", "", text, flags=re.DOTALL)
+        findings += [f"{page.relative_to(ROOT)}: {term[0]}" for term in REPLACED_TERMS.finditer(prose)]
+    refuse("see the glossary in CONTRIBUTING.md", findings)
+
+
+def count_words(pages: list[Path]) -> int:
+    return sum(len(page.read_text().split()) for page in pages)
+
+
 def check_budgets() -> None:
     findings = []
-    for folder, budget in WORD_BUDGETS.items():
-        words = sum(len(page.read_text().split()) for page in repository_files(f"docs/{folder}/*.md"))
+    for pattern, budget in WORD_BUDGETS.items():
+        words = count_words(repository_files(pattern))
         if words > budget:
-            findings.append(f"docs/{folder}/ has {words} words, and its budget is {budget}")
+            findings.append(f"{pattern} has {words} words, and its budget is {budget}")
     refuse("too long", findings)
+
+
+def check_basics() -> None:
+    section = (DOCS / "README.md").read_text().partition("\n### The basics\n")[2].partition("\n#")[0]
+    pages = [DOCS / path for path in re.findall(r"\]\(([^)#]+)", section)]
+    words = count_words(pages)
+    if not 0 < len(pages) <= BASICS_PAGES_MAX or words > BASICS_WORDS_MAX:
+        raise CheckError(
+            f"{len(pages)} pages have {words} words: at most {BASICS_PAGES_MAX} may have {BASICS_WORDS_MAX}"
+        )
 
 
 def describe(source: Path, path: Path, anchor: str) -> str:
@@ -360,10 +478,16 @@ def checks(binary: Path) -> Iterator[tuple[str, Callable[[], None]]]:
                 yield f"{page.relative_to(ROOT)}:{block.line}", partial(reader.follow, block)
             if page == FILTERS:
                 yield "operators in filters.md", partial(check_operators, reader)
+    yield "options in configuration.md", partial(check_options, binary)
+    yield "directives.md", check_directives
+    yield "defaults in limits.md", check_limit_defaults
+    yield "searches.toml", partial(check_searches, binary)
     yield "links", check_links
     yield "pages cited in source files", check_citations
     yield "the index", check_index
+    yield "the terms", check_terms
     yield "the word budgets", check_budgets
+    yield "the length of the basics", check_basics
 
 
 def main() -> int:
