@@ -16,9 +16,9 @@ use crate::{ApiError, Code, Database, TransactionError, feature_level};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_consensus::FeatureLevel;
+use vivarium_consensus::{FeatureLevel, RangeCursor};
 use vivarium_storage::runtime::{self, BoxFuture};
-use vivarium_storage::{DatabaseId, DocumentId, KeyRange, MetaKind};
+use vivarium_storage::{DatabaseId, DocumentId, KeyRange, MetaKind, Space};
 
 /// No destination has this name.
 pub const MAIL_LANE: &str = "@account";
@@ -106,7 +106,8 @@ impl Database {
                 return Ok(false);
             }
 
-            for place in row::places(&mut attempt.transaction, lane_range(self.id()), usize::MAX).await? {
+            let mut cursor = RangeCursor::new(Space::Meta, lane_range(self.id()));
+            while let Some(place) = row::next_places(&mut attempt.transaction, &mut cursor, 1).await?.pop() {
                 if place.read(&mut attempt.transaction, self.id())?.is_some_and(|job| job.error.is_none()) {
                     return Ok(true);
                 }

@@ -127,7 +127,7 @@ impl Accounts<'_> {
             SignedUp::Pending(order) => {
                 self.context.audit("sign-up", "awaits verification");
                 // Only now is it known that the schema sends a mail for a sign-up.
-                self.charge(Limit::Mails)?;
+                self.charge_verification()?;
                 self.queue(&order).await
             }
         }
@@ -203,7 +203,11 @@ impl Accounts<'_> {
             MailRequest::SignIn { email } => (email, MailKind::SignIn),
         };
         let order = self.stored().order_mail(&email, kind).await?;
-        self.charge(Limit::Mails)?;
+        if kind == MailKind::Verify {
+            self.charge_verification()?
+        } else {
+            self.charge(Limit::Mails)?
+        }
         self.context.audit("mail.requested", "");
         self.queue(&order).await
     }
@@ -228,7 +232,7 @@ impl Accounts<'_> {
         match form {
             NewAddress::Request { email } => {
                 self.charge_account(&self.caller.principal.name)?;
-                self.charge(Limit::Mails)?;
+                self.charge_verification()?;
                 let order = self.stored().request_address(session, &email).await?;
                 self.context.audit("email.requested", &self.caller.loggable_name());
                 return self.queue(&order).await;
@@ -327,6 +331,12 @@ impl Accounts<'_> {
     fn charge_account(&self, account: &str) -> Result<(), HttpError> {
         self.charge(Limit::SignIns)?;
         self.charge(Limit::AccountSignIns(self.database.id(), account))
+    }
+
+    /// The limit of the IP address comes first, so that one client cannot use up that of the database.
+    fn charge_verification(&self) -> Result<(), HttpError> {
+        self.charge(Limit::Mails)?;
+        self.charge(Limit::Verifications(self.database.id()))
     }
 
     pub(super) fn charge(&self, limit: Limit<'_>) -> Result<(), HttpError> {

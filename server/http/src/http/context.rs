@@ -90,11 +90,17 @@ pub enum Limit<'a> {
     SignIns,
     AccountSignIns(DatabaseId, &'a str),
     Mails,
+    /// Requests that verify an address. They count whether or not it has a user, so a rejection reveals none.
+    Verifications(DatabaseId),
     Public,
     PublicDownloads,
     User(DatabaseId, &'a str),
     UserDownloads(DatabaseId, &'a str),
-    Database { id: DatabaseId, per_second: u32, public: bool },
+    Database {
+        id: DatabaseId,
+        per_second: u32,
+        public: bool,
+    },
 }
 
 impl Limit<'_> {
@@ -104,6 +110,7 @@ impl Limit<'_> {
             Limit::Failures => "rate_limits.failures_per_minute",
             Limit::SignIns => "rate_limits.sign_ins_per_minute",
             Limit::AccountSignIns(..) => "rate_limits.account_sign_ins_per_minute",
+            Limit::Verifications(_) => "rate_limits.mails_per_day",
             Limit::Mails => "rate_limits.address_mails_per_day",
             Limit::Public | Limit::PublicDownloads => "rate_limits.public_requests_per_second",
             Limit::User(..) | Limit::UserDownloads(..) => "rate_limits.user_requests_per_second",
@@ -265,6 +272,7 @@ impl<'a> RequestContext<'a> {
             Limit::Mails => {
                 (address, Rate::per_day(limits.address_mails_per_day), "requests for an email from this address")
             }
+            Limit::Verifications(_) => (None, Rate::per_day(limits.mails_per_day), "requests for a verification email"),
             Limit::Public => {
                 (address, Rate::per_second(limits.public_requests_per_second), "requests from this address")
             }

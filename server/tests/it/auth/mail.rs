@@ -215,6 +215,46 @@ fn mails_to_strangers_are_bounded_and_use_up_none_for_users() {
 }
 
 #[test]
+fn an_accepted_email_beyond_the_daily_limit_waits_in_the_queue() {
+    let outside = Outside::start();
+    let dir = TestDir::new();
+    let config = outside.config(&dir).replace("[rate_limits]", "[rate_limits]\nmails_per_day = 1");
+    let app = App::start_in(dir, ALL_METHODS, &config);
+    enter(&app, &outside, ADA);
+    let request = json!({ "kind": "SIGN_IN", "email": "bob@example.com" });
+    assert_eq!(app.post("/auth/mail", None, &request).status, 202);
+    app.await_log("rate_limits.mails_per_day");
+
+    // A restart refills the allowance, as time would.
+    app.server.stop();
+    let app = App::start_in(app.dir, ALL_METHODS, &config);
+    let mail = outside.mail();
+    assert_eq!(mail["to"], "bob@example.com");
+    assert_eq!(app.post("/auth/sign-in", None, &json!({ "email": mail["to"], "code": mail["code"] })).status, 200);
+}
+
+#[test]
+fn sign_ups_beyond_the_daily_limit_get_429_whether_or_not_the_address_has_a_user() {
+    let outside = Outside::start();
+    let dir = TestDir::new();
+    let config = outside.config(&dir).replace("[rate_limits]", "[rate_limits]\nmails_per_day = 2");
+    let app = App::start_in(dir, ALL_METHODS, &config);
+    let sign_up = |email: &str| app.post("/auth/sign-up", None, &login(email, PASSWORD));
+    enter(&app, &outside, ADA);
+    for email in [ADA, "bob@example.com"] {
+        assert_eq!(sign_up(email).status, 202);
+        assert_eq!(outside.mail()["to"], email);
+    }
+
+    for email in [ADA, "eve@example.com"] {
+        let rejected = sign_up(email);
+        refused(&rejected, 429, "RATE_LIMITED");
+        assert!(rejected.text().contains("rate_limits.mails_per_day"), "{}", rejected.text());
+    }
+    enter(&app, &outside, ADA);
+}
+
+#[test]
 fn sign_ups_that_get_429_use_up_no_mail_of_their_address() {
     let outside = Outside::start();
     let dir = TestDir::new();

@@ -1,9 +1,10 @@
 //! One attempt at an account email.
 //!
-//! 1. Issue the token and count the email against the limits, unless an earlier attempt has left a draft.
-//! 2. Have the mail function compose its requests, or else make the one for the hook.
-//! 3. Send each request that has not been accepted yet, and report the outcome to the queue.
-//! 4. If the queue gives the email up, let its user ask again.
+//! 1. Issue the token, unless an earlier attempt has left a draft.
+//! 2. Count the email once against the daily limit. Beyond that limit the attempt fails, and the queue repeats it.
+//! 3. Have the mail function compose its requests, or else make the one for the hook.
+//! 4. Send each request that has not been accepted yet, and report the outcome to the queue.
+//! 5. If the queue gives the email up, let its user ask again.
 //!
 //! Invariant: neither the log nor the queue gets a token, and the log gets no address.
 
@@ -15,7 +16,7 @@ use serde_json::{Map, Value};
 use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
-use vivarium_schema::auth::{MailKind, MailOrder, Sending};
+use vivarium_schema::auth::{MailKind, MailOrder, Notice, Sending};
 use vivarium_schema::control::{Accounts, Announcing};
 use vivarium_schema::database::{MailDelivery, MailOutcome, Outgoing, Reply};
 use vivarium_schema::{Code, Database, TransactionError};
@@ -42,6 +43,7 @@ impl Attempt<'_> {
     pub(super) async fn run(&self, delivery: MailDelivery) {
         let key = (self.database.id(), delivery.id);
         let mut draft = self.mailer.drafts.take(key);
+        let is_counted = draft.as_ref().is_some_and(|draft| draft.is_counted);
         if let Some(stale) = draft.take_if(|draft| draft.is_stale()) {
             self.note_lost(&stale).await;
         }
@@ -52,6 +54,7 @@ impl Attempt<'_> {
 
         let outcome = match draft {
             Ok(mut draft) => {
+                draft.is_counted = is_counted;
                 let outcome = self.send(&mut draft).await;
                 if !matches!(outcome, MailOutcome::Sent | MailOutcome::Skipped) {
                     self.mailer.drafts.keep(key, draft);
@@ -82,7 +85,12 @@ impl Attempt<'_> {
         })?;
         let draft = Draft::new(message.ok_or(MailOutcome::Skipped)?);
 
-        if sending == Sending::First && !self.is_within_limits(&draft).await {
+        if let Message::Notice(notice) = &draft.message
+            && sending == Sending::First
+            && self.is_repetitive(notice)
+        {
+            let reason = "its recipient has had too many notices of this kind";
+            tracing::warn!(database, reason, "an email was not sent");
             return Err(MailOutcome::Skipped);
         }
         if self.mailer.prints {
@@ -110,38 +118,35 @@ impl Attempt<'_> {
         }
     }
 
-    /// Counts an email. One that exceeds a limit is not kept, because anybody can ask for any number of those.
-    async fn is_within_limits(&self, draft: &Draft) -> bool {
-        let database = self.name;
-        let limiter = &self.mailer.limiter;
+    /// Counts a notice against the limit of its recipient, who has then had the same message several times.
+    fn is_repetitive(&self, notice: &Notice) -> bool {
+        let key = (self.name, &notice.to, notice.kind.name());
+        self.mailer.limiter.take(key, Rate::per_hour(NOTICES_PER_HOUR_MAX), Instant::now()).is_err()
+    }
+
+    /// Counts an email against the daily limit, unless it has been counted. Returns whether it may be sent now.
+    async fn count(&self, draft: &mut Draft) -> bool {
+        if draft.is_counted {
+            return true;
+        }
+
         let allowance = match &draft.message {
-            Message::Notice(notice) => {
-                let key = (database, &notice.to, notice.kind.name());
-                if limiter.take(key, Rate::per_hour(NOTICES_PER_HOUR_MAX), Instant::now()).is_err() {
-                    let reason = "its recipient has had too many notices of this kind";
-                    tracing::warn!(database, reason, "an email was not sent");
-                    return false;
-                }
-                Allowance::Notices
-            }
+            Message::Notice(_) => Allowance::Notices,
             Message::Mail(mail) => match Accounts::of(self.database).is_verified(&mail.to).await {
                 Ok(true) => Allowance::VerifiedAddresses,
                 Ok(false) | Err(_) => Allowance::UnverifiedAddresses,
             },
         };
-        if limiter.take((database, allowance), self.mailer.rate, Instant::now()).is_ok() {
-            return true;
-        }
-
-        let reason = "the database has reached rate_limits.mails_per_day";
-        tracing::warn!(database, reason, "an email was not sent");
-        self.note_lost(draft).await;
-        self.database.counters().mails_given_up.fetch_add(1, Relaxed);
-        false
+        draft.is_counted = self.mailer.limiter.take((self.name, allowance), self.mailer.rate, Instant::now()).is_ok();
+        draft.is_counted
     }
 
     /// One request after another, so that an email holds at most one connection.
     async fn send(&self, draft: &mut Draft) -> MailOutcome {
+        if !self.count(draft).await {
+            return MailOutcome::Failed("The database has reached rate_limits.mails_per_day.".to_owned());
+        }
+
         let calls = match draft.calls.take() {
             Some(calls) => calls,
             None => match self.compose(&draft.message).await {

@@ -28,6 +28,8 @@ pub(super) struct Draft {
     pub calls: Option<Vec<(Receiver, Call)>>,
     /// Whether a request was accepted, which may have been the email itself.
     pub is_partly_sent: bool,
+    /// Whether it has been counted against the daily limit.
+    pub is_counted: bool,
     issued_at: Instant,
 }
 
@@ -48,7 +50,7 @@ pub(super) struct Drafts(Mutex<BTreeMap<DraftKey, (Draft, Instant)>>);
 
 impl Draft {
     pub(super) fn new(message: Message) -> Draft {
-        Draft { message, calls: None, is_partly_sent: false, issued_at: Instant::now() }
+        Draft { message, calls: None, is_partly_sent: false, is_counted: false, issued_at: Instant::now() }
     }
 
     /// Whether its token would expire soon after its arrival.
