@@ -15,9 +15,9 @@ use super::write::{Data, Given, Record, Standing, Verb, Write};
 use std::rc::Rc;
 use vivarium_schema::ApiError;
 use vivarium_schema::access::RuleReads;
-use vivarium_schema::catalog::AccessOperation::{Create, Update};
+use vivarium_schema::catalog::AccessOperation::{self, Create, Update};
 use vivarium_schema::catalog::{Collection, Field};
-use vivarium_schema::database::Writer;
+use vivarium_schema::database::{RuleMatch, Writer};
 use vivarium_storage::runtime::mutant;
 
 /// The number of the value that an update writes in place of one that a rule names. No world has it.
@@ -209,12 +209,7 @@ impl<'c> Examiner<'_, 'c> {
         }
 
         let is_updated = |field: &Field| offered.field(field.id).is_some_and(Field::is_updated);
-        let is_open = |field: &&'c Field| {
-            let has_rule =
-                || !self.rights.lines(model, self.record.id, Some(field.id), Update, |it| it.filter).is_empty();
-            is_updated(field) && (field.rules.is_empty() || has_rule())
-        };
-        let open = guarded(collection, Update).filter(is_open);
+        let open = guarded(collection, Update).filter(|field| is_updated(field) && self.may_write(field, Update));
         let mut whole = Vec::from_iter(open.map(|field| Right { field: Some(&field.name), ..self.right }));
         whole.push(self.right);
 
@@ -302,17 +297,21 @@ impl<'c> Examiner<'_, 'c> {
         let model = self.scene.model;
         let collection = self.collection();
         let offered = self.scene.sandbox.api().collection(collection.id).expect("he can create its records");
-        let is_open = |field: &&'c Field| {
-            let has_rule =
-                || !self.rights.lines(model, self.record.id, Some(field.id), Create, |it| it.check).is_empty();
-            offered.field(field.id).is_some_and(Field::is_created) && (field.rules.is_empty() || has_rule())
-        };
+        let is_open =
+            |field: &Field| offered.field(field.id).is_some_and(Field::is_created) && self.may_write(field, Create);
 
         let whole = Right { operation: Create, ..self.right };
         let is_login = |field: &Field| model.catalog.login_of(collection.id) == Some(field.id);
         let open = guarded(collection, Create).filter(|field| is_open(field) || is_login(field));
         let rights = Vec::from_iter(open.map(|field| Right { field: Some(&field.name), ..whole }).chain([whole]));
         self.note(rights.into_iter().map(|right| (right, None)), steps);
+    }
+
+    /// Whether the field's own rules, if it has any, let him write it.
+    fn may_write(&self, field: &Field, operation: AccessOperation) -> bool {
+        let holds: fn(&RuleMatch) -> bool = if operation == Create { |it| it.check } else { |it| it.filter };
+        let lines = || self.rights.lines(self.scene.model, self.record.id, Some(field.id), operation, holds);
+        field.rules.is_empty() || !lines().is_empty()
     }
 
     fn note(&mut self, rights: impl Iterator<Item = (Right<'c>, Option<Grant>)>, steps: Vec<Rc<Step>>) {

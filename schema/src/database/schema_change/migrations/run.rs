@@ -35,8 +35,13 @@ impl<E: Into<Error>> From<E> for Stop {
     }
 }
 
-/// One function: the name of its migration, the digest of its module, and the name of its collection.
-type Export = [String; 3];
+/// One function of a migration.
+#[derive(Clone, PartialEq, Eq)]
+struct Export {
+    migration: String,
+    module_digest: String,
+    collection: String,
+}
 
 pub(super) struct Run<'r> {
     command: Command<'r>,
@@ -132,7 +137,7 @@ impl<'r> Run<'r> {
     }
 
     async fn run_export(&mut self, stage: &Stage, export: &Export) -> Result<(), Stop> {
-        let [name, _, collection] = export;
+        let Export { migration: name, collection, .. } = export;
         let wanted = [self.finished.as_slice(), std::slice::from_ref(export)].concat();
         let mut seen = self.read_unchanged().await?;
         if finished_exports(&seen.catalog).starts_with(&wanted) {
@@ -226,14 +231,23 @@ impl<'r> Run<'r> {
 
 fn exports(stage: &Stage) -> Vec<Export> {
     let Some(module) = &stage.module else { return Vec::new() };
-    stage.exports.iter().map(|name| [stage.name.clone(), module.digest.clone(), name.clone()]).collect()
+    let export = |collection: &String| Export {
+        migration: stage.name.clone(),
+        module_digest: module.digest.clone(),
+        collection: collection.clone(),
+    };
+    stage.exports.iter().map(export).collect()
 }
 
 fn active_exports(catalog: &Catalog) -> Vec<Export> {
     let mut exports = Vec::new();
     for ActiveMigration { name, module, collections } in catalog.migrations.active() {
         let collections = collections.iter().filter_map(|id| catalog.collection(*id));
-        exports.extend(collections.map(|collection| [name.clone(), module.digest.clone(), collection.name.clone()]));
+        exports.extend(collections.map(|collection| Export {
+            migration: name.clone(),
+            module_digest: module.digest.clone(),
+            collection: collection.name.clone(),
+        }));
     }
     exports
 }
