@@ -1,6 +1,7 @@
 //! The command line, one file per command. Messages go to standard error, data to standard output.
 
 mod access;
+mod applied_schema;
 mod audit;
 mod backup;
 mod check;

@@ -60,6 +60,8 @@ export class MockHost {
   root = mkdtempSync(join(tmpdir(), 'vivarium-host-'));
   /** The folder in which `npmRun` runs. */
   app = this.root;
+  /** The script that stands for `npm run build`. */
+  build = '';
   /** @type {NodeJS.ProcessEnv} */
   env = { ROOT: this.root, PATH: `${this.root}/bin:${process.env.PATH}` };
 
@@ -162,7 +164,7 @@ export class MockHost {
     this.write('package.json', '{ "type": "module" }');
     writeFileSync(join(this.app, 'deploy.json'), JSON.stringify(SETTINGS));
     this.write('dist/index.html', '');
-    this.stub('npm', '');
+    this.stub('npm', this.build);
     return new Command(process.execPath, [this.path('deploy/main.js'), ...words], { cwd: this.app, env: this.env });
   }
 

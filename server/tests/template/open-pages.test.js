@@ -82,6 +82,19 @@ describe('a deploy', { concurrency: 2 }, () => {
     assert.match(await host.step('list_backups').ends(), /before-migration\/.*\.backup/);
   });
 
+  test('builds a change that only closes access, although it leaves a grant unusable', async t => {
+    const host = await MockHost.start(t);
+    host.build = 'exec vivarium schema check';
+    const note = '@collection @access(to: [CREATE, READ], role: "user") { id: ID! a: Int!';
+    host.writeApp(`type Note ${note} }`);
+    await host.npmRun('deploy').ends();
+
+    host.writeApp(`type Note ${note} @access(to: [READ]) b: Int }`);
+    assert.match(await host.npmRun('deploy').ends(1), /No caller can use CREATE of Note.*The build failed/s);
+    host.writeApp(`type Note ${note} @access(to: [READ]) }`);
+    assert.match(await host.npmRun('deploy').ends(), /The app is at/);
+  });
+
   test('says what it cannot check, and does not stop for access that is already revoked', async t => {
     const host = await MockHost.start(t);
     writeApp(host, 'a: Int b: Int', 'a');

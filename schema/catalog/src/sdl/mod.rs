@@ -134,12 +134,20 @@ pub fn declare_edited(sdl: &str, original: &str) -> Result<Catalog, Vec<SchemaEr
     compile(sdl, None, Origin::New)?.accept(Exemption::Inherited, original)
 }
 
-/// As [`declare`] without a predecessor. A text that an earlier release accepted has a catalog beside its errors.
+/// As [`declare`] without a predecessor. A text that an earlier release accepted has a catalog beside its errors. As on
+/// a server that has the schema `applied`, a text that only closes access may leave a grant unusable.
 ///
 /// # Errors
 /// As [`declare`], if the text has no catalog.
-pub fn declare_with_errors(sdl: &str) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
-    compile(sdl, None, Origin::New).map(|compiled| (compiled.catalog, recent::listed(compiled.recent)))
+pub fn declare_with_errors(
+    sdl: &str,
+    applied: Option<&Catalog>,
+) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
+    let Compiled { catalog, mut recent } = compile(sdl, None, Origin::New)?;
+    if applied.is_some_and(|applied| access::unusable::opens_nothing(applied, &catalog)) {
+        recent.retain(|each| each.error.rule != access::unusable::RULE);
+    }
+    Ok((catalog, recent::listed(recent)))
 }
 
 /// As [`declare`] without a predecessor, for a text that is applied already. It may have what only earlier releases

@@ -44,7 +44,7 @@ async fn it_stays_until_the_next_change_which_must_fix_all_errors() {
     assert_eq!(host.main.apply_schema(LOOSE, ApplyOptions::default()).await.unwrap().changes, []);
     assert_eq!(broken_rules(&host, &format!("{LOOSE}{NOTE}"), ApplyOptions::default()).await, RULES);
 
-    let (_, errors) = sdl::declare_with_errors(LOOSE).unwrap();
+    let (_, errors) = sdl::declare_with_errors(LOOSE, None).unwrap();
     assert_eq!(Vec::from_iter(errors.iter().map(|error| error.rule)), RULES);
 
     let catalog = host.main.catalog().await.unwrap();

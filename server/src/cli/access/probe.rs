@@ -1,6 +1,7 @@
 //! `vivarium access probe`: probes a schema in a temporary database, and compares the lines with the accepted ones.
 
 use super::difference;
+use crate::cli::applied_schema::AppliedSchema;
 use crate::cli::backup::{offline_settings, runtime};
 use crate::cli::dev::seed::Seed;
 use crate::import::Destination;
@@ -20,6 +21,7 @@ use vivarium_consensus::Node;
 use vivarium_http::config;
 use vivarium_schema::database::{self, ApplyOptions, Endpoints, MAIN};
 use vivarium_schema::plan::Limits;
+use vivarium_schema::sdl::{self, Exemption};
 use vivarium_schema::{Database, Session, counted};
 use vivarium_storage::cipher::MasterKeys;
 
@@ -41,6 +43,8 @@ pub struct Probe {
     /// The module of the schema's functions [default: functions.js or functions.ts beside the schema]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
+    #[command(flatten)]
+    applied: AppliedSchema,
     /// Accept all findings: write them to access.txt beside the schema
     #[arg(long)]
     accept: bool,
@@ -53,6 +57,8 @@ pub struct Probe {
 struct Sources {
     schema: PathBuf,
     sdl: String,
+    /// The temporary database is new, and would reject what only a change of the applied schema may do.
+    exemption: Exemption,
     module: ModuleFile,
     seed: Option<Seed>,
     endpoints: Endpoints,
@@ -107,7 +113,11 @@ impl Probe {
         // An invalid configuration is for `dev` to report.
         let settings = config::functions_in(&folder.join(project::CONFIG)).unwrap_or_default();
         let endpoints = stand_ins::endpoints(settings, &module.module());
-        Ok(Sources { schema, sdl, module, seed, endpoints })
+
+        let is_accepted =
+            |applied| sdl::declare_with_errors(&sdl, Some(&applied)).is_ok_and(|(_, errors)| errors.is_empty());
+        let exemption = if self.applied.read()?.is_some_and(is_accepted) { Exemption::All } else { Exemption::None };
+        Ok(Sources { schema, sdl, exemption, module, seed, endpoints })
     }
 }
 
@@ -141,7 +151,11 @@ impl Sources {
 
     fn probe_in(&self, node: &Node, seed: Option<&Seed>, runtime: &Handle) -> Result<Report, CliError> {
         let database = runtime.block_on(Database::open(node.clone(), MAIN, Limits::default())).map_err(failed)?;
-        let options = ApplyOptions { functions: Some(self.module.module()), ..ApplyOptions::default() };
+        let options = ApplyOptions {
+            functions: Some(self.module.module()),
+            exemption: self.exemption,
+            ..ApplyOptions::default()
+        };
         runtime.block_on(database.apply_schema(&self.sdl, options)).map_err(|error| self.refused(error))?;
         let catalog = runtime.block_on(database.catalog()).map_err(|error| failed(error.message))?;
 

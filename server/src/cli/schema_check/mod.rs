@@ -3,6 +3,7 @@
 
 mod releases;
 
+use super::applied_schema::AppliedSchema;
 use super::dev::types;
 use crate::app_sources::AppSources;
 use crate::migration_folder::{Migration, MigrationFolder};
@@ -32,9 +33,8 @@ pub struct Check {
     /// Fail if the schema breaks an operation that --save has saved in one of these files
     #[arg(long, value_name = "FILE", num_args = 1..)]
     against: Vec<PathBuf>,
-    /// With --against: the schema that the server has now. Operations that it already breaks do not count as failures
-    #[arg(long, value_name = "FILE", requires = "against")]
-    applied: Option<PathBuf>,
+    #[command(flatten)]
+    applied: AppliedSchema,
     /// Do only the work of --save and --against, and print the findings as JSON instead of failing
     #[arg(long)]
     json: bool,
@@ -55,10 +55,11 @@ impl Check {
             path.metadata().map_err(|error| CliError::file("read", path, &error))?;
         }
         let text = super::schema::read(&path)?;
-        let catalog = if self.json { declare(&path, &text)? } else { self.check_project(&path, &text)? };
+        let applied = self.applied.read()?;
+        let catalog =
+            if self.json { declare(&path, &text)? } else { self.check_project(&path, &text, applied.as_ref())? };
 
         let limits = &limits();
-        let applied = self.applied.as_deref().map(|path| declare(path, &super::schema::read(path)?)).transpose()?;
         let report = Report::of(&self.against, &catalog, applied.as_ref(), limits)?;
         if self.json {
             output::json(&report)?;
@@ -80,7 +81,7 @@ impl Check {
     }
 
     /// Checks the migrations, the schema, the module and the app, and writes the types.
-    fn check_project(&self, path: &Path, text: &str) -> Result<Catalog, CliError> {
+    fn check_project(&self, path: &Path, text: &str, applied: Option<&Catalog>) -> Result<Catalog, CliError> {
         let migrations = MigrationFolder::beside(path, text)?;
         migrations.check_names(text)?;
         migrations.all().iter().try_for_each(Migration::check)?;
@@ -92,7 +93,7 @@ impl Check {
             render_errors(schema, module.as_ref(), &Vec::from_iter(errors.iter().map(Diagnostic::from)))
         };
         let (catalog, of_schema) =
-            sdl::declare_with_errors(text).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
+            sdl::declare_with_errors(text, applied).map_err(|errors| CliError::new(Exit::Refused, render(errors)))?;
 
         let roles = app_roles(&catalog);
         let api = app_catalog(&catalog, &roles);
@@ -126,7 +127,7 @@ impl Check {
 }
 
 /// Accepts what any version of the server has accepted.
-fn declare(path: &Path, text: &str) -> Result<Catalog, CliError> {
+pub(super) fn declare(path: &Path, text: &str) -> Result<Catalog, CliError> {
     sdl::declare_stored(text).map_err(|errors| {
         let schema = Source { file: &path.display().to_string(), text };
         CliError::new(Exit::Refused, render_errors(schema, None, &Vec::from_iter(errors.iter().map(Diagnostic::from))))

@@ -11,7 +11,15 @@
 // Each run derives its steps from what the host has, so the next run completes one that failed or was interrupted.
 
 import { randomUUID } from 'node:crypto';
-import { createReadStream, existsSync, mkdtempDisposableSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  createReadStream,
+  existsSync,
+  mkdtempDisposableSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetchedBackups, ON_HOST, verifyBackup } from './backups.js';
@@ -98,12 +106,17 @@ class Deployment {
     const areNamesRight = await checkNames(this.#settings, [await this.#host.address(), ...addresses]);
     if (!isDryRun) this.#secrets = await askForSecrets(this.#neededSecrets(), this.#settings);
 
-    const env = { VITE_VIVARIUM_URL: `https://${databaseDomain}` };
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'vivarium-deploy-'));
+    const applied = backup === undefined ? await this.#fetchSchema(folder.path) : undefined;
+    // With the host's schema, the checks of the build accept every change that only closes access.
+    const env = {
+      VITE_VIVARIUM_URL: `https://${databaseDomain}`,
+      ...(applied && { VIVARIUM_APPLIED_SCHEMA: applied }),
+    };
     await run('npm', ['run', 'build'], { env, output: 'inherit', failure: 'The build failed. Nothing was changed.' });
     if (!existsSync('dist/index.html')) throw new Failure('The build wrote no dist/index.html. Nothing was changed.');
-    using folder = mkdtempDisposableSync(join(tmpdir(), 'vivarium-operations-'));
     const operations = await saveOperations(folder.path);
-    if (backup === undefined) await this.#review(folder.path);
+    if (backup === undefined) await this.#review(folder.path, applied);
     else console.log('A restore does not check the operations of open pages.');
 
     if (isDryRun) console.log(`\nThis is a dry run. These steps would run on ${host}:`);
@@ -155,11 +168,25 @@ class Deployment {
     );
   }
 
-  /** Shows all that needs the author's consent, and fails if any is missing. @param {string} folder a temporary one */
-  async #review(folder) {
+  /** The path of a file with the host's schema, if it has one. @param {string} folder a temporary one */
+  async #fetchSchema(folder) {
+    const sdl = await this.#host.step('print_schema');
+    if (!sdl.trim()) return undefined;
+
+    const file = join(folder, 'applied.graphql');
+    writeFileSync(file, sdl);
+    return file;
+  }
+
+  /**
+   * Shows all that needs the author's consent, and fails if any is missing.
+   * @param {string} folder a temporary one
+   * @param {string | undefined} applied the file with the host's schema
+   */
+  async #review(folder, applied) {
     const changes = this.#facts.has('running') ? await this.#earlyPlan() : undefined;
     if (changes) this.#showPlan(changes);
-    const breaksPages = await checkOpenPages(this.#host, folder);
+    const breaksPages = await checkOpenPages(this.#host, folder, applied);
     this.#requireConsent({ changes, breaksPages }, 'Nothing was changed.');
   }
 

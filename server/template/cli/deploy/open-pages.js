@@ -27,8 +27,9 @@ export async function saveOperations(folder) {
  * Prints what the schema does to those pages, and returns whether it breaks any.
  * @param {Host} host
  * @param {string} folder a temporary one
+ * @param {string | undefined} applied the file with the host's schema
  */
-export async function checkOpenPages(host, folder) {
+export async function checkOpenPages(host, folder, applied) {
   const { dates, unknown } = await fetchOperations(host, folder);
   if (unknown > 0) {
     console.warn(`Warning: The pages of ${counted(unknown, 'deploy')} have no saved operations, and were not checked.`);
@@ -39,11 +40,7 @@ export async function checkOpenPages(host, folder) {
   }
 
   const words = ['schema', 'check', '--json', '--against', ...dates.keys()];
-  const applied = await host.step('print_schema');
-  if (applied.trim()) {
-    writeFileSync(join(folder, 'applied.graphql'), applied);
-    words.push('--applied', join(folder, 'applied.graphql'));
-  }
+  if (applied !== undefined) words.push('--applied', applied);
   const failure = 'The operations of the open pages cannot be checked. Nothing was changed.';
   const report = /** @type {Report} */ (JSON.parse(await run('vivarium', words, { failure })));
   print(report, dates);

@@ -67,6 +67,24 @@ fn a_numeric_condition_names_its_ranges() {
 }
 
 #[test]
+fn with_the_applied_schema_the_checks_accept_a_change_that_only_closes_access() {
+    let applied = format!("{USERS}{POSTS}");
+    let closed = applied.replace("stars: Int!", "stars: Int! @access(to: [READ])");
+    let dir = project(&closed);
+    let file = dir.write("applied.graphql", &applied);
+    let with_applied = |line| cli(&dir, line).env("VIVARIUM_APPLIED_SCHEMA", &file);
+
+    cli(&dir, "schema check").fail(4, "No caller can use CREATE of Post");
+    cli(&dir, "access probe").fail(2, "No caller can use CREATE of Post");
+    with_applied("schema check").succeed();
+    with_applied("access probe --accept").succeed();
+
+    dir.write("vivarium/schema.graphql", &closed.replace("author: User!", "author: User! title: String"));
+    with_applied("schema check").fail(4, "No caller can use CREATE of Post");
+    with_applied("access probe").fail(2, "No caller can use CREATE of Post");
+}
+
+#[test]
 fn bad_input_exits_with_2() {
     let dir = project("type Note @collection { id: ID! text: Strnig }");
     cli(&dir, "access probe").fail(2, "vivarium/schema.graphql:1:39");

@@ -8,6 +8,8 @@ use crate::catalog::{Catalog, Collection, Rule};
 use crate::sdl::report::Report;
 use crate::sdl::shape::Shapes;
 
+pub(in crate::sdl) const RULE: &str = "access-unusable";
+
 pub(in crate::sdl) fn check(
     catalog: &Catalog,
     shapes: &Shapes<'_>,
@@ -35,7 +37,7 @@ pub(in crate::sdl) fn check(
         let operation = granted.operation.name();
         let subject = format!("{operation} of {}", granted.coordinate());
         let message = format!("No caller can use {subject}: {cause}. {remedy}, or remove {operation} from this rule.");
-        report.add_recent(written.and_then(|each| each.place("to")), "access-unusable", subject, message);
+        report.add_recent(written.and_then(|each| each.place("to")), RULE, subject, message);
     }
 }
 
@@ -48,7 +50,7 @@ pub(in crate::sdl) fn all(catalog: &Catalog) -> Vec<(RuleOperation<'_>, Obstacle
 }
 
 /// Whether `next` has no collection or field that `previous` lacks, and grants no further operation on any.
-fn opens_nothing(previous: &Catalog, next: &Catalog) -> bool {
+pub(in crate::sdl) fn opens_nothing(previous: &Catalog, next: &Catalog) -> bool {
     let keeps = |known: &Collection, collection: &Collection| {
         adds_no_operation(&known.rules, &collection.rules)
             && collection.all_fields().all(|field| match known.any_field_named(&field.name) {
