@@ -114,8 +114,8 @@ interface RawJson {
 }
 const json = JSON as unknown as RawJson;
 
-/** A number with more digits than a `number` is sure to keep, or with a last one that says nothing to it. */
-const EXACT = /[[:,]\s*-?(?:[\d.]{16}|\d+\.\d*0\b)/;
+/** A number with more digits or a larger exponent than a `number` is sure to keep, or with a trailing zero. */
+const EXACT = /[[:,]\s*-?(?:[\d.]{16}|\d+\.\d*0\b|[\d.]+e[+-]?\d{3})/i;
 
 /** The value of a text. Numbers that would lose digits stay as they are written: they are shown, and sent, with all of them. */
 export function parseJson(text: string): unknown {

@@ -94,6 +94,12 @@ function takeKeyFromAddress(): boolean {
 
 export let viewAs: ViewAs | undefined;
 
+/** A name in the browser's storage for this caller: what was typed as one user or view is never offered to another. */
+export function ofCaller(name: string): string {
+  const caller = viewAs ?? credential()?.login;
+  return caller ? `${name}:${JSON.stringify(caller)}` : name;
+}
+
 /** Must run before the router reads the address and before the first request. */
 export function restoreConnection(): void {
   if (read(SIGNED_OUT)) sessionStorage.clear();

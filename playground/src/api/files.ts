@@ -96,19 +96,26 @@ export interface Imported {
 /** Fields that were proposed for columns, with the names that they have now. One that was removed has the name `''`. */
 export type Renamed = ReadonlyMap<string, string>;
 
+/** What the server recognises the rows of a file by, if they have no key. */
+export interface Origin {
+  name: string;
+  /** Distinguishes the rows from equal ones that were imported under the same name. */
+  label?: string;
+}
+
 /** A file that is meant for a collection. */
 export interface Upload {
   collection: string;
   file: File;
   options: ReadOptions;
-  /** Tells its rows from equal ones that came under the same name. */
-  label?: string;
+  /** By default, the name of the file. */
+  origin?: Origin;
   renamed?: Renamed;
 }
 
 async function send<T>(to: string, upload: Upload, more: Record<string, string>, signal?: AbortSignal): Promise<T> {
-  const { collection, file, options, label } = upload;
-  const name = label ? `${label} ${file.name}` : file.name;
+  const { collection, file, options, origin } = upload;
+  const name = [origin?.label, origin?.name ?? file.name].filter(Boolean).join(' ');
   const query = new URLSearchParams({ collection, file: name, options: JSON.stringify(options), ...more });
   const headers = { 'content-type': 'application/octet-stream' };
   const response = await requestOk(`${to}?${query}`, { method: 'POST', headers, body: file, signal });

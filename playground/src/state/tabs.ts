@@ -19,6 +19,8 @@ export interface Tab {
   saved?: string;
   /** It may hold encrypted values: it stays in memory, and its runs are not in the history. */
   isSecret?: boolean;
+  /** The records whose pending changes it was opened to show. */
+  shownIds?: string[];
 }
 
 export interface Content {
@@ -26,6 +28,7 @@ export interface Content {
   variables: string;
   saved?: string;
   isSecret?: boolean;
+  shownIds?: string[];
 }
 
 /** More tabs than these are a pile: the oldest must be closed first. */

@@ -1,6 +1,7 @@
 //! Short messages that go away, each with at most one thing to do.
 
 import { signal } from '@preact/signals';
+import { messageOfWrite } from '../api/errors';
 
 interface Toast {
   id: number;
@@ -26,6 +27,9 @@ export function toast(text: string, action?: Toast['action']): void {
   toasts.value = [...toasts.value.slice(-2), { id, text, action }];
   setTimeout(() => drop(id), action ? SHOWN_WITH_ACTION_MS : SHOWN_MS);
 }
+
+/** Reports the failure of a write that has no dialog. */
+export const toastFailedWrite = (error: unknown): void => toast(messageOfWrite(error));
 
 const drop = (id: number) => {
   toasts.value = toasts.value.filter(one => one.id !== id);

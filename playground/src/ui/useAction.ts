@@ -2,7 +2,7 @@
 //! reports the outcome, and the page loads its lists again.
 
 import { useRef, useState } from 'preact/hooks';
-import { isCancelled, messageOf, messageOfWrite } from '../api/errors';
+import { isCancelled, isUnanswered, messageOf, messageOfWrite } from '../api/errors';
 import { toast } from './Toast';
 import { useLifetime } from './useLifetime';
 import { reloadAll } from './useLoaded';
@@ -19,11 +19,15 @@ interface Steps<T> {
   isReadOnly?: boolean;
 }
 
+const PERHAPS_DONE = 'Your earlier attempt got no response, and may have succeeded. This attempt failed:';
+
 export function useAction() {
   const [isRunning, setRunning] = useState(false);
   const [error, setError] = useState('');
   // A second submit can come before the next render.
   const running = useRef(false);
+  // A retry that meets the effect of the first attempt fails as if someone else had interfered.
+  const isInDoubt = useRef(false);
   const lifetime = useLifetime();
 
   async function run<T>({ name, work, show, tell, isReadOnly }: Steps<T>): Promise<void> {
@@ -34,15 +38,19 @@ export function useAction() {
 
     try {
       const result = await work();
+      isInDoubt.current = false;
       if (!lifetime.aborted) show(result);
       else if (!isReadOnly) toast(tell?.(result) ?? `“${name}” has succeeded.`);
     } catch (failure) {
-      const text = isReadOnly ? messageOf(failure) : messageOfWrite(failure);
+      const isLost = !isReadOnly && isUnanswered(failure);
+      const reason = isLost ? messageOfWrite(failure) : messageOf(failure);
+      const text = isInDoubt.current && !isLost ? `${PERHAPS_DONE} ${reason}` : reason;
+      isInDoubt.current ||= isLost;
       if (!lifetime.aborted) setError(text);
       else if (!isCancelled(failure)) toast(`${name}: ${text}`);
     }
 
-    if (lifetime.aborted && !isReadOnly) reloadAll();
+    if ((lifetime.aborted || isInDoubt.current) && !isReadOnly) reloadAll();
     running.current = false;
     setRunning(false);
   }

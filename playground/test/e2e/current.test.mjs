@@ -104,6 +104,16 @@ describe('current', () => {
     assert.equal(await stateOf(152), 'open');
   });
 
+  test('a paste into a paused grid does not skip a row that only seems to have the value', async () => {
+    await page.locator('.liveness').click();
+    await update(1, '{ state: "closed" }');
+    await cell(1, 3).click();
+    assert.equal(await paste('open'), 'Pending: 1 changed record.');
+    await commit();
+    assert.equal(await stateOf(1), 'open');
+    await page.locator('.liveness').click();
+  });
+
   test('another spelling of a decimal is no change, and a time that the clocks skip is no value', async () => {
     await cell(1, 4).click();
     assert.equal(await paste('88.5'), 'Nothing changed.');
@@ -277,6 +287,16 @@ describe('current', () => {
     await button('Save').click();
     await button('Save').waitFor({ state: 'detached' });
     assert.equal((await server.data('{ kv(bucket: "carts", key: "ada") { value } }')).kv.value, 'later');
+  });
+
+  test('a sample on the Live page offers back the subscription that it has replaced', async () => {
+    const own = 'subscription { tickets(first: 1) { totalCount } }';
+    await go('#/live');
+    await write(page, 'Subscription', own);
+    await button('Live query').click();
+    await button('Stop').click();
+    await page.locator('.toast', { hasText: 'was replaced' }).getByRole('button', { name: 'Undo' }).click();
+    assert.equal(await textOf(page, 'Subscription'), own);
   });
 
   test('the Plan tab shows the plan of the operation in the editor', async () => {

@@ -274,7 +274,7 @@ describe('data', () => {
     await leave(watched);
   });
 
-  test('a shown mutation ends no pending change that it does not write', async () => {
+  test('a shown mutation runs only as its pending changes are, also after a reload', async () => {
     const watched = await show();
     const { page } = watched;
     const button = name => page.getByRole('button', { name });
@@ -293,19 +293,28 @@ describe('data', () => {
     await page.getByLabel('name String!').fill('Corrected');
     await visit('Query');
     await button(/^Run mutation/).click();
-    await page.getByText(/^Not run: you have changed a new record/).waitFor();
+    await page.getByText(/^Not run: this mutation differs/).waitFor();
     assert.equal(await stored(), null);
 
     await visit('Data');
     await button('Show mutation').click();
     await shows(page, 'Variables', 'Corrected');
     await write(page, 'Variables', (await textOf(page, 'Variables')).replace('Corrected', 'Edited'));
+    await write(page, 'Operation', (await textOf(page, 'Operation')).replace(/@idempotent\(.*?\)/, ''));
+    await page.reload();
+    await shows(page, 'Variables', 'Edited');
     await button(/^Run mutation/).click();
-    await page.getByText(/its changes are still pending in Data/).waitFor();
-    assert.deepEqual(await stored(), { name: 'Edited' });
+    await page.getByText(/^Not run: this mutation differs/).waitFor();
+    assert.equal(await stored(), null);
+
     await visit('Data');
     await button(/^create Customer.*Corrected/).waitFor();
     await button('Discard all').click();
+    await visit('Query');
+    await button(/^Run mutation/).click();
+    await page.locator('.status .ok').waitFor();
+    assert.deepEqual(await stored(), { name: 'Edited' });
+    await visit('Data');
     await server.data('mutation { deleteCustomer(by: { email: "shown@example.com" }) { __typename } }');
     await leave(watched);
   });

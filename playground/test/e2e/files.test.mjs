@@ -127,7 +127,7 @@ describe('files', () => {
     await handOver(watched);
   });
 
-  test('rows without a key are known by the name of their file, and the advice on rejected rows says so', async () => {
+  test('rows without a key are imported once, also from a corrected, a renamed or a later file of the same name', async () => {
     const watched = await takeOver(server, '#/data/Tally');
     const { page } = watched;
     await page.getByRole('button', { name: 'Import', exact: true }).click();
@@ -139,6 +139,24 @@ describe('files', () => {
     await submit(page);
     await page.getByText('1 new record · 1 already there').waitFor();
     assert.equal((await server.data('{ tallies { totalCount } }')).tallies.totalCount, 2);
+
+    await choose(page, 'tally (1).csv', 'count\n1\n2\n3\n');
+    await page.getByText('A renamed copy of an imported file adds its records a second time').waitFor();
+    assert.ok(await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).isDisabled());
+    await shot(page, 'data-import-renamed');
+    await watched.accessible('a file that may be a copy');
+    await page.getByRole('button', { name: 'It is a copy of tally.csv' }).click();
+    await submit(page);
+    await page.getByText('1 new record · 2 already there').waitFor();
+
+    await choose(page, 'tally.csv', 'count\n7\n8\nnine\n');
+    await page.getByLabel('Rows that were imported from tally.csv').selectOption('Import again, as new records');
+    await submit(page);
+    await page.getByText('2 new records · 1 rejected').waitFor();
+    await choose(page, 'tally.csv', 'count\n7\n8\n9\n');
+    await submit(page);
+    await page.getByText('1 new record · 2 already there').waitFor();
+    assert.equal((await server.data('{ tallies { totalCount } }')).tallies.totalCount, 6);
     await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
     await handOver(watched);
   });
@@ -305,6 +323,7 @@ describe('files', () => {
     ]) {
       await page.getByRole('button', { name: 'Import', exact: true }).click();
       await choose(page, 'today.csv', text);
+      if (choice === 'Skip') await page.getByRole('button', { name: 'It is not a renamed copy' }).click();
       await page.getByLabel('Rows that were imported from today.csv before').selectOption(choice);
       await submit(page);
       await page.getByRole('dialog').getByText(outcome, { exact: true }).waitFor();

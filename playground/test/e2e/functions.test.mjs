@@ -209,6 +209,7 @@ describe('functions', () => {
       const file = { name: `orders${count}.csv`, mimeType: 'text/csv', buffer: Buffer.from(`total\n90${count}\n`) };
       await dialog.locator('input[type=file]').setInputFiles(file);
       await dialog.getByRole('cell', { name: `90${count}` }).waitFor();
+      await dialog.getByRole('button', { name: 'It is not a renamed copy' }).click();
       await dialog.getByRole('button', { name: 'Import', exact: true }).click();
       await dialog.getByText('An import fires no triggers').waitFor();
       await shot(page, 'import-triggers');

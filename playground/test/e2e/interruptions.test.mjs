@@ -158,6 +158,8 @@ describe('interruptions', () => {
     await loseResponse(page, '/admin/graphql', /createDatabase/);
     await dialogButton('Create').click();
     await doubt.waitFor();
+    await dialogButton('Create').click();
+    await page.getByRole('alert').getByText('Your earlier attempt got no response, and may have succeeded').waitFor();
     await dialogButton('Cancel').click();
     await button('Quotas of lost').waitFor();
   });

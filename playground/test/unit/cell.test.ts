@@ -11,6 +11,7 @@ import { asStep, commit, drop, EDITS_MAX, edits, put, putAll, transactionsOf, wa
 import { fixed, type Typed } from '../../src/pages/data/typing';
 import { read } from '../../src/pages/data/values';
 import * as server from '../../src/state/server';
+import { withLineEnds } from '../../src/ui/TextArea';
 import sdl from './shop.api.graphql?raw';
 
 const schema = buildSchema(parseSdl(sdl));
@@ -206,4 +207,10 @@ test('values are checked by their types, also within lists and embedded values',
   expect(read(input('createdAt'), '2026-01-31T09:00:00.000001+01:00')).toBe('2026-01-31T09:00:00.000001+01:00');
   enter('address', '{"city":"York"}');
   expect(edits.value[0]?.faults).toEqual({ address: 'address.street is required.' });
+});
+
+test('an edit of a text keeps the line breaks that it does not touch', () => {
+  expect(withLineEnds('a\r\nb\nc\rd', 'a\nb!\nc\nd')).toBe('a\r\nb!\nc\rd');
+  expect(withLineEnds('a\r\nb', 'a\nb\nc')).toBe('a\r\nb\r\nc');
+  expect(withLineEnds('a\r\n\nb', 'a\nb')).toBe('a\r\nb');
 });

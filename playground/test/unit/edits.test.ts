@@ -1,6 +1,7 @@
 //! Changes that wait for their commit: each happens once, whichever way it is sent and whatever becomes of the answer.
 
 import { beforeEach, expect, test, vi } from 'vitest';
+import { execute, type Operation } from '../../src/api/http';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection } from '../../src/collection';
 import {
@@ -15,10 +16,14 @@ import {
   refused,
   unpack,
 } from '../../src/pages/data/edits';
-import { obstacleToShown, settleShown } from '../../src/pages/data/shown-mutation';
+import { sendShown } from '../../src/pages/data/shown-mutation';
+import { schema } from '../../src/state/server';
 import sdl from './shop.api.graphql?raw';
 
-const customer = collectionsOf(buildSchema(parseSdl(sdl))).find(one => one.name === 'Customer') as Collection;
+vi.mock('../../src/pages/data/unsaved', () => ({ takeUp() {} }));
+
+schema.value = buildSchema(parseSdl(sdl));
+const customer = collectionsOf(schema.value).find(one => one.name === 'Customer') as Collection;
 const create = (id: string, name = 'Ada') => ({ kind: 'create', collection: customer, id, data: { name } }) as const;
 
 let asked: string[] = [];
@@ -34,6 +39,8 @@ function shown() {
   const { query, variables } = mutationOf(edits.value);
   return { query, variables: JSON.stringify(variables, null, 2), operationName: 'Edit' };
 }
+
+const runShown = (operation: Operation, ids: string[] = []) => sendShown(operation, ids, () => execute(operation));
 
 beforeEach(() => {
   drop();
@@ -61,7 +68,9 @@ test('what got no answer is settled by running its mutation elsewhere', async ()
   const operation = shown();
   answer();
   await commit();
-  expect(settleShown(operation)).toContain('Committed 1 change');
+  answer({ data: {} });
+  await runShown(operation);
+  expect(edits.value).toEqual([]);
   expect(put(create('new-2'))).toBeUndefined();
 });
 
@@ -98,33 +107,45 @@ test('a commit is sent once, however often it is asked for', async () => {
   expect(asked.length).toBe(1);
 });
 
-test('changes that ran by another way are pending no more; those that came after them are', () => {
+test('a shown mutation ends its changes, also with another layout, and another operation of its text does not', async () => {
   put(create('new-1'));
   const operation = shown();
-  put(create('new-2'));
   const query = `${operation.query.replaceAll('\n', ' ')} mutation Other { createCustomer }`;
-  expect(settleShown({ ...operation, query, operationName: 'Other' })).toBeUndefined();
-  expect(settleShown({ ...operation, query })).toContain('Committed 1 change');
-  expect(edits.value.map(edit => edit.id)).toEqual(['new-2']);
-  expect(settleShown(operation)).toBeUndefined();
-});
-
-test('a new record that was changed since its mutation was shown stays pending', () => {
-  put(create('new-1'));
-  const operation = shown();
-  expect(obstacleToShown(operation)).toBeUndefined();
-  put(create('new-1', 'Grace'));
-  expect(obstacleToShown(operation)).toContain('Not run');
-  settleShown(operation);
-  expect(edits.value).toEqual([create('new-1', 'Grace')]);
-});
-
-test('an edited mutation leaves its changes pending, under a new key', () => {
-  put(create('new-1'));
-  const operation = shown();
-  expect(settleShown({ ...operation, variables: operation.variables.replace('Ada', 'Grace') })).toContain('edited');
+  answer({ data: {} });
+  await runShown({ ...operation, query, operationName: 'Other' });
   expect(edits.value).toEqual([create('new-1')]);
-  expect(shown().query).not.toBe(operation.query);
+  await runShown({ ...operation, query });
+  expect(edits.value).toEqual([]);
+});
+
+test('a shown mutation does not run while it differs from its pending changes', async () => {
+  put(create('new-1'));
+  const operation = shown();
+  answer({ data: {} });
+  const edited = { ...operation, variables: operation.variables.replace('Ada', 'Grace') };
+  await expect(runShown(edited)).rejects.toThrow('Not run');
+  const unkeyed = { ...operation, query: operation.query.replace(/@idempotent\(.*?\)/, '') };
+  await expect(runShown(unkeyed, ['new-1'])).rejects.toThrow('Not run');
+  put(create('new-1', 'Grace'));
+  await expect(runShown(operation)).rejects.toThrow('Not run');
+  expect(asked).toEqual([]);
+
+  await runShown({ ...unkeyed, query: unkeyed.query.replace('{', '@preview {') }, ['new-1']);
+  expect(edits.value).toEqual([create('new-1', 'Grace')]);
+  drop();
+  await runShown(edited, ['new-1']);
+  expect(asked.length).toBe(2);
+});
+
+test('a shown mutation without a response leaves its changes in doubt, and a rejected one does not', async () => {
+  put(create('new-1'));
+  answer({ errors: [{ message: 'Too many requests.', extensions: { code: 'RATE_LIMITED' } }] });
+  await runShown(shown());
+  expect(isUnknown.value).toBe(false);
+
+  answer();
+  await expect(runShown(shown())).rejects.toThrow();
+  expect(put(create('new-2'))).toContain('Commit again first');
 });
 
 test('other changes are another mutation', () => {

@@ -1,7 +1,7 @@
 //! JSON as text.
 
 import { expect, test } from 'vitest';
-import { indent, placeOf } from '../../src/json';
+import { indent, parseJson, placeOf } from '../../src/json';
 
 const cases = [
   '{}',
@@ -19,6 +19,10 @@ test('text is indented as JSON.stringify indents', () => {
 
 test('a number keeps all its digits', () => {
   expect(indent('{"a":12345678901234567890.10}')).toBe('{\n  "a": 12345678901234567890.10\n}');
+});
+
+test('a number beyond the range of a double becomes neither null nor 0', () => {
+  for (const text of ['{"a":1e400}', '[1.5E-400]']) expect(JSON.stringify(parseJson(text))).toBe(text);
 });
 
 test('members of the top object are left out, wherever they stand', () => {

@@ -2,7 +2,7 @@
 
 import { useRef, useState } from 'preact/hooks';
 import { declaredSchema } from '../../api/admin';
-import { messageOf } from '../../api/errors';
+import { isUnanswered, messageOf, reasonOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import { hashPassword, setPasswordHash } from '../../api/password';
 import type { Collection, Input } from '../../collection';
@@ -78,6 +78,8 @@ function UserForm(props: Props & { sdl: string; account: Account; collection: Co
     try {
       await setPasswordHash(user, hash);
     } catch (error) {
+      if (isUnanswered(error))
+        throw new Error(`The user was added. ${reasonOf(error)} Set the password again to make sure that it is saved.`);
       throw new Error(`The user was added, but has no password yet. ${messageOf(error)}`);
     } finally {
       onDone();

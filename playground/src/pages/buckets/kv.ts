@@ -2,7 +2,7 @@
 
 import { loadGrants } from '../../api/access';
 import { admin } from '../../api/admin';
-import { scoped } from '../../api/connection';
+import { ofCaller, scoped } from '../../api/connection';
 import { ask, execute, isConclusive, type Operation } from '../../api/http';
 import { isAdmin } from '../../state/session';
 import { keepSetting, setting } from '../../state/settings';
@@ -36,13 +36,15 @@ export async function loadBuckets(): Promise<string[]> {
   return [...new Set([...buckets, ...ruled])].sort();
 }
 
+const draftPrefix = (): string => `${ofCaller(scoped('bucket-draft'))}/`;
+
 /** Where sessionStorage keeps what was typed for an entry, or without a key for a new one. */
-export const draftSlot = (bucket: string, key = ''): string => scoped(`bucket-draft/${bucket}/${key}`);
+export const draftSlot = (bucket: string, key = ''): string => `${draftPrefix()}${bucket}/${key}`;
 
 /** The buckets with a new entry that is not saved. They may not exist yet. */
 export const draftedBuckets = (): string[] =>
   Object.keys(sessionStorage).flatMap(slot => {
-    const bucket = slot.split('/')[1] ?? '';
+    const [bucket = ''] = slot.slice(draftPrefix().length).split('/');
     return slot === draftSlot(bucket) ? bucket : [];
   });
 

@@ -1,7 +1,6 @@
 //! A file into a collection: which column goes where, what the first records become, what the file leaves open, and what
-//! came of it. The server reads the file; nothing of it is imported twice.
+//! came of it. The server reads the file, and skips the rows that it has imported before.
 
-import { isInputObjectType } from 'graphql';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isCancelled, messageOf, reasonOf } from '../../api/errors';
 import {
@@ -10,6 +9,7 @@ import {
   type Imported,
   importFile,
   type OnConflict,
+  type Origin,
   type Preview,
   previewFile,
   type Question,
@@ -19,7 +19,7 @@ import {
 } from '../../api/files';
 import type { Collection } from '../../collection';
 import { refreshCounts } from '../../state/counts';
-import { collections, schema } from '../../state/server';
+import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
 import { FILE_ENDINGS, useFileDrop } from '../../ui/file-drop';
 import { useAction } from '../../ui/useAction';
@@ -27,7 +27,9 @@ import { useStateOf } from '../../ui/useStateOf';
 import { counted, recordsOf, size } from '../../words';
 import { Ask } from './import/Ask';
 import { Columns } from './import/Columns';
+import { AskOrigin, OriginChoice } from './import/Origins';
 import { Outcome, saveRejected, tellImported } from './import/Outcome';
+import { earlierOrigins, hasKeylessRows, hasRecords, rememberOrigin } from './import/origin';
 import { Rows } from './import/Rows';
 import { columnName, someOf } from './question';
 import './import/import.css';
@@ -55,23 +57,32 @@ export function Import({ collection, given, onClose, onDone }: Props) {
   /** Columns that are no field, and nobody has said yet what becomes of them. */
   const [unknown, setUnknown] = useState<readonly string[]>([]);
   const [consents = NO_CONSENTS, setConsents] = useStateOf<Consents>(file);
-  /** Under a label rows are new, whatever was imported from a file of this name. */
-  const [label, setLabel] = useState('');
+  const [chosenOrigin, setOrigin] = useStateOf<Origin>(file);
+  /** Existing records may have come from the same rows, and no key would show that. */
+  const [mayDuplicate, setMayDuplicate] = useState(false);
   const [done, setDone] = useState<Imported>();
   const { run, isRunning: isImporting, error: fault, setError: setFault } = useAction();
   const [isReading, setReading] = useState(false);
   const reading = useRef<AbortController | undefined>(undefined);
 
+  const earlier = earlierOrigins(collection.name);
+  const isKeyless = preview !== undefined && hasKeylessRows(collection.name, preview);
+  const knownOrigin = chosenOrigin ?? earlier.find(one => one.name === file?.name);
+  const isOriginOpen = isKeyless && mayDuplicate && !knownOrigin;
+
   // The server cannot stop an import.
   const start = (chosen: File, read: ReadOptions, agreed = consents) =>
     run({
       name: chosen.name,
-      work: () =>
-        importFile({ collection: collection.name, file: chosen, options: read, label }, agreed)
+      work() {
+        const origin = knownOrigin ?? { name: chosen.name };
+        rememberOrigin(collection.name, origin);
+        return importFile({ collection: collection.name, file: chosen, options: read, origin }, agreed)
           .catch(error => {
             throw new Error(`${reasonOf(error)} ${PARTLY_IMPORTED}`);
           })
-          .finally(refreshCounts),
+          .finally(refreshCounts);
+      },
       show(imported) {
         setDone(imported);
         onDone(imported);
@@ -89,11 +100,14 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     try {
       const upload = { collection: collection.name, file: chosen, options: read, renamed: given?.renamed };
       const found = await previewFile(upload, ROWS_SHOWN, mine.signal);
+      const isRisky = hasKeylessRows(collection.name, found.preview) && (await hasRecords(collection.name));
+      mine.signal.throwIfAborted();
+      setMayDuplicate(isRisky);
       setPreview(found.preview);
       setOptions(found.options);
       setUnknown(before => [...before, ...found.unknown]);
       const isOpen = found.preview.question || found.unknown.length > 0 || found.preview.rows.some(row => row.reason);
-      if (isConfirmed && !isOpen) void start(chosen, found.options);
+      if (isConfirmed && !isOpen && !isRisky) void start(chosen, found.options);
     } catch (error) {
       if (!isCancelled(error)) setFault(messageOf(error));
     }
@@ -105,7 +119,6 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     setFile(undefined);
     setPreview(undefined);
     setUnknown([]);
-    setLabel('');
     setDone(undefined);
     if (chosen.size > FILE_BYTES_MAX) return setFault(TOO_LARGE);
     setFile(chosen);
@@ -191,6 +204,9 @@ export function Import({ collection, given, onClose, onDone }: Props) {
             </button>
           </p>
         )}
+        {file && isOriginOpen && !isOver && !isImporting && (
+          <AskOrigin name={file.name} earlier={earlier} onChoose={setOrigin} />
+        )}
         {preview && !isOver && (
           <div class="import-tables">
             <Columns
@@ -228,18 +244,13 @@ export function Import({ collection, given, onClose, onDone }: Props) {
               <option value="UPDATE">Update the record</option>
             </select>
           </label>
-          {!isOver && file && !hasKey(collection.name) && (
-            <label>
-              Rows that were imported from {file.name} before
-              <select
-                value={label && 'new'}
-                onChange={event => setLabel(event.currentTarget.value && new Date().toISOString())}
-                disabled={busy !== ''}
-              >
-                <option value="">Skip</option>
-                <option value="new">Import again, as new records</option>
-              </select>
-            </label>
+          {!isOver && file && isKeyless && !isOriginOpen && (
+            <OriginChoice
+              origin={knownOrigin ?? { name: file.name }}
+              earlier={earlier}
+              isLocked={busy !== ''}
+              onChoose={setOrigin}
+            />
           )}
         </div>
       )}
@@ -257,7 +268,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
           <button
             type="button"
             class="run"
-            disabled={!preview || Boolean(asked) || unknown.length > 0 || busy !== ''}
+            disabled={!preview || Boolean(asked) || unknown.length > 0 || isOriginOpen || busy !== ''}
             onClick={() => file && void start(file, options)}
           >
             Import
@@ -266,10 +277,4 @@ export function Import({ collection, given, onClose, onDone }: Props) {
       </div>
     </Dialog>
   );
-}
-
-/** Whether a row can name its record. Otherwise it is known by its file and what stands in it. */
-function hasKey(collection: string): boolean {
-  const keys = schema.value?.getType(`${collection}Key`);
-  return isInputObjectType(keys) && Object.keys(keys.getFields()).some(key => key !== 'id');
 }

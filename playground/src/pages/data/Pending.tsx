@@ -56,8 +56,10 @@ function discard(id?: string): void {
 
 async function showMutation(): Promise<void> {
   if (!(await isAllTaken())) return;
-  const { query, variables } = mutationOf(nextTransaction());
-  void openTab({ query, variables: textOf(variables), isSecret: areEditsSecret() });
+  const list = nextTransaction();
+  const { query, variables } = mutationOf(list);
+  const shownIds = list.map(edit => edit.id);
+  void openTab({ query, variables: textOf(variables), isSecret: areEditsSecret(), shownIds });
   go('query');
 }
 

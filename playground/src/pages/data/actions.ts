@@ -12,7 +12,7 @@ import { countedRecords } from '../../words';
 import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
-import { areInSight, currentRows } from './current';
+import { areCurrent, areInSight, currentRows } from './current';
 import { close, editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
 import { EDITS_MAX, put, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
@@ -88,7 +88,8 @@ export const recordsIn = (sheet: Sheet): Clipping => ({
 
 export async function copy({ sheet, textOf, name }: Clipping): Promise<void> {
   try {
-    const text = currentRows(sheet.collection, sheet.rows).then(rows => textOf({ ...sheet, rows }));
+    const read = areInSight(sheet.rows) ? Promise.resolve(sheet.rows) : currentRows(sheet.collection, sheet.rows);
+    const text = read.then(rows => textOf({ ...sheet, rows }));
     const [isCopied] = await Promise.all([copyText(text), text]);
     toast(isCopied ? `Copied ${name}.` : 'Nothing was copied: the browser does not allow it here.');
   } catch (error) {
@@ -135,7 +136,7 @@ export async function paste(sheet: Sheet, area: Area, text: string): Promise<voi
 /** Sets cells to null, all of them or none. */
 export function clear(sheet: Sheet, area: Area): void {
   const part = partOf(sheet, area);
-  if (areInSight(part.rows)) return setNull(part);
+  if (areCurrent(part.rows)) return setNull(part);
   currentRows(part.collection, part.rows).then(
     rows => setNull({ ...part, rows }),
     error => toast(messageOf(error)),

@@ -146,10 +146,6 @@ export function walk(direction: 'undo' | 'redo'): string | undefined {
 /** The ids that new records had while they were pending. */
 const created = new Set<string>();
 
-function noteCreated(list: readonly Edit[]): void {
-  for (const { kind, id } of list) if (kind === 'create') created.add(id);
-}
-
 /** Some edits were written, and these are left. No step may bring the others back. */
 function written(left: readonly Edit[]): void {
   Object.assign(steps, { done: [], undone: [], last: '' });
@@ -327,27 +323,14 @@ function partsOf(list: readonly Edit[], versions: 'seen' | 'any') {
 /** Variables as they are sent and shown: the server knows a mutation again by its very text. */
 export const textOf = (variables: Record<string, unknown>): string => JSON.stringify(variables, null, 2);
 
-/** The edits that were given this key, until a mutation with the key has run. */
+/** The edits that were given this key. */
 export const editsOfKey = (key: string): readonly Edit[] | undefined => keys.get(key);
 
-/** A mutation with this key has run elsewhere, and has written these edits. Returns how many pending changes that ends. */
-export function settle(key: string, done: readonly Edit[]): number {
-  const wasSent = keys.get(key) === nextTransaction();
-  keys.delete(key);
-  noteCreated(done);
-
-  const left = edits.value.filter(edit => !done.some(one => isSameEdit(one, edit)));
-  const settled = edits.value.length - left.length;
-  if (settled > 0) written(left);
-  // The server takes a key for one mutation only, so a commit that was in doubt has not run.
-  else if (wasSent) isUnknown.value = false;
-  return settled;
+/** The mutation of these edits has succeeded, so they are not pending any more. */
+export function settle(list: readonly Edit[]): void {
+  for (const { kind, id } of list) if (kind === 'create') created.add(id);
+  written(edits.value.filter(edit => !list.includes(edit)));
 }
-
-const contentOf = (edit: Edit): string => JSON.stringify([edit.kind === 'delete' || edit.data, edit.faults ?? {}]);
-
-export const isSameEdit = (one: Edit, other: Edit): boolean =>
-  one.id === other.id && contentOf(one) === contentOf(other);
 
 /** A root field and a variable both end with the place of their edit: `e1`, `data1.price`. */
 function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
@@ -433,8 +416,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
       refusals = token === null ? [UNSEEN] : await send(list, token);
       if (refusals.length === 0) {
         isWritten = true;
-        noteCreated(list);
-        written(edits.value.filter(edit => !list.includes(edit)));
+        settle(list);
         continue;
       }
       if (isUnknown.value) break;

@@ -1,54 +1,86 @@
 //! The mutation that Query shows for pending changes. Its user can edit either of them before running it.
 //!
-//! Invariant: a run ends only the pending changes that it has written as they are.
+//! Invariant: while those changes are pending, it runs only as their commit would. No change is written twice, and none
+//! stops being pending without having been written.
 
-import { getOperationAST, parse, print } from 'graphql';
-import type { Operation } from '../../api/http';
+import { getOperationAST, type OperationDefinitionNode, parse, print } from 'graphql';
+import { isConclusive, type Operation, type Reply } from '../../api/http';
 import { parseJson } from '../../json';
+import { look, schema } from '../../state/server';
+import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
-import { editsById, editsOfKey, isSameEdit, mutationOf, settle } from './edits';
+import { editsById, editsOfKey, isCommitting, isUnknown, mutationOf, nextTransaction, settle } from './edits';
+import { takeUp } from './unsaved';
 
-const OUTDATED =
-  'Not run: you have changed a new record in Data since this mutation was shown. Commit there, or show the mutation again.';
-const EDITED =
-  'You have edited this mutation, so its changes are still pending in Data. Discard those that it has written.';
+const LOADING = 'Not run: the schema could not be loaded, so the pending changes cannot be checked.';
+const COMMITTING = 'Not run: these changes are being committed in Data.';
+const DIFFERENT =
+  'Not run: this mutation differs from its pending changes, so they could be written twice. In Data, discard them to run this mutation, or show the mutation again.';
 
-/** The operation without its layout, and without the other operations of its text. */
-function textOf({ query, operationName }: Operation): string {
+function definitionOf({ query, operationName }: Operation): OperationDefinitionNode | undefined {
   try {
-    const definition = getOperationAST(parse(query), operationName);
-    return definition ? print(definition) : '';
+    return getOperationAST(parse(query), operationName) ?? undefined;
   } catch {
-    return '';
+    // The server explains the syntax error.
+    return undefined;
   }
 }
 
-function sourceOf(operation: Operation) {
-  const key = /@idempotent\(key: "(\w+)"\)/.exec(textOf(operation))?.[1] ?? '';
-  const list = editsOfKey(key);
-  return list && { key, list };
+/** The operation without its layout, and without the other operations of its text. */
+function textOf(operation: Operation): string {
+  const definition = definitionOf(operation);
+  return definition ? print(definition) : '';
 }
 
-/** Why a mutation must not run: it would create a record that a later commit creates again, with other values. */
-export function obstacleToShown(operation: Operation): string | undefined {
-  const isOutdated = sourceOf(operation)?.list.some(shown => {
-    const pending = editsById.value.get(shown.id);
-    return pending?.kind === 'create' && !isSameEdit(shown, pending);
-  });
-  return isOutdated ? OUTDATED : undefined;
-}
-
-/** Takes note that a mutation has succeeded. Returns what that means for the pending changes, if anything. */
-export function settleShown(operation: Operation): string | undefined {
-  const source = sourceOf(operation);
-  if (!source) return undefined;
-  const { key, list } = source;
-  const { query, variables } = mutationOf(list);
-  const isAsShown =
+function isNextCommit(operation: Operation): boolean {
+  const { query, variables } = mutationOf(nextTransaction());
+  return (
     textOf(operation) === textOf({ query }) &&
-    JSON.stringify(parseJson(operation.variables?.trim() || '{}')) === JSON.stringify(variables);
+    JSON.stringify(parseJson(operation.variables?.trim() || '{}')) === JSON.stringify(variables)
+  );
+}
 
-  const settled = settle(key, isAsShown ? list : []);
-  if (settled > 0) return `Committed ${counted(settled, 'change')} from the Data page.`;
-  return !isAsShown && list.some(edit => editsById.value.has(edit.id)) ? EDITED : undefined;
+/** A copy of the text in another tab has no `shownIds`, and is recognised by its key. */
+function writesPending(operation: Operation, shownIds: readonly string[]): boolean {
+  const definition = definitionOf(operation);
+  if (!definition || definition.directives?.some(one => one.name.value === 'preview')) return false;
+
+  const key = /@idempotent\(key: "(\w+)"\)/.exec(print(definition))?.[1] ?? '';
+  const keyedIds = editsOfKey(key)?.map(edit => edit.id) ?? [];
+  return [...shownIds, ...keyedIds].some(id => editsById.value.has(id));
+}
+
+/**
+ * Sends a mutation that may have been shown for the pending changes of the records with `shownIds`. Fails with a
+ * sentence if it must not run.
+ */
+export async function sendShown(
+  operation: Operation,
+  shownIds: readonly string[],
+  send: () => Promise<Reply>,
+): Promise<Reply> {
+  // After a reload, the changes are still in the browser's storage.
+  if (!schema.value) await look();
+  if (schema.value) takeUp();
+  else if (shownIds.length > 0) throw new Error(LOADING);
+
+  if (!writesPending(operation, shownIds)) return send();
+  if (isCommitting.value) throw new Error(COMMITTING);
+  if (!isNextCommit(operation)) throw new Error(DIFFERENT);
+
+  const list = nextTransaction();
+  const wasUnknown = isUnknown.value;
+  isUnknown.value = true;
+  const reply = await send();
+
+  // They may have been committed or discarded in Data meanwhile.
+  if (nextTransaction() !== list) return reply;
+  if (reply.body.errors) {
+    const hasRun = reply.body.data !== undefined;
+    isUnknown.value = !isConclusive(reply.body) && (hasRun || wasUnknown);
+  } else {
+    settle(list);
+    toast(`Committed ${counted(list.length, 'change')} from the Data page.`);
+  }
+  return reply;
 }

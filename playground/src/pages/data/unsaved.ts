@@ -4,7 +4,7 @@
 //! memory, and the browser asks before it leaves the page.
 
 import { computed, effect } from '@preact/signals';
-import { credential, isCredentialChanged, viewAs } from '../../api/connection';
+import { isCredentialChanged, ofCaller } from '../../api/connection';
 import { mayHaveChosen } from '../../api/uploads';
 import { Leavings, whenLeaving } from '../../state/leaving';
 import { collections, health } from '../../state/server';
@@ -16,12 +16,6 @@ import { close, draft } from './draft';
 import { type Cell, edits, filesOf, pack, unpack } from './edits';
 import { names } from './linking';
 import { touchesEncrypted } from './rules';
-
-/** Changes made as one user or in one view are never offered to another. */
-function ofCaller(kind: string): string {
-  const caller = viewAs ?? credential()?.login;
-  return caller ? `${kind}:${JSON.stringify(caller)}` : kind;
-}
 
 /** What was typed for new records and not added, by collection: it is there when the form is opened again. */
 export const unfinished = new Map<string, Record<string, Cell>>();

@@ -3,12 +3,11 @@
 import { useEffect } from 'preact/hooks';
 import { COPY_POLL_MS, copyDatabase } from '../../api/copies';
 import { changeDatabase, type Database, isWhole, requireSame } from '../../api/databases';
-import { messageOf } from '../../api/errors';
 import { microsOf, parseMoment } from '../../moment';
 import { Card } from '../../ui/Card';
 import { CopyProgress } from '../../ui/CopyProgress';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
-import { toast } from '../../ui/Toast';
+import { toast, toastFailedWrite } from '../../ui/Toast';
 import type { Props } from './DatabaseDialogs';
 
 function microsAt(time: string): string {
@@ -75,10 +74,7 @@ export function Copies({ databases, reload }: { databases: Database[]; reload():
     const timer = setTimeout(reload, COPY_POLL_MS);
     return () => clearTimeout(timer);
   }, [databases]);
-  const cancel = (copy: Database) =>
-    cancelCopy(copy)
-      .catch(error => toast(messageOf(error)))
-      .finally(reload);
+  const cancel = (copy: Database) => cancelCopy(copy).catch(toastFailedWrite).finally(reload);
   if (shown.length === 0) return null;
   return (
     <Card title="Unfinished copies" whole>

@@ -2,12 +2,11 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { messageOf } from '../../api/errors';
 import { changeJobs, changeQueue, JOBS_LISTED_MAX, type Job, type JobStatus, loadJobs } from '../../api/functions';
 import { Card } from '../../ui/Card';
 import { FormDialog } from '../../ui/FormDialog';
 import { Time } from '../../ui/Time';
-import { toast } from '../../ui/Toast';
+import { toast, toastFailedWrite } from '../../ui/Toast';
 import type { Loaded } from '../../ui/useLoaded';
 import { count, counted } from '../../words';
 import { usePolled } from './usePolled';
@@ -35,14 +34,13 @@ export function Jobs({ status }: { status: Loaded<JobStatus> }) {
     const changed = await changeJobs(change, job ? [job.id] : listed).finally(reload);
     toast(`${change === 'retryJobs' ? 'Retrying' : 'Dropped'} ${counted(changed, 'job')}.`);
   };
-  const report = (error: unknown) => toast(messageOf(error));
   const button = (name: string, request: Request) => (
     <button
       type="button"
       class={request.job ? 'ghost' : 'plain'}
       aria-label={request.job && `${name} ${request.job.name}`}
       onClick={() =>
-        request.job && request.change === 'retryJobs' ? void change(request).catch(report) : ask(request)
+        request.job && request.change === 'retryJobs' ? void change(request).catch(toastFailedWrite) : ask(request)
       }
     >
       {name}
@@ -62,7 +60,11 @@ export function Jobs({ status }: { status: Loaded<JobStatus> }) {
     <>
       {lagSeconds >= LAG_SECONDS_MIN && <span class="warn">{count(lagSeconds)} s behind</span>}
       {!paused && (
-        <button type="button" class="plain" onClick={() => void changeQueue('pauseJobs').then(reload, report)}>
+        <button
+          type="button"
+          class="plain"
+          onClick={() => void changeQueue('pauseJobs').then(reload, toastFailedWrite)}
+        >
           Pause
         </button>
       )}

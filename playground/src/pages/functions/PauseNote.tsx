@@ -1,10 +1,9 @@
 //! Why jobs are paused, and the way to let them run. That asks first where the server paused them to prevent harm.
 
 import { useState } from 'preact/hooks';
-import { messageOf } from '../../api/errors';
 import { changeQueue, type Pause } from '../../api/functions';
 import { FormDialog } from '../../ui/FormDialog';
-import { toast } from '../../ui/Toast';
+import { toastFailedWrite } from '../../ui/Toast';
 
 const PAUSES: Record<Pause, { cause: string; action: string; question?: string; effect?: string }> = {
   BY_ADMIN: { cause: 'An admin paused them.', action: 'Resume' },
@@ -31,7 +30,7 @@ export function PauseNote({ pause, onChanged }: { pause: Pause; onChanged(): voi
     await changeQueue(pause === 'CLOCK_JUMP' ? 'confirmClock' : 'resumeJobs');
     onChanged();
   };
-  const onClick = () => (question ? setAsked(pause) : void resume().catch(error => toast(messageOf(error))));
+  const onClick = () => (question ? setAsked(pause) : void resume().catch(toastFailedWrite));
   return (
     <>
       <p class="note warn-note" role="status">

@@ -8,7 +8,7 @@ import { offsetOf, replaceDocument, reveal } from '../../editor/create';
 import { operationLanguage, useSchema } from '../../editor/graphql';
 import { isKey, SHORTCUTS, shown } from '../../shortcuts';
 import { collections, isEmpty, schema, schemaTrouble } from '../../state/server';
-import { Editor, useEditor } from '../../ui/Editor';
+import { Editor, type EditorRef } from '../../ui/Editor';
 import { Split } from '../../ui/Split';
 import { toast } from '../../ui/Toast';
 import { FirstSteps } from '../FirstSteps';
@@ -21,6 +21,14 @@ import { changeStreamOf, liveQueryOf } from './samples';
 const TEXT_SLOT = scoped('live.operation');
 const feed = signal<Feed | undefined>(undefined);
 const chosen = signal('');
+const typed = signal(sessionStorage.getItem(TEXT_SLOT));
+/** The editor of the latest visit, which an Undo from an earlier one must reach. */
+const editor: EditorRef = { current: undefined };
+
+function keepText(text: string): void {
+  typed.value = text;
+  sessionStorage.setItem(TEXT_SLOT, text);
+}
 
 export default function Live() {
   const collection = collections.value.find(one => one.name === chosen.value) ?? collections.value[0];
@@ -30,14 +38,11 @@ export default function Live() {
 }
 
 function Panes({ collection }: { collection: Collection }) {
-  const editor = useEditor();
   const [pane, setPane] = useState(feed.value ? 'Messages' : 'Operation');
-  const [text, setText] = useState(
-    () => sessionStorage.getItem(TEXT_SLOT) ?? changeStreamOf(collection, collections.value) ?? liveQueryOf(collection),
-  );
+  const text = typed.value ?? changeStreamOf(collection, collections.value) ?? liveQueryOf(collection);
   const start = (sample?: string) => {
     if (!editor.current) return;
-    if (sample) replaceDocument(editor.current, sample);
+    if (sample) showSample(sample);
     const { doc, selection } = editor.current.state;
     if (startFeed(doc.toString(), selection.main.head)) setPane('Messages');
   };
@@ -57,10 +62,7 @@ function Panes({ collection }: { collection: Collection }) {
           label="Subscription"
           doc={text}
           language={operationLanguage({ schema: schema.value })}
-          onChange={next => {
-            setText(next);
-            sessionStorage.setItem(TEXT_SLOT, next);
-          }}
+          onChange={keepText}
           view={editor}
         />
       </div>
@@ -86,6 +88,20 @@ function Panes({ collection }: { collection: Collection }) {
       <Split id="live" panes={panes} shown={pane} onShow={setPane} />
     </div>
   );
+}
+
+const isSample = (text: string): boolean =>
+  collections.value.some(one => text === liveQueryOf(one) || text === changeStreamOf(one, collections.value));
+
+/** Replaces the text, and offers it back if the user wrote it. */
+function showSample(sample: string): void {
+  const show = (text: string) => (editor.current ? replaceDocument(editor.current, text) : keepText(text));
+  const before = editor.current?.state.doc.toString() ?? '';
+  show(sample);
+
+  if (before.trim() === '' || isSample(before)) return;
+  const applies = () => typed.value === sample;
+  toast('Your subscription was replaced.', { name: 'Undo', act: () => show(before), applies });
 }
 
 function startFeed(query: string, cursor: number): boolean {

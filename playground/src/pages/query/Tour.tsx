@@ -13,7 +13,7 @@ import { travelTo } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { keepSetting, setting } from '../../state/settings';
 import { activeTab, edit, openTab, replaced, selectTab, tabs } from '../../state/tabs';
-import { toast } from '../../ui/Toast';
+import { toast, toastFailedWrite } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
 import { serverNow } from '../past/as-of';
 import { loadSteps, PASSWORD, SALE, STEPS, type Step, USERS } from './examples';
@@ -174,7 +174,6 @@ function Actions({ step, run, show }: { step: Step; run(): Promise<void>; show(v
 
 function Writes({ step, run }: { step: Step; run(): Promise<void> }) {
   const { id, confirm, query, writes = [] } = step;
-  const tell = (error: unknown) => toast(messageOf(error));
   return (
     <>
       {confirm && (
@@ -182,7 +181,7 @@ function Writes({ step, run }: { step: Step; run(): Promise<void> }) {
           type="button"
           class="run"
           disabled={activeTab()?.query !== query}
-          onClick={() => (id === 'users' ? addUsers(run) : run()).catch(tell)}
+          onClick={() => (id === 'users' ? addUsers(run) : run()).catch(toastFailedWrite)}
         >
           {confirm}
         </button>
@@ -193,7 +192,7 @@ function Writes({ step, run }: { step: Step; run(): Promise<void> }) {
           key={name}
           type="button"
           class="plain"
-          onClick={() => ask(`mutation { ${field} ${selection} }`).catch(tell)}
+          onClick={() => ask(`mutation { ${field} ${selection} }`).catch(toastFailedWrite)}
         >
           {name}
         </button>
@@ -223,7 +222,7 @@ function Sale({ onSold }: { onSold?(): void }) {
   return (
     <>
       <code>{SALE}</code>
-      <button type="button" class="plain" onClick={() => sell().catch(error => toast(messageOf(error)))}>
+      <button type="button" class="plain" onClick={() => sell().catch(toastFailedWrite)}>
         Sell one
       </button>
     </>

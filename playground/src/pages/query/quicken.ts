@@ -2,13 +2,12 @@
 
 import { signal } from '@preact/signals';
 import { applySchema, declaredSchema, diffSchema } from '../../api/admin';
-import { messageOf } from '../../api/errors';
 import { execute, type Operation } from '../../api/http';
 import { rowsOf } from '../../plan';
 import { followProgress, tellProgress } from '../../progress';
 import { look } from '../../state/server';
 import { activeTab } from '../../state/tabs';
-import { toast } from '../../ui/Toast';
+import { toast, toastFailedWrite } from '../../ui/Toast';
 import { count } from '../../words';
 import { type MissingIndex, missingIndex, withDirective } from '../data/suggest-index';
 import { operationAt } from './operation';
@@ -57,7 +56,7 @@ export async function addIndexes(cursor: number): Promise<void> {
     const isMeasured = outcomeOf()?.plan?.nodes !== undefined;
     toast(isMeasured ? `Index added. Records read: ${count(before)} → ${count(rowsRead())}` : 'Index added.');
   } catch (error) {
-    toast(messageOf(error));
+    toastFailedWrite(error);
   } finally {
     stop();
     building.value = '';

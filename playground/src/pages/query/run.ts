@@ -8,8 +8,6 @@ import { asOf, READ_ONLY } from '../../state/past';
 import { health } from '../../state/server';
 import { newId } from '../../state/store';
 import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
-import { toast } from '../../ui/Toast';
-import { obstacleToShown, settleShown } from '../data/shown-mutation';
 import { Feed } from '../live/feed';
 import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
@@ -81,8 +79,6 @@ function obstacle(tab: Tab, meant: Meant): string | undefined {
   if (asOf.value && meant.kind === 'mutation') return READ_ONLY;
   if (asOf.value && meant.kind === 'subscription')
     return 'A subscription follows the present. Choose "Back to now" first.';
-  const outdated = obstacleToShown(operationOf(tab, meant));
-  if (outdated) return outdated;
   const headers = parseHeaders(headersOf(tab.id));
   if (headers.fault) return headers.fault;
   if (tab.variables.trim() === '') return undefined;
@@ -149,16 +145,6 @@ async function sendOrReplay(
   return { reply, isReplayed: BigInt(reply.version) <= BigInt(before.version) };
 }
 
-/** A mutation was answered: changes that waited on the Data page may have happened by it. */
-function answered(tab: Tab, meant: Meant, reply: Reply): void {
-  const fault = reply.body.errors?.[0];
-  if (!isConclusive(reply.body)) return;
-  unanswered.delete(tab.id);
-  if (fault || reply.body.extensions?.preview) return;
-  const message = settleShown(operationOf(tab, meant));
-  if (message) toast(message);
-}
-
 /** Runs the operation under the cursor. */
 export async function run(cursor: number): Promise<void> {
   const tab = activeTab();
@@ -202,19 +188,23 @@ export function followMoment(cursor: number): void {
 }
 
 async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[1] = {}): Promise<Reply> {
+  const operation = operationOf(tab, meant);
   const { headers } = parseHeaders(headersOf(tab.id));
-  const writes = meant.kind === 'mutation' && options.explain !== 'plan';
-  const reply = await executeAsOf(
-    {
-      ...operationOf(tab, meant),
-      // A remembered answer has no plan: what is measured has no key.
-      headers: writes && !options.explain ? { 'idempotency-key': keyFor(tab, meant), ...headers } : headers,
-    },
-    asOf.value,
-    options,
-  );
-  if (writes) answered(tab, meant, reply);
-  return reply;
+  const moment = asOf.value;
+  if (meant.kind !== 'mutation' || options.explain === 'plan')
+    return executeAsOf({ ...operation, headers }, moment, options);
+
+  const write = async () => {
+    // A stored response has no plan, so a mutation that is measured gets no key.
+    const keyed = options.explain ? headers : { 'idempotency-key': keyFor(tab, meant), ...headers };
+    const reply = await executeAsOf({ ...operation, headers: keyed }, moment, options);
+    if (isConclusive(reply.body)) unanswered.delete(tab.id);
+    return reply;
+  };
+  if (!tab.shownIds && !tab.query.includes('@idempotent')) return write();
+
+  const { sendShown } = await import('../data/shown-mutation');
+  return sendShown(operation, tab.shownIds ?? [], write);
 }
 
 /** Asks for the plan of the operation under the cursor: estimated, or measured by running it. */

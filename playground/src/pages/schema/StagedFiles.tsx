@@ -199,7 +199,7 @@ async function query(collection: Collection): Promise<void> {
 
 /** Imports the queued files one after the other, and then shows the records of the first that had any. */
 export function QueuedImport() {
-  const arrived = useRef<{ collection: string; created: number }[]>([]);
+  const arrived = useRef<{ collection: string; created: number; updated: number }[]>([]);
   const [next] = queued.value;
   if (!next) return null;
   const { id, collection: name } = next;
@@ -208,10 +208,15 @@ export function QueuedImport() {
     const [first] = arrived.current;
     if (queued.value.length > 0 || !first) return;
     const created = arrived.current.reduce((sum, one) => sum + one.created, 0);
+    const updated = arrived.current.reduce((sum, one) => sum + one.updated, 0);
     arrived.current = [];
     go('data', first.collection);
     const shown = collections.value.find(one => one.name === first.collection);
-    toast(`Imported ${counted(created, 'new record')}.`, shown && { name: 'Query them', act: () => void query(shown) });
+    const others = updated > 0 ? `, and updated ${counted(updated, 'record')}` : '';
+    toast(
+      `Imported ${counted(created, 'new record')}${others}.`,
+      shown && { name: 'Query them', act: () => void query(shown) },
+    );
   };
   return (
     <Import
@@ -219,8 +224,8 @@ export function QueuedImport() {
       // A view may hide the collection, but does not apply to an import.
       collection={collections.value.find(one => one.name === name) ?? { name, plural: `${name} records` }}
       given={next}
-      onDone={({ created, rejected, question }) => {
-        arrived.current.push({ collection: name, created });
+      onDone={({ created, updated, rejected, question }) => {
+        arrived.current.push({ collection: name, created, updated });
         if (rejected === 0 && !question) advance();
       }}
       onClose={advance}

@@ -78,7 +78,7 @@ export function Results({ outcome, onError }: { outcome?: Outcome; onError(): vo
         </span>
         {result?.columns && (
           <button type="button" class="link sql-download" onClick={() => download(result)}>
-            Download CSV
+            Download CSV{result.truncated && ' of these rows'}
           </button>
         )}
       </div>
@@ -87,7 +87,9 @@ export function Results({ outcome, onError }: { outcome?: Outcome; onError(): vo
 }
 
 function Summary({ reply, result }: { reply: SqlReply; result?: SqlResult }) {
-  const done = result?.tag.startsWith('SELECT') ? counted(result.rows.length, 'row') : (result?.tag ?? '');
+  const done = result?.tag.startsWith('SELECT')
+    ? `${result.truncated ? 'first ' : ''}${counted(result.rows.length, 'row')}`
+    : (result?.tag ?? '');
   return (
     <>
       <b class={reply.error ? 'bad' : 'ok'}>{reply.error ? `✗ ${reply.error.code}` : `✓ ${done}`}</b>

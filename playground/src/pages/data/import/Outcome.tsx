@@ -45,8 +45,8 @@ export function Outcome({ done, save }: { done: Imported; save(): Promise<void> 
       {rejected > 0 && (
         <>
           <p class="muted">
-            Correct the rejected lines and import the file again under the same name. Other lines are then not imported
-            twice.
+            Correct the rejected lines and import the file again under the same name. Lines that you leave unchanged are
+            not imported twice.
           </p>
           <p>
             <button type="button" class="plain" onClick={() => save().catch(error => setFault(messageOf(error)))}>
