@@ -175,6 +175,40 @@ test("an open form shows another device's text, and a save without a change keep
   assert.deepEqual(await tasksOf('untouched@example.com'), ['last', 'uno', '+beside one']);
 });
 
+test("a save replaces another device's text only with consent, and a queued one never does", async t => {
+  const page = await signedIn(t, 'conflict@example.com', ['three', 'beside three']);
+  const field = page.getByLabel('Text of the task');
+  await click(row(page, 'three'), 'Edit');
+  await field.fill('mine');
+  await changeElsewhere(page, 'three', 'text: "theirs"');
+  page.once('dialog', dialog => dialog.dismiss());
+  await field.press('Enter');
+  await until('the typed text', async () => (await field.inputValue()) === 'mine');
+  assert.deepEqual(await tasksOf('conflict@example.com'), ['theirs', '+beside three']);
+
+  page.once('dialog', dialog => dialog.accept());
+  await field.press('Enter');
+  await until('the edit', async () => (await tasksOf('conflict@example.com'))[0] === 'mine');
+  await shows(page, ['mine', 'beside three']);
+
+  site.isReachable = false;
+  await click(row(page, 'mine'), 'Edit');
+  await field.fill('queued');
+  await field.press('Enter');
+  await page.getByText('1 change waits').waitFor();
+  await site.admin(
+    'mutation { updateTasks(where: { text: { eq: "mine" } }, data: { text: "newer" }) { affectedCount } }',
+  );
+  site.isReachable = true;
+  await page.reload();
+  await page
+    .getByRole('alert')
+    .filter({ hasText: /Not saved: Edit “queued”.*changed elsewhere/ })
+    .waitFor();
+  await shows(page, ['newer', 'beside three']);
+  assert.deepEqual(await tasksOf('conflict@example.com'), ['newer', '+beside three']);
+});
+
 test('an edit of a task that another device has deleted is shown, and can be restored', async t => {
   const page = await signedIn(t, 'meanwhile@example.com', ['two', 'beside two']);
   await click(row(page, 'two'), 'Edit');

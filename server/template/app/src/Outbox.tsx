@@ -6,6 +6,11 @@ import { db } from './db';
 
 const VERBS: Record<string, string> = { addTask: 'Add', setText: 'Edit', deleteTask: 'Delete', restoreTask: 'Restore' };
 
+const REASONS: Record<string, string> = {
+  NOT_FOUND: 'The task does not exist.',
+  PRECONDITION_FAILED: 'Its text was changed elsewhere in the meantime.',
+};
+
 function describe({ name, variables }: StoredWrite) {
   const verb = name === 'setDone' ? (variables.done ? 'Finish' : 'Reopen') : (VERBS[name] ?? name);
   return `${verb} ${variables.text ? `“${variables.text}”` : 'a task'}`;
@@ -20,7 +25,7 @@ function headingOf(error: Error) {
 
 function reasonOf(error: Error) {
   if (error instanceof OutcomeUnknownError) return 'Check the list before you try again.';
-  return error instanceof VivariumError && error.code === 'NOT_FOUND' ? 'The task does not exist.' : error.message;
+  return (error instanceof VivariumError && REASONS[error.code]) || error.message;
 }
 
 export function Outbox() {

@@ -32,8 +32,13 @@ export function TaskRow({ task, report }: Props) {
   }
 
   async function save(text: string) {
+    if (text === original || text === task.text) return stopEditing();
+    // Throwing keeps the form open, with what was typed.
+    if (task.text !== original && !confirm(`Replace “${task.text}”, which was saved elsewhere?`))
+      throw new Error('Cancelled');
+
     setSaved(text);
-    if (text !== original) await report(setText({ ...task, text }));
+    await report(setText({ ...task, seen: task.text, text }));
     stopEditing();
   }
 

@@ -6,7 +6,7 @@ interface Props {
   label: string;
   action: string;
   initial?: string;
-  /** Throws if the write could not be stored. */
+  /** If it throws, the form keeps its text. */
   onSave(text: string): Promise<unknown>;
   onCancel?(): void;
 }

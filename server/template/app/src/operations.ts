@@ -12,8 +12,11 @@ export type Task = ResultOf<typeof List>['tasks']['nodes'][number];
 
 // The page chooses a task's key, so it can change a task that the server does not have yet.
 export const Add = graphql('mutation ($key: UUID!, $text: String!) { addTask(key: $key, text: $text) { id } }');
+// With `if`, an edit fails rather than overwrite a text that the user has not seen.
 export const SetText = graphql(`
-  mutation ($key: UUID!, $text: String!) { updateTask(by: { key: $key }, data: { text: $text }) { task { id } } }
+  mutation ($key: UUID!, $seen: String!, $text: String!) {
+    updateTask(by: { key: $key }, if: { text: { in: [$seen, $text] } }, data: { text: $text }) { task { id } }
+  }
 `);
 export const SetDone = graphql(`
   mutation ($key: UUID!, $done: Boolean!) { updateTask(by: { key: $key }, data: { done: $done }) { task { id } } }
