@@ -1,4 +1,4 @@
-import{O as e,i}from"./graphql.js";import{A as n,Kt as r,M as t,Nn as a,Wn as o,gr as s,k as c,vr as l}from"./app.js";import{I as u}from"./Query.js";var d=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,f={Ada:`ada@example.com`,Bob:`bob@example.com`},p=`water the fern`,m=20095,h=`annika.behrens@example.com`,g=(e,i)=>({name:e,field:`updateOrder(by: { number: ${m} }, data: { status: ${i} })`,selection:`{ order { id } }`}),_=(e,i)=>`  ${e.toLowerCase()}: upsertUser(
+import{O as e,i}from"./graphql.js";import{A as n,Gn as r,M as t,Pn as a,_r as o,k as s,qt as c,yr as l}from"./app.js";import{I as u}from"./Query.js";var d=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,f={Ada:`ada@example.com`,Bob:`bob@example.com`},p=`water the fern`,m=20095,h=`annika.behrens@example.com`,g=(e,i)=>({name:e,field:`updateOrder(by: { number: ${m} }, data: { status: ${i} })`,selection:`{ order { id } }`}),_=(e,i)=>`  ${e.toLowerCase()}: upsertUser(
     by: { email: "${f[e]}" }
     create: {
       email: "${f[e]}"
@@ -39,7 +39,7 @@ import{O as e,i}from"./graphql.js";import{A as n,Kt as r,M as t,Nn as a,Wn as o,
     stock
   }
 }
-`},{id:`search`,tour:`shop`,name:`Search`,needs:`search`,text:`With @search on a field, a list ranks records by their words. It knows the forms of a word, and forgives a typo.`,query:`query FindPlants {
+`},{id:`search`,tour:`shop`,name:`Search`,needs:`search`,text:`With @search on a field, a list ranks records by their words. It knows the forms of a word, and tolerates a typo.`,query:`query FindPlants {
   products(
     search: { text: "bostn ferns" }
     first: 3
@@ -97,4 +97,4 @@ ${_(`Bob`,[`Order tulip bulbs`])}
     }
   }
 }
-`}];async function y(o,s){let d=u(s);if(!o||!d||!r.value?.clusterAdmin)return[];if(d===`todos`){let n=v.find(e=>e.id===`view`)?.query;return(i(o,e(n)).length===0?await t(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?await b():[]}let f=n=>n.tour!==`shop`||i(o,e(n.query)).length===0;if(v.some(e=>!e.needs&&!f(e)))return[];let p=o.getMutationType()?.getFields().placeOrder!==void 0,m=v.filter(e=>f(e)&&(p||e.needs!==`functions`)),h=m.filter(e=>e.tour===`shop`);if(!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let g=(await c(`todos`)).databases.some(e=>e.name===`todos`&&n(e));return l===`main`&&g?m:h}async function b(){let e={"content-type":`application/json`},i=JSON.stringify({query:`{ search: __type(name: "ProductSearch") { name } root: __type(name: "Mutation") { fields { name } } }`}),{data:n}=await(await o(`/graphql`,{database:s,method:`POST`,headers:e,body:i})).json(),r={search:!!n?.search,functions:!!n?.root?.fields.some(e=>e.name===`placeOrder`)};return v.filter(({needs:e})=>!e||r[e])}export{y as a,f as i,d as n,v as r,p as t};
+`}];async function y(r,o){let d=u(o);if(!r||!d||!c.value?.clusterAdmin)return[];if(d===`todos`){let n=v.find(e=>e.id===`view`)?.query;return(i(r,e(n)).length===0?await t(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?await b():[]}let f=n=>n.tour!==`shop`||i(r,e(n.query)).length===0;if(v.some(e=>!e.needs&&!f(e)))return[];let p=r.getMutationType()?.getFields().placeOrder!==void 0,m=v.filter(e=>f(e)&&(p||e.needs!==`functions`)),h=m.filter(e=>e.tour===`shop`);if(!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let g=(await s(`todos`)).databases.some(e=>e.name===`todos`&&n(e));return l===`main`&&g?m:h}async function b(){let e={"content-type":`application/json`},i=JSON.stringify({query:`{ search: __type(name: "ProductSearch") { name } root: __type(name: "Mutation") { fields { name } } }`}),{data:n}=await(await r(`/graphql`,{database:o,method:`POST`,headers:e,body:i})).json(),t={search:!!n?.search,functions:!!n?.root?.fields.some(e=>e.name===`placeOrder`)};return v.filter(({needs:e})=>!e||t[e])}export{y as a,f as i,d as n,v as r,p as t};

@@ -38,7 +38,7 @@ export interface GraphQLFault {
 /** No answer came: the message is a sentence for the person in front of the page. */
 export class NoAnswer extends Error {
   constructor(cause?: unknown) {
-    super('The server did not answer. Your text is kept: try again when it is connected.', { cause });
+    super('The server did not respond. Your text is kept. Try again when the connection is back.', { cause });
   }
 }
 
@@ -59,7 +59,7 @@ export function unanswered(cause: unknown): NoAnswer {
 export class StrangeAnswer extends Error {
   constructor(status: number, text: string) {
     const begin = text.trim().slice(0, 120);
-    super(`The answer (status ${status}) is not one of Vivarium's${begin ? `: ${begin}` : '.'}`);
+    super(`The response (status ${status}) did not come from Vivarium${begin ? `: ${begin}` : '.'}`);
   }
 }
 
@@ -101,7 +101,7 @@ export const isUnanswered = (error: unknown): boolean => error instanceof NoAnsw
 
 /** What went wrong, without the advice to try again. */
 export const reasonOf = (error: unknown): string =>
-  error instanceof NoAnswer ? 'The server did not answer.' : messageOf(error);
+  error instanceof NoAnswer ? 'The server did not respond.' : messageOf(error);
 
 /** Like `messageOf`, for a request that writes. */
 export const messageOfWrite = (error: unknown): string =>

@@ -74,7 +74,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'Lists can be sorted by the distance of this Vector.',
     args: ['dimensions', 'metric', 'approximate'],
   },
-  { name: 'autoIncrement', on: ['field'], info: 'Counts up with every record.', args: ['start'] },
+  { name: 'autoIncrement', on: ['field'], info: 'Increments with every new record.', args: ['start'] },
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },
   { name: 'readOnly', on: ['field'], info: 'Cannot be changed after it is set.', args: [] },
   { name: 'hidden', on: ['field'], info: 'Stored, but not part of the API.', args: [] },
@@ -111,14 +111,14 @@ export const DIRECTIVES: Directive[] = [
     name: 'condition',
     on: ['type'],
     given: '(name: "", where: {  })',
-    info: 'Names a filter that rules can share.',
+    info: 'Defines a filter that rules can share.',
     args: ['name', 'where'],
   },
   {
     name: 'deprecated',
     on: ['field', 'root', 'value'],
     given: '(reason: "")',
-    info: 'Tells clients to stop using it. It keeps working.',
+    info: 'Marks it as deprecated for clients. It keeps working.',
     args: ['reason'],
   },
   {
@@ -177,7 +177,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'Deletes a record at the time in a field, or a duration after it.',
     args: ['field', 'after'],
   },
-  { name: 'largeCascade', on: ['type'], info: 'Lets a delete take along any number of records.', args: [] },
+  { name: 'largeCascade', on: ['type'], info: 'Lets a delete cascade to any number of records.', args: [] },
   {
     name: 'bucket',
     on: ['schema'],
@@ -189,7 +189,7 @@ export const DIRECTIVES: Directive[] = [
     name: 'table',
     on: ['type', 'field'],
     given: '(name: "")',
-    info: 'Names its table and its primary key in SQL. On a many-to-many relation, names the table of its links.',
+    info: 'Sets the names of its table and its primary key in SQL. On a many-to-many relation, it sets the name of the join table.',
     args: ['name', 'schema', 'key'],
   },
   {
@@ -234,7 +234,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'The last data migration that this schema needs.',
     args: ['to'],
   },
-  { name: 'strict', on: ['schema'], info: 'Refuses likely mistakes, such as a list without a size.', args: [] },
+  { name: 'strict', on: ['schema'], info: 'Rejects likely mistakes, such as a list without a size.', args: [] },
   {
     name: 'sqlSchema',
     on: ['schema'],

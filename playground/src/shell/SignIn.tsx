@@ -26,7 +26,7 @@ export function SignInDialog() {
         <>
           <TextField key="key" label="API key or JWT" name="key" secret autofocus />
           <p class="muted">
-            The first admin key is in the file <code>admin-key</code> of the server's data folder.
+            The first admin key is in the file <code>admin-key</code> of the server's data directory.
           </p>
         </>
       ) : (
@@ -57,7 +57,9 @@ export function AccountDialog() {
       await endSession().catch(error => {
         if (isRefusal(error)) return;
         setFailed(true);
-        throw new Error('The server could not end the session, so it stays valid until it expires.');
+        throw new Error(
+          'The server could not confirm that the session was revoked, so it may stay valid until it expires.',
+        );
       });
     }
     forgetCredentials();
@@ -73,8 +75,8 @@ export function AccountDialog() {
         Roles: <code>{session.value?.roles.join(', ')}</code>
       </p>
       <p class="muted">
-        Signing out {isUser ? 'ends the session' : 'removes the key from this tab'} and discards uncommitted changes to
-        records. Your operations and their history stay in this browser.
+        Signing out {isUser ? 'revokes the session' : 'removes the key from this tab'} and discards uncommitted changes
+        to records. Your operations and their history stay in this browser.
       </p>
     </FormDialog>
   );

@@ -45,7 +45,7 @@ export function watchServer(): void {
   if (watching) return;
   watching = true;
   whenUnanswered(() => {
-    trouble.value ||= 'A request got no answer.';
+    trouble.value ||= 'A request got no response.';
     isServerUnavailable.value = false;
     clearTimeout(timer);
     timer = setTimeout(() => void look(), LOOK_AGAIN_MS);

@@ -51,6 +51,6 @@ export async function contentOf(share: string): Promise<Content> {
     if (typeof query !== 'string' || typeof variables !== 'string') throw new Error('it holds no operation');
     return { query, variables };
   } catch {
-    throw new Error('This link is damaged. Ask for it again.');
+    throw new Error('This link is incomplete or corrupt. Ask its sender for a new one.');
   }
 }

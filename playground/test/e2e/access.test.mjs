@@ -273,7 +273,7 @@ describe('access', () => {
     await right.getByText('hidden from ada@example.com').waitFor();
     await right
       .getByRole('listitem')
-      .filter({ hasText: /editor.*lacks the role/ })
+      .filter({ hasText: /editor.*missing the role/ })
       .waitFor();
     assert.equal(await row(right, 'Draft by ada').count(), 0);
     assert.equal(await row(left, 'Draft by ada').getAttribute('title'), 'Hidden from bob@example.com');

@@ -78,7 +78,7 @@ describe('a cluster', () => {
   });
 
   test('shows its nodes, and a refusal in the dialog that asked', async () => {
-    await finding(page, 'All 3 nodes answer.');
+    await finding(page, 'All 3 nodes respond.');
     assert.match(await row(page, 3).innerText(), /● up\s+c\s+\d+\s+64\s/);
     assert.equal(await cells(page, 2, 'held').count(), 64);
     await page.getByRole('spinbutton', { name: 'Shard' }).fill('63');
@@ -109,7 +109,7 @@ describe('a cluster', () => {
     const { kvs } = await first.data('{ kvs(bucket: "playground") { entries { value } } }');
     assert.ok(kvs.entries[0].value > before);
     await Promise.all([watched.accessible('the timeline'), cluster.servers[2].start()]);
-    await events.getByText('Node 3 answers again.').waitFor();
+    await events.getByText('Node 3 responds again.').waitFor();
     await shot(page, 'overview-cluster');
     await first.admin('mutation { transferLeadership(to: 1) { __typename } }');
     await page.getByRole('link', { name: 'Cluster', exact: true }).click();
@@ -161,7 +161,7 @@ describe('a cluster', () => {
     await page.getByRole('banner').getByText('connected · 1 node down').waitFor();
     assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
     await cells(monitor.page, 3, 'unreachable').first().click();
-    await monitor.page.getByText('Lacks replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
+    await monitor.page.getByText('Missing replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
     const overflow = await monitor.page
       .locator('main :is(.sheet, .scroll)')
       .evaluateAll(all => all.map(one => one.scrollWidth - one.clientWidth));
@@ -177,7 +177,7 @@ describe('a cluster', () => {
     await finding(page, 'Moves wait for node 3.');
     await dialog.waitFor({ state: 'detached' });
     await row(page, 4).getByText('leaving').waitFor();
-    await page.getByText('32 shards to copy once it answers.').waitFor();
+    await page.getByText('32 shards to copy once it responds.').waitFor();
     assert.deepEqual([await cells(page, 3, 'wanted').count(), await cells(page, 4, 'outgoing').count()], [32, 32]);
     const progress = page.getByRole('progressbar', { name: 'Shards in place on node 3' });
     assert.equal(await progress.evaluate(bar => bar.position), 0.5);
@@ -239,7 +239,7 @@ describe('a cluster', () => {
     await page.getByRole('banner').getByText('unavailable').waitFor();
     await shot(page, 'cluster-no-majority');
     await first.stop('SIGKILL');
-    await page.getByRole('alert').getByText('The node that serves this page does not answer.').waitFor();
+    await page.getByRole('alert').getByText('The node that serves this page does not respond.').waitFor();
     assert.equal(await page.getByText('● up').count(), 0);
     assert.ok(await button(page, 'Set replicas').isDisabled());
     await shot(page, 'cluster-stale');

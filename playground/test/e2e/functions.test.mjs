@@ -163,7 +163,7 @@ describe('functions', () => {
     await server.data('mutation { now: enqueue later: enqueue(delay: "PT1H") }');
     const watched = await open(chrome, server, { hash: '#/functions/jobs', scheme: 'light', width: 390, height: 844 });
     const { page } = watched;
-    const [failed, waiting] = ['Given up', 'Waiting'].map(name => page.getByRole('region', { name }));
+    const [failed, waiting] = ['Failed', 'Waiting'].map(name => page.getByRole('region', { name }));
     const press = (within, name) => within.getByRole('button', { name, exact: true }).click();
     await failed.getByText('The customer is gone.').waitFor();
     await failed.getByText(MARKUP).waitFor();
@@ -176,19 +176,19 @@ describe('functions', () => {
     assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= 390);
 
     await press(failed, 'Retry remind');
-    await failed.getByText('Nothing was given up.').waitFor();
+    await failed.getByText('No jobs have failed.').waitFor();
     await waiting.getByText('remind', { exact: true }).nth(1).waitFor();
     await press(page, 'Resume');
     await press(failed, 'Drop all');
     await server.data('mutation { enqueue }');
-    await page.getByText('2 given up').waitFor();
+    await page.getByText('2 failed').waitFor();
     await press(page.getByRole('dialog'), 'Drop');
     await page.getByText('Dropped 1 job.').waitFor();
-    await page.getByText('1 given up').waitFor();
+    await page.getByText('1 failed').waitFor();
     await failed.getByRole('listitem').nth(1).waitFor({ state: 'detached' });
     await press(failed, 'Drop all');
     await press(page.getByRole('dialog'), 'Drop');
-    await failed.getByText('Nothing was given up.').waitFor();
+    await failed.getByText('No jobs have failed.').waitFor();
     await press(waiting, 'Drop remind');
     await press(page.getByRole('dialog'), 'Drop');
     await waiting.getByText('remind', { exact: true }).waitFor({ state: 'detached' });

@@ -236,7 +236,7 @@ describe('interruptions', () => {
     // The retry first asks, with the token "none", whether the server has the commit.
     await loseResponse(page, '/graphql', /"ifPreview":"(?!none)/);
     await commit();
-    await pending.getByText('The server did not answer').waitFor();
+    await pending.getByText('The server did not respond').waitFor();
     await page.reload();
     await pending.getByText('These changes may be saved already').waitFor();
     assert.deepEqual([await countOf('resent'), await pending.getByText('Preview').count()], [1, 0]);
@@ -332,7 +332,7 @@ describe('interruptions', () => {
     await page.evaluate(() => location.assign('#/data/Note'));
     await row(page, 'erased').locator('button.link').click();
     await button('Erase…').click();
-    await closeDuring('Erase for good', await holdRequest(/ifPreview/, '/graphql'), 'Erased 1 record.');
+    await closeDuring('Erase permanently', await holdRequest(/ifPreview/, '/graphql'), 'Erased 1 record.');
     assert.equal(await countOf('erased'), 0);
 
     await page.evaluate(() => location.assign('#/schema?view=text'));

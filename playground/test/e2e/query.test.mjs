@@ -298,7 +298,7 @@ describe('query', () => {
     assert.ok(!other.page.url().includes('share='));
     await other.clean();
     const broken = await open(chrome, server, { hash: '#/query?share=nonsense' });
-    await broken.page.getByText('This link is damaged').waitFor();
+    await broken.page.getByText('This link is incomplete or corrupt').waitFor();
     await other.context.close();
     await broken.context.close();
     await watched.context.close();
@@ -310,7 +310,7 @@ describe('query', () => {
     await write(page, 'Operation', '{ customers(first: 1) { nodes { name } } }');
     await server.stop();
     await page.keyboard.press('Control+Enter');
-    await page.getByText('The server did not answer').waitFor();
+    await page.getByText('The server did not respond').waitFor();
     await page.getByText('disconnected').waitFor();
     await server.start();
     await page.locator('.dot.on').waitFor();

@@ -78,7 +78,7 @@ describe('records', () => {
     await openRecord(page, 'Bob');
     await button(page, 'Erase…').click();
     await dialog.getByRole('alert').getByText('Fee').waitFor();
-    assert.ok(await button(dialog, 'Erase for good').isDisabled());
+    assert.ok(await button(dialog, 'Erase permanently').isDisabled());
     await button(dialog, 'Cancel').click();
     await openRecord(page, 'Ann');
     await button(page, 'Erase…').click();
@@ -87,10 +87,10 @@ describe('records', () => {
     await shot(page, 'records-erase');
     await watched.accessible('what an erasure takes along');
     await create('Stamp', [{ letter: { connect: { text: 'hello' } } }]);
-    await button(dialog, 'Erase for good').click();
+    await button(dialog, 'Erase permanently').click();
     await dialog.getByText('Nothing was erased').waitFor();
     await dialog.getByText('3 stamps').waitFor();
-    await button(dialog, 'Erase for good').click();
+    await button(dialog, 'Erase permanently').click();
     await page.getByText('Erased 5 records.').waitFor();
     await status(page, '1 record');
     assert.deepEqual(await server.data(`{ memberHistory(by: { id: "${ann.id}" }) { kind } }`), { memberHistory: [] });

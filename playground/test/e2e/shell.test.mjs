@@ -143,7 +143,7 @@ describe('shell', () => {
     for (const name of ['Data', 'Schema', 'Indexes']) {
       await page.getByRole('link', { name, exact: true }).click();
       await page
-        .getByText(/could not be loaded|did not answer/)
+        .getByText(/could not be loaded|did not respond/)
         .first()
         .waitFor();
     }
@@ -154,7 +154,7 @@ describe('shell', () => {
     await page.getByRole('link', { name: 'Data', exact: true }).click();
     await page.getByRole('button', { name: 'Customer', exact: true }).click();
     await page.getByRole('gridcell', { name: 'Ada', exact: true }).waitFor();
-    assert.equal(await page.getByText(/could not be loaded|did not answer/).count(), 0);
+    assert.equal(await page.getByText(/could not be loaded|did not respond/).count(), 0);
     await watched.clean('ERR_CONNECTION', 'ERR_EMPTY_RESPONSE', 'Failed to load resource', 'Failed to fetch');
     await watched.context.close();
   });

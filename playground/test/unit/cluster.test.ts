@@ -95,7 +95,7 @@ describe('nodes and shards', () => {
 describe('findings', () => {
   test('only a cluster with nothing wrong and nothing under way is called well', () => {
     expect(titles(cluster([{}]))).toEqual(['ok: One node holds all data.']);
-    expect(titles(cluster([{}, {}, {}]))).toEqual(['ok: All 3 nodes answer.']);
+    expect(titles(cluster([{}, {}, {}]))).toEqual(['ok: All 3 nodes respond.']);
     expect(titles(cluster([{}, {}, {}], {}, null))).toEqual(['bad: There is no leader.']);
     expect(titles(cluster([{}, {}], { settled: false }))).toEqual(['busy: Shards are moving.']);
     expect(titles(cluster([{}, {}], { settled: false, paused: true }))).toEqual(['warn: Moves are paused.']);
@@ -103,7 +103,7 @@ describe('findings', () => {
 
   test('moves to a node that is down are not called under way', () => {
     const topology = cluster([{}, {}, { ...DOWN, holds: [], target: [1] }], { settled: false });
-    expect(titles(topology)).toEqual(['warn: Node 3 does not answer.', 'warn: Moves wait for node 3.']);
+    expect(titles(topology)).toEqual(['warn: Node 3 does not respond.', 'warn: Moves wait for node 3.']);
   });
 
   test('learners do not count for the majority, whoever is still called the leader', () => {
@@ -121,8 +121,8 @@ describe('findings', () => {
     expect(titles(topology)).toEqual([
       'bad: Shard 0 is unavailable.',
       'bad: Shard 1 has no majority of replicas.',
-      'warn: Nodes 4 and 5 do not answer.',
-      'warn: Shard 1 lacks replicas.',
+      'warn: Nodes 4 and 5 do not respond.',
+      'warn: Shard 1 is missing replicas.',
     ]);
     expect(findingsOf(topology)[0]?.advice).toContain('Bring back nodes 4 and 5');
   });
@@ -165,7 +165,7 @@ describe('consequences', () => {
     expect(text(ofReplicas(four({ replicas: 3 }), 5))).toMatch(/only 4 until more nodes join.*gains 1 replica/s);
     expect(text(ofReplicas(four({ replicas: 3 }), 3))).toBe('This is the current setting.');
     expect(text(ofReplicas(four({}, { zone: 'b' }), 3))).toMatch(/zones differ in size.*! With 2 zones/s);
-    expect(text(ofReplicas(four({}, DOWN), 3))).toContain('! No answer from node 4');
+    expect(text(ofReplicas(four({}, DOWN), 3))).toContain('! No response from node 4');
   });
 
   test('of a pause: repairs and removals wait', () => {
@@ -175,7 +175,7 @@ describe('consequences', () => {
 
   test('of a removal: where the shards go', () => {
     expect(removal(four({ replicas: 3 }), 4)).toContain('first hands its 64 shards to the others');
-    expect(removal(four({ replicas: 3 }, DOWN), 4)).toContain('removed at once');
+    expect(removal(four({ replicas: 3 }, DOWN), 4)).toContain('removed immediately');
     expect(removal(four({ replicas: 5 }), 4)).toContain('! Each shard is left with 3 replicas instead of 5.');
     expect(removal(four({ replicas: 3, paused: true }), 4)).toContain('! Moves are paused');
     const last = cluster([{ holds: [0] }, { holds: [1] }, { ...DOWN, holds: [1, 2] }], { replicas: 1 });
@@ -185,7 +185,7 @@ describe('consequences', () => {
   test('of a removal: the voters that remain, the leader, and the page itself', () => {
     expect(removal(four({}), 4)).toMatch(/That leaves 3 voters; 1 more may fail.$/);
     expect(removal(four({}, DOWN), 2)).toContain('! That leaves 3 voters: the next failure stops all writes.');
-    expect(removal(cluster([{}, {}, DOWN]), 2)).toContain('! Too few of the other voters answer');
+    expect(removal(cluster([{}, {}, DOWN]), 2)).toContain('! Too few of the other voters respond');
     expect(removal(four({}, { part: 'LEARNER' }), 2)).toContain('A learner takes its vote');
     expect(removal(four({}), 1)).toMatch(/It leads now.*! It serves this page/s);
   });

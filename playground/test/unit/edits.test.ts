@@ -51,7 +51,7 @@ test('a commit whose answer was lost is sent again as it was, and nothing comes 
   put(create('new-1'));
   answer();
   expect(await commit()).toBe(false);
-  expect([refused.value[0]?.message, isUnknown.value]).toEqual(['The server did not answer.', true]);
+  expect([refused.value[0]?.message, isUnknown.value]).toEqual(['The server did not respond.', true]);
   expect(put(create('new-2'))).toContain('Commit again first');
   drop('new-1');
   expect(edits.value.length).toBe(1);

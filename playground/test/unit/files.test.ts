@@ -111,7 +111,7 @@ test('an export comes line by line, and one that breaks off fails', async () => 
   vi.stubGlobal('fetch', async () => new Response(body(controller => controller.close())));
   expect(await lines()).toEqual(['{"a":"é"}', '{"a":2}']);
   vi.stubGlobal('fetch', async () => new Response(body(controller => controller.error(new TypeError('reset')))));
-  await expect(lines()).rejects.toThrow('did not answer');
+  await expect(lines()).rejects.toThrow('did not respond');
   vi.stubGlobal('fetch', async () => Response.json({ errors: [{ message: 'There is no A.' }] }, { status: 400 }));
   await expect(lines()).rejects.toThrow('There is no A.');
 });

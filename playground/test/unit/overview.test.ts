@@ -86,12 +86,12 @@ describe('the timeline', () => {
   test('tells each change once', () => {
     expect(eventsOf(readings).map(({ time, text }) => (time ? `${time / 1_000} ${text}` : text))).toEqual([
       'Node 1 leads in term 1.',
-      '2 Node 1 does not answer.',
+      '2 Node 1 does not respond.',
       '3 There is no leader.',
       '5 Node 3 is elected in term 2.',
-      '6 Node 2, which serves this page, does not answer.',
-      '8 Node 2 answers again.',
-      '8 Node 1 answers again.',
+      '6 Node 2, which serves this page, does not respond.',
+      '8 Node 2 responds again.',
+      '8 Node 1 responds again.',
     ]);
   });
 

@@ -22,7 +22,7 @@ export default function Credentials({ user, onDone, onClose }: Props) {
   const name = user.login ?? user.id;
   const submit = async () => {
     await unlinkCredential(user.id, chosen);
-    toast(`The credential is removed, and the sessions of ${name} have ended.`);
+    toast(`The credential is removed, and the sessions of ${name} are revoked.`);
     onDone();
   };
   const choice = (id: string, title: string, detail: ComponentChildren) => (
@@ -63,7 +63,7 @@ export default function Credentials({ user, onDone, onClose }: Props) {
           <div class="credentials" role="radiogroup" aria-label="Credential to remove">
             {choices}
           </div>
-          <p>Removing one ends all sessions of the user.</p>
+          <p>Removing one revokes all sessions of the user.</p>
           {choices.length === 1 && !user.hasPassword && (
             <p class="warn">⚠ This user has no password, and no other identity or passkey.</p>
           )}

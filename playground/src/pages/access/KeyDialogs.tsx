@@ -57,7 +57,7 @@ export function CreateDialog({ isFirst, onClose }: { isFirst: boolean; onClose()
       />
       {isFirst ? (
         <p class="warn">
-          ⚠ The first key closes all databases for good, except in the demo and with --dev. Programs without a
+          ⚠ The first key permanently closes all databases, except in the demo and with --dev. Programs without a
           credential then get only what rules open to the public. This tab signs in with the new key.
         </p>
       ) : (
@@ -106,7 +106,7 @@ export function RevokeDialog({ apiKey, onClose }: KeyProps) {
       onSubmit={() => revokeKey(apiKey)}
       onClose={onClose}
     >
-      <p>The server refuses this key from now on. This cannot be undone.</p>
+      <p>The server rejects this key from now on. This cannot be undone.</p>
       {isOwn(apiKey) && <p class="warn">⚠ This tab is signed in with it.</p>}
     </FormDialog>
   );

@@ -27,7 +27,7 @@ export default function SetPassword({ login, onDone, onClose }: Props) {
     >
       {!login && <TextField label="Login or id" name="user" />}
       <TextField label="New password" name="password" secret autocomplete="new-password" />
-      <p>It has at least 8 characters. All sessions of the user end.</p>
+      <p>It has at least 8 characters. All sessions of the user are revoked.</p>
     </FormDialog>
   );
 }

@@ -22,12 +22,12 @@ const CHANGES: Record<UserChange, { verb: string; done: string; effect: string }
   signOutUser: {
     verb: 'Sign out',
     done: 'Signed out',
-    effect: 'All sessions of the user end. The user can sign in again.',
+    effect: 'All sessions of the user are revoked. The user can sign in again.',
   },
   blockUser: {
     verb: 'Block',
     done: 'Blocked',
-    effect: 'The server refuses the user until you unblock the account. No records are deleted.',
+    effect: 'The server denies the user access until you unblock the account. No records are deleted.',
   },
   unblockUser: { verb: 'Unblock', done: 'Unblocked', effect: 'The user can sign in again.' },
 };

@@ -39,7 +39,7 @@ function writersOf({ verb, root, collection }: Call, notes: string[]): ((table: 
         if (part.name === 'totalCount') return [(table: Table) => table.count(where)];
         if (part.name !== 'pageInfo' || root.below.length === 1)
           throw new NoSnippet(`Only nodes and totalCount are translated, not ${part.name}.`);
-        notes.push('SQL has no pageInfo: read further pages with OFFSET.');
+        notes.push('SQL has no pageInfo: read additional pages with OFFSET.');
         return [];
       });
     }

@@ -126,7 +126,7 @@ export function EntryForm({ bucket, entry, isGone, mayPut, mayDelete, onDone }: 
       if (differs(next)) sessionStorage.setItem(slot, JSON.stringify(next));
       else sessionStorage.removeItem(slot);
     } catch {
-      setError('This browser has no room to keep the text over a reload.');
+      setError('This browser has no storage space left, so a reload would lose this text.');
     }
   };
   const change = (part: Partial<Draft>) => {

@@ -38,11 +38,11 @@ function describe({ node, copying, wanted, outgoing, deleting }: Move, { paused 
   const parts: string[] = [];
   if (copying.length > 0) {
     const speed = rate === undefined ? '' : `, ${size(rate)}/s`;
-    const state = node.reachable ? `${size(Number(node.copiedBytes))} so far${speed}` : 'the node does not answer';
+    const state = node.reachable ? `${size(Number(node.copiedBytes))} so far${speed}` : 'the node does not respond';
     parts.push(`copying ${nameShards(copying)}: ${state}`);
   }
   if (wanted.length > 0) {
-    const condition = !node.reachable ? ' once it answers' : paused ? ' once moves are resumed' : '';
+    const condition = !node.reachable ? ' once it responds' : paused ? ' once moves are resumed' : '';
     parts.push(`${counted(wanted.length, 'shard')} to copy${condition}`);
   }
   if (outgoing.length > 0) parts.push(`${counted(outgoing.length, 'shard')} to give up`);

@@ -5,7 +5,7 @@ import { describeRow, describeShard, ranges } from './phrases';
 import { CELLS, cellOf, SHARDS, type Topology } from './topology';
 
 const FAULTS = {
-  lacking: { mark: '!', name: 'lacks replicas' },
+  lacking: { mark: '!', name: 'missing replicas' },
   unavailable: { mark: '×', name: 'unavailable' },
 };
 const SHARDS_PER_TICK = 8;
@@ -37,7 +37,7 @@ export function ShardMap({ topology }: { topology: Topology }) {
             <div
               class="strip"
               role="img"
-              aria-label={`Unavailable: ${ranges(unavailable) || 'none'}. Lacking replicas: ${ranges(lacking) || 'none'}.`}
+              aria-label={`Unavailable: ${ranges(unavailable) || 'none'}. Missing replicas: ${ranges(lacking) || 'none'}.`}
             >
               {SHARDS.map(shard => (
                 <span key={shard} {...slot(shard)}>

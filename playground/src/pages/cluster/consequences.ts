@@ -29,7 +29,9 @@ export function ofReplicas(topology: Topology, replicas: number | null): Consequ
   if (replicas !== null && replicas > after)
     told.push(plain(`With ${counted(staying.length, 'node')}, each shard has only ${after} until more nodes join.`));
   if (after > before)
-    told.push(plain(`Each shard gains ${counted(after - before, 'replica')}: check that the disks have room.`));
+    told.push(
+      plain(`Each shard gains ${counted(after - before, 'replica')}: check that the disks have enough free space.`),
+    );
   if (after < before)
     told.push(
       plain(`Each shard loses ${counted(before - after, 'replica')}, which the nodes delete from their disks.`),
@@ -42,12 +44,14 @@ export function ofReplicas(topology: Topology, replicas: number | null): Consequ
   if (topology.replicas === null) {
     told.push(
       grave('Releases without shards can never open this data again, even after a return to "all".'),
-      grave('Set up backups first: if a majority of the voters is lost, a node that lacks shards cannot be recovered.'),
+      grave(
+        'Set up backups first: if a majority of the voters is lost, a node that is missing shards cannot be recovered.',
+      ),
     );
   }
   const down = topology.nodes.filter(node => !node.reachable);
   if (down.length > 0)
-    told.push(grave(`No answer from ${nameNodes(down)}: the first setting is refused then, and later ones wait.`));
+    told.push(grave(`No response from ${nameNodes(down)}: the first setting is rejected then, and later ones wait.`));
   if (topology.paused) told.push(plain('Moves are paused: nothing moves until they are resumed.'));
   return told;
 }
@@ -112,7 +116,7 @@ export function ofPreference({ regions }: Topology, [first, ...others]: string[]
 export function ofRemoval(topology: Topology, node: Node): Consequence[] {
   const others = stayingNodes(topology).filter(other => other.node !== node.node);
   const told = [
-    grave(`This cannot be undone: node ${node.node} can never rejoin with its data folder.`),
+    grave(`This cannot be undone: node ${node.node} can never rejoin with its data directory.`),
     ...shardsAfterRemoval(topology, node, others),
     ...votersAfterRemoval(node, others),
   ];
@@ -144,17 +148,17 @@ function shardsAfterRemoval({ replicas, paused, nodes }: Topology, node: Node, o
   const shards = counted(node.holds.length, 'shard');
   if (node.reachable)
     return [
-      plain(`It first hands its ${shards} to the others, whose disks need room. Keep it running until it stops.`),
+      plain(`It first hands its ${shards} to the others, whose disks need free space. Keep it running until it stops.`),
     ];
   const when = paused ? 'once moves are resumed' : 'afterwards';
-  return [plain(`It is removed at once. The others copy its ${shards} from the remaining replicas ${when}.`)];
+  return [plain(`It is removed immediately. The others copy its ${shards} from the remaining replicas ${when}.`)];
 }
 
 function votersAfterRemoval(node: Node, others: Node[]): Consequence[] {
   if (!node.votes) return [];
   const voters = others.filter(other => other.votes);
   const spare = voters.filter(other => other.reachable).length - majorityOf(voters.length);
-  if (spare < 0) return [refused('Too few of the other voters answer. Start them first.')];
+  if (spare < 0) return [refused('Too few of the other voters respond. Start them first.')];
   if (others.some(other => other.role === 'learner' && other.reachable))
     return [plain('A learner takes its vote once it has caught up.')];
   const left = `That leaves ${counted(voters.length, 'voter')}`;

@@ -52,7 +52,7 @@ function withoutMajority(topology: Topology): Finding | undefined {
   return {
     level: 'bad',
     title: `${capitalized(nameShards(shards))} ${agreeing(shards, 'has', 'have')} no majority of replicas.`,
-    advice: 'Requests work, but no node can purge its log. From 8 GiB of log on, all writes are refused.',
+    advice: 'Requests work, but no node can purge its log. From 8 GiB of log on, all writes are rejected.',
   };
 }
 
@@ -61,11 +61,11 @@ function unreachable({ nodes, leader, unavailable }: Topology): Finding | undefi
   if (down.length === 0) return undefined;
   return {
     level: 'warn',
-    title: `${capitalized(nameNodes(down))} ${agreeing(down, 'does', 'do')} not answer.`,
+    title: `${capitalized(nameNodes(down))} ${agreeing(down, 'does', 'do')} not respond.`,
     advice:
       leader === null || unavailable.length > 0
         ? ''
-        : 'The shards of such a node stay where they are. Start it again, or remove it if it is lost for good.',
+        : 'The shards of such a node stay where they are. Start it again, or remove it if it is permanently lost.',
   };
 }
 
@@ -76,7 +76,7 @@ function underReplicated({ underReplicated, unavailable, nodes }: Topology): Fin
     nodes.some(node => node.reachable && shardsIn(node, 'copying', 'wanted').includes(shard));
   return {
     level: 'warn',
-    title: `${capitalized(nameShards(shards))} ${agreeing(shards, 'lacks', 'lack')} replicas.`,
+    title: `${capitalized(nameShards(shards))} ${agreeing(shards, 'is', 'are')} missing replicas.`,
     advice: shards.every(isComing) ? 'New replicas are planned.' : '',
   };
 }
@@ -107,5 +107,5 @@ function healthy({ nodes, replicas }: Topology): Finding {
       : replicas === 1
         ? 'Each shard has a single replica: a lost disk loses data.'
         : `Each shard has its ${replicas} replicas.`;
-  return { level: 'ok', title: `All ${nodes.length} nodes answer.`, advice };
+  return { level: 'ok', title: `All ${nodes.length} nodes respond.`, advice };
 }

@@ -51,6 +51,6 @@ export function describeShard(topology: Topology, shard: number): string {
     return nodes.length > 0 ? [`${capitalized(CELLS[cell])}: ${nameNodes(nodes)}.`] : [];
   });
   if (topology.unavailable.includes(shard)) parts.unshift('Unavailable.');
-  else if (topology.underReplicated.includes(shard)) parts.unshift('Lacks replicas.');
+  else if (topology.underReplicated.includes(shard)) parts.unshift('Missing replicas.');
   return parts.join(' ');
 }

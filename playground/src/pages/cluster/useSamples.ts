@@ -38,7 +38,7 @@ export function useSamples(): Samples {
         if (isCurrent) setState(({ samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX), isAdmin }));
       } catch (failure) {
         const error =
-          failure instanceof NoAnswer ? 'The node that serves this page does not answer.' : messageOf(failure);
+          failure instanceof NoAnswer ? 'The node that serves this page does not respond.' : messageOf(failure);
         if (isCurrent) setState(last => ({ ...last, error }));
         // A rejected credential is not sent again: the server limits the failed attempts of an address.
         if (hasCode(failure, 'UNAUTHENTICATED')) return;

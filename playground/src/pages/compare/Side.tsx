@@ -185,7 +185,7 @@ function Rules({ admissions, view, roles }: { admissions: Admissions; view: View
   );
   const outcomeOf = ({ number, applies, roles: needed }: Rule) => {
     if (!applies)
-      return needed.some(role => role === 'public' || roles.includes(role)) ? 'lacks a value' : 'lacks the role';
+      return needed.some(role => role === 'public' || roles.includes(role)) ? 'missing a value' : 'missing the role';
     const rows = admissions.records.filter(one => [one.read, one.update, one.delete].some(by => by.includes(number)));
     return counted(rows.length, 'row');
   };

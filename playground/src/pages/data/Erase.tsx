@@ -106,7 +106,7 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
           {isRunning ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="run writes" disabled={!counts || isRunning} onClick={erase}>
-          Erase for good
+          Erase permanently
         </button>
       </div>
     </Dialog>

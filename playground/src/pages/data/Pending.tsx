@@ -45,7 +45,7 @@ function discard(id?: string): void {
 
   const gone = counted(before - edits.value.length, 'change');
   if (edits.value.length < before) {
-    const unsure = `Stopped waiting for ${gone}. The commit got no answer, so it may have been saved: check the records.`;
+    const unsure = `Stopped waiting for ${gone}. The commit got no response, so it may have been saved: check the records.`;
     toast(mayBeSaved ? unsure : `Discarded ${gone}.`, { name: 'Undo', act });
     if (mayBeSaved) void again();
   }
@@ -112,7 +112,7 @@ export function Pending({ open }: { open(edit: Edit): void }) {
       )}
       {transactions > 1 && (
         <p class="note warn-note">
-          These exceed one mutation, and are committed in {transactions} transactions. If one is refused, the earlier
+          These exceed one mutation, and are committed in {transactions} transactions. If one is rejected, the earlier
           ones stay committed and the rest stays pending.
         </p>
       )}

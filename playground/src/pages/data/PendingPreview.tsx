@@ -51,7 +51,7 @@ export function PendingPreview({ edits }: { edits: readonly Edit[] }) {
   const records = preview?.omitted.reduce((sum, one) => sum + one.count, preview.changes.length) ?? 0;
   const outcome = preview
     ? `${counted(records, 'record')}${isMore ? ', more than you entered' : ''}`
-    : error && 'refused';
+    : error && 'rejected';
   return (
     <div class="pending-preview">
       <button

@@ -64,7 +64,7 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
   const submit = async () => {
     if (isPending(row)) throw new Error(PENDING);
     if (!present) throw new Error('The comparison has not loaded. Nothing was restored.');
-    if (ttl && !choice) throw new Error('Nothing was restored: the record would expire at once.');
+    if (ttl && !choice) throw new Error('Nothing was restored: the record would expire immediately.');
     // The dialog may have been open for minutes.
     const { current, now, dependents } = await load();
     const hasChanged =

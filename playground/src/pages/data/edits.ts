@@ -75,8 +75,8 @@ export const refused = signal<readonly Refusal[]>([]);
 export const FULL = `At most ${count(EDITS_MAX)} records can have pending changes. Commit first, or use Import.`;
 export const PENDING = 'Commit or discard the pending changes to this record first.';
 export const isPending = (row: Row): boolean => editsById.value.has(row.id);
-const BUSY = 'Wait for the commit to end.';
-const UNKNOWN = 'Commit again first: the last commit got no answer.';
+const BUSY = 'Wait for the commit to finish.';
+const UNKNOWN = 'Commit again first: the last commit got no response.';
 export const IN_DOUBT = 'These changes may be saved already. Committing again does not repeat anything.';
 
 /** Whether the answer to a commit was lost. Until it is known, the edits stay as they were sent. */

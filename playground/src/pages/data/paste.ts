@@ -73,7 +73,7 @@ async function byHeader(collection: Collection, [header = [], ...rest]: Table): 
   if (rest.length === 0 || fields.length < 2 || 2 * fields.length <= header.length) return undefined;
   const unknown = header.find(text => !columnOf(collection, text));
   if (unknown !== undefined) throw new Error(`${collection.name} has no field ${JSON.stringify(unknown ?? '')}.`);
-  if (new Set(fields).size < fields.length) throw new Error('The header names a field twice.');
+  if (new Set(fields).size < fields.length) throw new Error('The header contains a field twice.');
   if (rest.some(cells => cells.length > fields.length)) throw new Error('A line has more cells than the header.');
   const at = fields.findIndex(field => field.name === 'id');
   const ids = rest.flatMap(cells => cells[at] || []);

@@ -53,7 +53,7 @@ export function OpenDialog({ database, onClose }: Props) {
       onClose={onClose}
     >
       <p>
-        Visitors and users get what the rules of {name} grant. Rules, roles and blocks that have changed in{' '}
+        Anonymous and signed-in users get what the rules of {name} grant. Rules, roles and blocks that have changed in{' '}
         {copy?.source} since the copy's moment do not apply here. The copy cannot be closed again.
       </p>
     </FormDialog>

@@ -78,7 +78,7 @@ export function QuotasDialog({ database, onClose }: Props) {
           </p>
         </div>
       ))}
-      <p class="muted">Quotas also apply to this page's own requests. Above its size, a database refuses new data.</p>
+      <p class="muted">Quotas also apply to this page's own requests. Above its size, a database rejects new data.</p>
     </FormDialog>
   );
 }
@@ -97,8 +97,8 @@ export function DropDialog({ database, onClose }: Props) {
         {contents ? summaryOf(contents) : error ? `It could not be counted: ${error}` : 'Counting its records'}
       </p>
       <p>
-        It goes offline at once, with its buckets and users, and the requests of its apps fail. You can undrop it for 7
-        days; then its data is deleted.
+        It goes offline immediately, with its buckets and users, and the requests of its apps fail. You can undrop it
+        for 7 days; then its data is deleted.
       </p>
     </ByName>
   );

@@ -128,7 +128,7 @@ function Active({ database, withSizes, ask }: { database: Database; withSizes: b
           )}
         </div>
         <div>
-          <h3>Addresses</h3>
+          <h3>Endpoints</h3>
           <dl class="facts">
             {Object.entries(ADDRESSES).map(([kind, route]) => [
               <dt key={kind}>{kind}</dt>,
@@ -159,7 +159,7 @@ function Active({ database, withSizes, ask }: { database: Database; withSizes: b
             )}
             {copy && copy.unencryptedFields.length > 0 && (
               <>
-                <dt>Copied in clear</dt>
+                <dt>Copied in plaintext</dt>
                 <dd class="bad">
                   {copy.unencryptedFields.join(', ')}, which {copy.source} encrypts
                 </dd>

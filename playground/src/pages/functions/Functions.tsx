@@ -33,7 +33,7 @@ export default function Functions() {
         <Tabs label="Sections" tabs={SECTIONS} value={section} onChange={id => replace('functions', id)} />
         {failed > 0 && (
           <span class="badge" data-tone="bad">
-            {count(failed)} given up
+            {count(failed)} failed
           </span>
         )}
       </div>

@@ -78,8 +78,8 @@ export function Jobs({ status }: { status: Loaded<JobStatus> }) {
         </p>
       )}
       <div class="cards">
-        <Card title="Given up" whole aside={failedActions}>
-          <List jobs={jobs.value.failed} total={failed} when="given up" empty="Nothing was given up.">
+        <Card title="Failed" whole aside={failedActions}>
+          <List jobs={jobs.value.failed} total={failed} when="failed" empty="No jobs have failed.">
             {job => [button('Retry', { change: 'retryJobs', job }), button('Drop', { change: 'dropJobs', job })]}
           </List>
         </Card>
@@ -88,7 +88,7 @@ export function Jobs({ status }: { status: Loaded<JobStatus> }) {
             jobs={jobs.value.waiting}
             total={waiting}
             when="due"
-            empty="Nothing waits. The calls of tx.later, the requests of tx.send and schedules appear here."
+            empty="No jobs are waiting. The calls of tx.later, the requests of tx.send and schedules appear here."
           >
             {job => [
               job.attempts > 0 && button('Retry', { change: 'retryJobs', job }),
@@ -159,7 +159,7 @@ function Detail({ job }: { job: Job }) {
 
 function ChangeDialog({ change, job, onSubmit, onClose }: Request & { onSubmit(): unknown; onClose(): void }) {
   const action = change === 'dropJobs' ? 'Drop' : 'Retry';
-  const what = job ? `the ${KINDS[job.kind]} ${job.name}` : 'all that was given up';
+  const what = job ? `the ${KINDS[job.kind]} ${job.name}` : 'all failed jobs';
   const subject = job ? 'It is' : 'These jobs and deliveries are';
   return (
     <FormDialog

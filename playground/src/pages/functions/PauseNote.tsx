@@ -12,14 +12,14 @@ const PAUSES: Record<Pause, { cause: string; action: string; question?: string; 
     action: 'Resume',
     question: 'Resume the jobs of a restored database?',
     effect:
-      'All jobs and deliveries that are due run at once, also those that the original ran after the backup. Resume only if this database replaces the original.',
+      'All jobs and deliveries that are due run immediately, also those that the original ran after the backup. Resume only if this database replaces the original.',
   },
   CLOCK_JUMP: {
     cause: "The server's clock jumped. Correct it, or confirm that it is right.",
     action: 'Confirm the clock',
     question: 'Is the clock right?',
     effect:
-      'All jobs that are due by this clock run at once, and all records and keys that have expired by it are deleted.',
+      'All jobs that are due by this clock run immediately, and all records and keys that have expired by it are deleted.',
   },
 };
 

@@ -18,7 +18,7 @@ export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>): Loaded<
         const value = document.hidden ? undefined : await load(AbortSignal.timeout(TIMEOUT_MS));
         if (isCurrent && value) setState({ value });
       } catch (failure) {
-        const error = failure instanceof NoAnswer ? 'The server does not answer.' : messageOf(failure);
+        const error = failure instanceof NoAnswer ? 'The server does not respond.' : messageOf(failure);
         if (isCurrent) setState(({ value }) => ({ value, error }));
         // A rejected credential is not sent again: the server limits the failed attempts of an address.
         if (hasCode(failure, 'UNAUTHENTICATED')) return;

@@ -29,7 +29,7 @@ function useActivity(): { found?: Found; error?: string } {
         if (isCurrent && found) setState({ found });
       } catch (failure) {
         if (isCurrent)
-          setState({ error: failure instanceof NoAnswer ? 'The server does not answer.' : messageOf(failure) });
+          setState({ error: failure instanceof NoAnswer ? 'The server does not respond.' : messageOf(failure) });
         // A rejected credential is not sent again: the server limits the failed attempts of an address.
         if (hasCode(failure, 'UNAUTHENTICATED')) return;
       }
@@ -105,7 +105,9 @@ function Running({ operations, onCancel }: { operations: RunningOperation[]; onC
 function CancelDialog({ operation, onClose }: { operation: RunningOperation; onClose(): void }) {
   const cancel = async () =>
     toast(
-      (await cancelOperation(operation.id)) ? 'The operation was told to stop.' : 'The operation had ended already.',
+      (await cancelOperation(operation.id))
+        ? 'The operation is being cancelled.'
+        : 'The operation had already finished.',
     );
   return (
     <FormDialog title={`Stop ${titleOf(operation)}?`} action="Stop it" destructive onSubmit={cancel} onClose={onClose}>

@@ -64,7 +64,7 @@ export function Pulse() {
             This page increments a new key in the bucket <code>{BUCKET}</code> of <b>{database}</b>, up to ten times a
             second. The key expires after an hour. No record is touched.
           </p>
-          <p class="muted">The writes end when you stop them or leave this page, and after ten minutes.</p>
+          <p class="muted">The writes stop when you stop them or leave this page, and after ten minutes.</p>
         </FormDialog>
       )}
     </Card>

@@ -42,12 +42,12 @@ export function Disk({ metrics }: { metrics?: Metrics }) {
   const [tone, state] = of('disk_stalled')
     ? ['bad', 'stalled']
     : free < reserve
-      ? ['bad', 'full: writes are refused']
+      ? ['bad', 'full: writes are rejected']
       : of('disk_full_nodes')
         ? ['bad', 'another node is full']
         : free < 2 * reserve
           ? ['warn', 'nearly full']
-          : ['ok', 'has room'];
+          : ['ok', 'has free space'];
   const sizes = {
     Free: free,
     'Reserve, which writes leave free': reserve,

@@ -71,7 +71,7 @@ async function record(): Promise<void> {
     if (cluster.members.length > 1) interval = CLUSTER_INTERVAL_MS;
     append({ time, counters: countersOf(metrics), cluster }, { metrics });
   } catch (failure) {
-    const error = failure instanceof NoAnswer ? 'The node that serves this page does not answer.' : messageOf(failure);
+    const error = failure instanceof NoAnswer ? 'The node that serves this page does not respond.' : messageOf(failure);
     append({ time: Date.now() }, { error });
     // A rejected credential is not sent again: the server limits the failed attempts of an address.
     isRefused = isRefusal(failure) || hasCode(failure, 'UNAUTHENTICATED');

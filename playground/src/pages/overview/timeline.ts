@@ -67,15 +67,15 @@ export function eventsOf(readings: readonly Reading[]): ClusterEvent[] {
   let isSilent = false;
   for (const { time, cluster } of readings) {
     const tell = (tone: ClusterEvent['tone'], text: string) => events.push({ time: before && time, tone, text });
-    if (before && !cluster && !isSilent) tell('bad', `Node ${before.node}, which serves this page, does not answer.`);
-    if (cluster && before && isSilent) tell('ok', `Node ${cluster.node} answers again.`);
+    if (before && !cluster && !isSilent) tell('bad', `Node ${before.node}, which serves this page, does not respond.`);
+    if (cluster && before && isSilent) tell('ok', `Node ${cluster.node} responds again.`);
     isSilent = !cluster;
     if (!cluster) continue;
     for (const { node, reachable } of before ? cluster.members : []) {
       const old = before?.members.find(one => one.node === node);
       if (!old) tell('ok', `Node ${node} joins.`);
-      else if (reachable === false && old.reachable !== false) tell('bad', `Node ${node} does not answer.`);
-      else if (reachable !== false && old.reachable === false) tell('ok', `Node ${node} answers again.`);
+      else if (reachable === false && old.reachable !== false) tell('bad', `Node ${node} does not respond.`);
+      else if (reachable !== false && old.reachable === false) tell('ok', `Node ${node} responds again.`);
     }
     for (const { node } of before?.members ?? [])
       if (!cluster.members.some(one => one.node === node)) tell('warn', `Node ${node} is removed.`);

@@ -81,7 +81,7 @@ export default function Builder({ schema, editor, onDocs }: Props) {
     // The cursor may have moved to another operation.
     <div class="builder" onPointerEnter={() => setDraft(read())} onFocusIn={() => setDraft(read())}>
       <p class="muted" role="status">
-        {draft ? 'Tick fields to build the query.' : 'The operation does not parse: mend it to go on by clicking.'}
+        {draft ? 'Tick fields to build the query.' : 'The operation does not parse: fix it to keep using the builder.'}
       </p>
       {list}
       <ul>

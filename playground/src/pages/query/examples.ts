@@ -106,7 +106,7 @@ export const STEPS: Step[] = [
     tour: 'shop',
     name: 'Search',
     needs: 'search',
-    text: 'With @search on a field, a list ranks records by their words. It knows the forms of a word, and forgives a typo.',
+    text: 'With @search on a field, a list ranks records by their words. It knows the forms of a word, and tolerates a typo.',
     query: `query FindPlants {
   products(
     search: { text: "bostn ferns" }

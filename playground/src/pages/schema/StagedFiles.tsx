@@ -187,7 +187,7 @@ const UNTIL: Record<Hint['option'], string> = {
 };
 
 function HintView({ hint: { option, fields, words }, say }: { hint: Hint; say(options: ReadOptions): void }) {
-  const message = `${someOf(fields)} ${fields.length === 1 ? 'stays' : 'stay'} text unless you say ${UNTIL[option]}.`;
+  const message = `${someOf(fields)} ${fields.length === 1 ? 'stays' : 'stay'} text unless you specify ${UNTIL[option]}.`;
   const choices = option === 'null' ? [{ name: `Read ${someOf(words)} as null`, options: { null: words } }] : undefined;
   return <Ask question={{ option, message, line: null }} choices={choices} say={say} />;
 }

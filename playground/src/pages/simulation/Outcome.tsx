@@ -87,7 +87,7 @@ function Story({ failure, onReport }: { failure: Failure; onReport(): void }) {
   const { seed, story, plan, page } = failure;
   const [headline, ...steps] = story.trimEnd().split('\n');
   return (
-    <Card title="Story">
+    <Card title="Trace">
       <p class="sim-headline">{headline}</p>
       {steps.length > 0 && (
         <pre class="sim-story">
@@ -134,8 +134,8 @@ function Steps({ coverage }: { coverage: Coverage }) {
             <tr>
               <th>Step</th>
               <th class="number">Succeeded</th>
-              <th class="number">Refused</th>
-              <th>Commonest refusal</th>
+              <th class="number">Rejected</th>
+              <th>Most common error</th>
             </tr>
           </thead>
           <tbody>

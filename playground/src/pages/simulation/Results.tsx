@@ -93,7 +93,7 @@ function Introduction() {
         <h2>Test your application under faults</h2>
         <p class="muted">
           Each seed runs the workload on a simulated cluster with this schema: concurrent clients, crashes, partitions
-          and lost answers. Your records are neither read nor changed.
+          and lost responses. Your records are neither read nor changed.
         </p>
       </div>
       <dl class="sim-directives">
@@ -106,7 +106,7 @@ function Introduction() {
         <dt>@draw(min: 1, max: 3)</dt>
         <dd>Chooses a variable's value.</dd>
         <dt>@invariant(expr: "…")</dt>
-        <dd>A query whose answer is checked after every commit.</dd>
+        <dd>A query whose result is checked after every commit.</dd>
       </dl>
     </div>
   );

@@ -1,4 +1,4 @@
-// Signs a user in with an emailed code. A new address signs up.
+// Signs a user in with an emailed code. A new email address signs up.
 
 import { type SubmitEvent, useEffect, useState } from 'react';
 import { db, SIGNED_IN } from './db';
@@ -36,7 +36,7 @@ export function SignIn() {
     <form className="sign-in" onSubmit={submit}>
       <div>
         <h1>Sign in to Tasks</h1>
-        <p className="hint">You get a code by email. A new address creates an account.</p>
+        <p className="hint">You get a code by email. A new email address creates an account.</p>
       </div>
       {localStorage.getItem(SIGNED_IN) && (
         <aside>Your session has ended. Unsent changes are saved when you sign in to the same account.</aside>

@@ -6,7 +6,7 @@ if (!import.meta.env.VITE_VIVARIUM_URL) {
   throw new Error(message);
 }
 
-/** With `offline`, the last results and the writes of `db.write` outlast a reload. */
+/** With `offline`, the last results and the writes of `db.write` survive a reload. */
 export const db = connect({ url: import.meta.env.VITE_VIVARIUM_URL, session: localStorage, offline: true });
 
 /** This item of localStorage stays until the user signs out. If it is there without a user, the session has ended. */

@@ -31,7 +31,7 @@ export const addTask: Functions['addTask'] = async (task, tx) => {
   return createTask.task.id;
 };
 
-/** Mails the code that signs a user in. Under `npm run dev` the terminal shows the code. */
+/** Emails the code that signs a user in. Under `npm run dev` the terminal shows the code. */
 export const sendMail: Functions['sendMail'] = ({ to, kind, code, token }, tx) => {
   if (kind !== 'SIGN_IN' || !tx.env.MAIL_FROM) return;
   const text = `Your code is ${code}. You can also sign in here: ${tx.env.SITE}/sign-in#${token}`;

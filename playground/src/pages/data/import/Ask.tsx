@@ -41,7 +41,7 @@ export function Ask({ question, choices = choicesOf(question), say }: Props) {
             onInput={event => setText(event.currentTarget.value)}
           />
           <button type="submit" class="plain">
-            Use this {NAMES[question.option]?.toLowerCase() ?? 'answer'}
+            Use this {NAMES[question.option]?.toLowerCase() ?? 'value'}
           </button>
         </>
       )}

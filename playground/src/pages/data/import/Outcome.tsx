@@ -12,7 +12,7 @@ export async function saveRejected(file: File, preview: Preview, { rejects }: Im
   const titles = preview.columns.map(column => column.title);
   const text = await textOf(file, encoding);
   const rows = titles.length > 0 ? rejectedRows(text, titles, rejects) : rejectedObjects(text, rejects);
-  if (!rows) throw new Error('These rows cannot be told from others. Edit the file instead.');
+  if (!rows) throw new Error('These rows cannot be separated from the others. Edit the file instead.');
   const name = file.name.replace(/\.gz$/i, '').replace(/(\.\w+)?$/, '.rejected$1');
   // Spreadsheets read UTF-8 where a mark says so.
   saveFile(name, titles.length > 0 ? ['\ufeff', rows] : [rows]);

@@ -45,7 +45,7 @@ export function lastingObstacles(declared: Declarations, { parts, unknown }: Wri
     if (deleted.length > 0 && declared.account === name)
       texts.push('A deleted user would come back without its password.');
     if (part.records.some(one => one.kind === 'EXPIRED'))
-      texts.push(`Records of ${name} expired, and would expire again at once.`);
+      texts.push(`Records of ${name} expired, and would expire again immediately.`);
   }
   return texts.map(text => ({ text }));
 }

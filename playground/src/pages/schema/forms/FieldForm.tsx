@@ -175,8 +175,8 @@ function RelationInputs({ form, place }: { form: Form<FieldValues>; place: Field
       </div>
       {(!isManyToMany || onDelete !== '') && (
         <Select label={`When the ${target} is deleted`} {...form.bind('onDelete')}>
-          <option value="">{isManyToMany ? 'Delete its links' : 'Refuse (the default)'}</option>
-          {onDelete === 'RESTRICT' && <option value="RESTRICT">Refuse</option>}
+          <option value="">{isManyToMany ? 'Delete its links' : 'Reject the delete (the default)'}</option>
+          {onDelete === 'RESTRICT' && <option value="RESTRICT">Reject the delete</option>}
           <option value="CASCADE">Delete its {holder} records too</option>
           <option value="SET_NULL">Clear the reference</option>
         </Select>
