@@ -1,1 +1,1 @@
-import{jt as e}from"./app.js";function t({title:t,aside:n,whole:r,id:i,children:a}){return e(`section`,{class:r?`card whole`:`card`,id:i,"aria-label":t,tabIndex:i?-1:void 0,children:[e(`header`,{children:[e(`h2`,{children:t}),n]}),a]})}export{t};
+import{Mt as e}from"./app.js";function t({title:t,aside:n,whole:r,id:i,children:a}){return e(`section`,{class:r?`card whole`:`card`,id:i,"aria-label":t,tabIndex:i?-1:void 0,children:[e(`header`,{children:[e(`h2`,{children:t}),n]}),a]})}export{t};

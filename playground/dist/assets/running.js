@@ -1,2 +1,2 @@
-import{dn as e,un as t}from"./app.js";var n=(n,r)=>e(`query ($cluster: Boolean!) { ${t}
-      runningOperations(cluster: $cluster) { id protocol database caller address name text elapsedMicros cancelled } }`,n,r),r=async t=>(await e(`mutation ($id: String!) { cancelOperation(id: $id) }`,{id:t})).cancelOperation;export{n,r as t};
+import{dn as e,fn as t}from"./app.js";var n=(n,r)=>t(`query ($cluster: Boolean!) { ${e}
+      runningOperations(cluster: $cluster) { id protocol database caller address name text elapsedMicros cancelled } }`,n,r),r=async e=>(await t(`mutation ($id: String!) { cancelOperation(id: $id) }`,{id:e})).cancelOperation;export{n,r as t};

@@ -1,1 +1,1 @@
-import{dr as e,fr as t,hr as n}from"./app.js";function r(r){let i=e(()=>({}),[r]),[a,o]=n(),s=t(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{fr as e,gr as t,pr as n}from"./app.js";function r(r){let i=e(()=>({}),[r]),[a,o]=t(),s=n(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { endSession, startSession, verifyKey } from '../api/auth';
 import { credential, database, forgetCredentials, switchCredential } from '../api/connection';
 import { isRefusal } from '../api/errors';
+import { unkeptChanges } from '../state/leaving';
 import { session } from '../state/session';
 import { FormDialog, type FormValues, TextField } from '../ui/FormDialog';
 import { named, Tabs } from '../ui/Tabs';
@@ -40,6 +41,9 @@ export function SignInDialog() {
           />
           <TextField label="Password" name="password" autocomplete="current-password" secret />
         </>
+      )}
+      {unkeptChanges.exists() && (
+        <p class="warn">Signing in reloads the page, and discards your uncommitted changes to records.</p>
       )}
       <p class="muted">Only this browser tab is signed in.</p>
     </FormDialog>

@@ -58,3 +58,9 @@ export function whenLeaving(work: () => void): void {
     if (document.visibilityState === 'hidden') work();
   });
 }
+
+/** The Data page replaces `exists` once it is loaded. */
+export const unkeptChanges = {
+  /** Whether there are changes that a reload would lose. */
+  exists: (): boolean => false,
+};

@@ -107,6 +107,9 @@ describe('data', () => {
       await page.locator(`#field-${field}`).fill('typed');
     };
     await page.locator('#field-name').fill('typed');
+    await button('Sign in').click();
+    await page.getByText('Signing in reloads the page, and discards your uncommitted changes').waitFor();
+    await button('Cancel').click();
     await button('Show mutation').click();
     await shows(page, 'Operation', 'updatePatient');
     await forgets('a pending change, and its mutation');

@@ -72,8 +72,8 @@ test('a link carries an operation there and back, and a damaged one says so', as
   expect(fragment).toMatch(/^#\/query\?share=[\w-]+$/);
   const share = parse(fragment).parameters.get('share') ?? '';
   expect(await contentOf(share)).toEqual(content);
-  await expect(contentOf(share.slice(0, -4))).rejects.toThrow('damaged');
-  await expect(contentOf('!')).rejects.toThrow('damaged');
+  await expect(contentOf(share.slice(0, -4))).rejects.toThrow('corrupt');
+  await expect(contentOf('!')).rejects.toThrow('corrupt');
 });
 
 test('an address leads back to its place', () => {

@@ -6,7 +6,7 @@
 import { computed, effect } from '@preact/signals';
 import { isCredentialChanged, ofCaller } from '../../api/connection';
 import { mayHaveChosen } from '../../api/uploads';
-import { Leavings, whenLeaving } from '../../state/leaving';
+import { Leavings, unkeptChanges, whenLeaving } from '../../state/leaving';
 import { collections, health } from '../../state/server';
 import type { Stored } from '../../state/store';
 import { toast } from '../../ui/Toast';
@@ -68,12 +68,13 @@ export function takeUp(): void {
   });
   // A new `@encrypted` does not change the generated schema, and may be applied while Data is closed.
   computed(() => health.value?.schema.version).subscribe(() => void loadDeclared());
+  unkeptChanges.exists = () => areEditsSecret() || areFormsSecret();
   addEventListener('beforeunload', event => {
     // A name in the search of an open cell is pending only from now on.
     if (draft.value?.name) close();
     const isKept = leaveAll();
     // The page of one caller must not stay open with the credential of another.
-    if (!isCredentialChanged && (!isKept || areEditsSecret() || areFormsSecret())) event.preventDefault();
+    if (!isCredentialChanged && (!isKept || unkeptChanges.exists())) event.preventDefault();
   });
   whenLeaving(leaveAll);
 }
