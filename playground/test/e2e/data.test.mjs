@@ -107,9 +107,6 @@ describe('data', () => {
       await page.locator(`#field-${field}`).fill('typed');
     };
     await page.locator('#field-name').fill('typed');
-    await button('Sign in').click();
-    await page.getByText('Signing in reloads the page, and discards your uncommitted changes').waitFor();
-    await button('Cancel').click();
     await button('Show mutation').click();
     await shows(page, 'Operation', 'updatePatient');
     await forgets('a pending change, and its mutation');
@@ -148,6 +145,9 @@ describe('data', () => {
     await page.evaluate(() => sessionStorage.removeItem('credential.key'));
     await page.goto('about:blank');
     await draft('Ward', 'name');
+    await page.getByRole('banner').getByRole('button', { name: 'Sign in' }).click();
+    await page.getByText('Signing in reloads the page, and discards your uncommitted changes').waitFor();
+    await button('Cancel').click();
     await forgets('a caller who cannot tell which fields are encrypted');
   });
 
