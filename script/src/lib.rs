@@ -22,8 +22,8 @@ pub use instance::{Instance, Step};
 pub use module::Module;
 pub use thrown::Thrown;
 
-/// Begins an argument that is a list of records for a migration. The export is called with each in turn, and its `tx`
-/// has no effect outside the transaction. No JSON text begins like this.
+/// Begins an argument that is a list of records for a migration. The export is called with each in turn, for as long
+/// as the host answers "next" with true. Its `tx` has no effect outside the transaction. No JSON text begins like this.
 pub const EACH_RECORD: &str = "each";
 
 /// The owner of an engine. Its methods run on the engine's thread, and only [`Host::may_continue`] may wait.

@@ -1,9 +1,9 @@
 // @ts-check
 // The first module of every engine: `tx`, `console`, and a clock and random numbers that come from the host.
 //
-// The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", "env", { log },
-// { fallback }, { fail }, { literal }, { later }, { cancel } and { send }. Operations wait in a queue until the host
-// resumes the call.
+// The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", "env", "next",
+// { log }, { fallback }, { fail }, { literal }, { later }, { cancel } and { send }. Operations wait in a queue until the
+// host resumes the call.
 // The host trusts nothing here, so code that tampers with a built-in harms only itself.
 
 /** @typedef {{ text: string, error: Error, resolve(data: unknown): void, reject(error: Error): void }} Operation */
@@ -73,7 +73,10 @@ async function migrate(run, records) {
     };
     Object.defineProperty(limited, name, { get: ["admin", "now", "token", "fail"].includes(name) ? () => tx[name] : reject });
   }
-  for (const record of records) await run(record, limited);
+  for (const record of records) {
+    if (!ask("next")) return;
+    await run(record, limited);
+  }
 }
 
 /** @param {string} text */

@@ -4,7 +4,7 @@
 
 use super::{Transaction, tombstone};
 use crate::{Error, Result};
-use vivarium_storage::Space;
+use vivarium_storage::{Key, Space};
 
 /// The undo log may be this many times as large as a commit: it holds every overwritten write.
 const UNDO_FACTOR: usize = 4;
@@ -36,6 +36,12 @@ impl Transaction {
             start: Savepoint { writes: self.undo.get_or_insert_default().len(), bytes: 0 },
             has_savepoints,
         }
+    }
+
+    /// The keys that a subtransaction has written in a space so far, once for each write.
+    pub fn written_in(&self, subtransaction: &Subtransaction, space: Space) -> Vec<Key> {
+        let logged = self.undo.iter().flat_map(|undo| &undo[subtransaction.start.writes..]);
+        logged.filter(|(at, ..)| *at == space).map(|(_, key, _)| key.clone()).collect()
     }
 
     /// Ends a subtransaction, and keeps its writes.

@@ -87,3 +87,14 @@ pub(super) fn is_other_login(stored: ValueRef<'_>, given: &Value) -> bool {
         (stored, given) => stored.to_value() != *given,
     }
 }
+
+/// For a migration that changes a verified address. Otherwise it could lock all users out without an error.
+pub(super) fn lost_verification(users: &Collection, verified: FieldId) -> ApiError {
+    let name = users.field(verified).map_or("", |field| field.name.as_str());
+    let message = format!(
+        "A migration that changes a verified address must also set {}.{name}: to its current value if the new address is \
+         the same person's, or else to null, which requires the user to verify it before they can sign in.",
+        users.name
+    );
+    ApiError::new(Code::BadUserInput, message)
+}

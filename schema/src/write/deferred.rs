@@ -45,6 +45,8 @@ pub struct Deferred {
     pub(crate) new_keys_max: usize,
     /// Whether a function has sent the mutation.
     pub(crate) is_for_function: bool,
+    /// Whether that function is one of a data migration.
+    pub(crate) is_for_migration: bool,
     /// The uploads, and their limits.
     pub(crate) files: super::file::MutationFiles,
 }

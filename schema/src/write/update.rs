@@ -1,6 +1,6 @@
 //! Updating records: their fields, their references, and what is written through their relations.
 
-use super::account::is_other_login;
+use super::account::{is_other_login, lost_verification};
 use super::coerce::DefaultsMeter;
 use super::edit::{Changes, Edit};
 use super::hidden::Hidden;
@@ -140,6 +140,12 @@ pub(super) fn update_one<'f>(
         {
             // A new address is unverified, unless this write also sets `verified`.
             fields.set(verified, Value::Null);
+            if working_set.deferred.is_for_migration
+                && !matches!(before.field(verified), ValueRef::Null)
+                && values().all(|(field, _)| *field != verified)
+            {
+                working_set.deferred.refuse(lost_verification(collection, verified));
+            }
         }
         for given in values() {
             match changes.value(collection, before, &hidden, given) {

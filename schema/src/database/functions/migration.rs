@@ -1,6 +1,7 @@
 //! Calls the functions of a data migration on records, inside the transaction of a batch or of a client's write.
 //!
-//! Invariant: writes of a function pass only if a second call on the same records changes nothing.
+//! Invariants: a function gets each record as its own earlier writes have left it. Its writes pass only if a second call
+//! on the same records changes nothing.
 
 use super::JSON_BYTES_MAX;
 use super::call::Invocation;
@@ -8,12 +9,13 @@ use super::changes::write_field;
 use super::tx::Purpose;
 use crate::catalog::{Catalog, Collection, FieldKind};
 use crate::database::Database;
+use crate::database::lock::lock;
 use crate::database::request::execution::Execution;
 use crate::database::state::compiled_schema::CompiledSchema;
 use crate::view::{Record, View};
 use crate::{GlobalId, TransactionError, scalar};
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use vivarium_consensus::Transaction;
 use vivarium_script::EACH_RECORD;
 use vivarium_storage::runtime::{BoxFuture, Instant};
@@ -30,6 +32,21 @@ const NOT_REPEATABLE: &str = "it is not repeatable: a second call changes the da
 pub(in crate::database) struct MigrationFunction<'a> {
     execution: Execution<'a>,
     collection: CollectionId,
+}
+
+/// The records in the argument of one call. The call ends before a record that it has already written, because the
+/// argument has an outdated copy of that one.
+pub(super) struct CallRecords {
+    keys: Vec<Key>,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// The number of records that the function has received.
+    reached: usize,
+    written: BTreeSet<Key>,
+    has_stopped: bool,
 }
 
 /// The records, links and key-value pairs that a transaction has written so far.
@@ -90,21 +107,55 @@ impl<'a> MigrationFunction<'a> {
         mut ids: &[DocumentId],
     ) -> Result<(), TransactionError> {
         let database = self.execution.database;
+        let mut records_max = CALL_RECORDS;
         while !ids.is_empty() {
             let mut view = View::new(database.node(), database.id(), catalog, transaction);
-            let records = view.records(collection.id, &ids[..ids.len().min(CALL_RECORDS)]).await?;
+            let records = view.records(collection.id, &ids[..ids.len().min(records_max)]).await?;
             let (argument, count) = first_argument(catalog, collection, &records);
-            ids = &ids[count..];
-            if records[..count].iter().all(Option::is_none) {
+            let existing = Vec::from_iter((0..count).filter(|at| records[*at].is_some()));
+            if existing.is_empty() {
+                ids = &ids[count..];
                 continue;
             }
 
+            let keys = Vec::from_iter(existing.iter().map(|at| key::document(database.id(), collection.id, ids[*at])));
+            let given = Arc::new(CallRecords { keys, progress: Mutex::default() });
             self.execution.meter().allow_changes(count, argument.len());
-            let invocation = Invocation { export: &collection.name, argument, purpose: Purpose::Write };
+            let purpose = Purpose::Migration(given.clone());
             // Its `tx` cannot queue anything, so there are no jobs to store.
-            self.execution.call(transaction, invocation).await?;
+            self.execution.call(transaction, Invocation { export: &collection.name, argument, purpose }).await?;
+
+            let done = given.stopped_at().map_or(count, |at| existing[at]);
+            ids = &ids[done..];
+            // Otherwise a function that always writes the next record would have all others read again for each one.
+            records_max = CALL_RECORDS.min(done * 2);
         }
         Ok(())
+    }
+}
+
+impl CallRecords {
+    /// Whether the function may get the next record. It always gets the first, so that each call makes progress.
+    pub(super) fn advance(&self) -> bool {
+        let mut progress = lock(&self.progress);
+        let next = self.keys.get(progress.reached).filter(|_| progress.reached > 0);
+        if next.is_some_and(|key| progress.written.contains(key)) {
+            progress.has_stopped = true;
+            return false;
+        }
+        progress.reached += 1;
+        true
+    }
+
+    /// Takes the keys of the records that an operation has changed or deleted.
+    pub(super) fn note_writes(&self, keys: Vec<Key>) {
+        lock(&self.progress).written.extend(keys);
+    }
+
+    /// The position of the first record that the function has not received.
+    fn stopped_at(&self) -> Option<usize> {
+        let progress = lock(&self.progress);
+        progress.has_stopped.then_some(progress.reached)
     }
 }
 

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use vivarium_consensus::Transaction;
+use vivarium_storage::Space;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::mutant;
 
@@ -105,7 +106,7 @@ impl Execution<'_> {
         check(&ready, purpose).map_err(Refusal::Misuse)?;
         let ready = Box::pin(ready.with_history(self.database, &request, transaction)).await.map_err(refusal)?;
         let answer = if ready.plan.mutation {
-            self.write(transaction, &ready).await
+            self.write(transaction, &ready, purpose).await
         } else {
             self.read(transaction, &ready).await
         };
@@ -152,12 +153,17 @@ impl Execution<'_> {
         &mut self,
         transaction: &mut Transaction,
         ready: &PreparedOperation,
+        purpose: &Purpose,
     ) -> Result<ResponseData, TransactionError> {
         let bound = BoundMutation::new(self.database, ready).map_err(chained)?;
         let (before, subtransaction) = (self.deferred.continued(), transaction.begin_subtransaction());
         self.deferred.is_for_function = true;
+        self.deferred.is_for_migration = matches!(purpose, Purpose::Migration(_));
         let ran = bound.run(self, transaction, Quoted::Any).await;
         if ran.is_ok() || mutant("caught-failure-keeps-writes") {
+            if let Purpose::Migration(records) = purpose {
+                records.note_writes(transaction.written_in(&subtransaction, Space::Document));
+            }
             transaction.keep(subtransaction);
             self.deferred = self.deferred.continued();
         } else {

@@ -6,6 +6,7 @@ use super::hook::{HookCall, RespondOptions};
 use super::later;
 use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
+use super::migration::CallRecords;
 use super::outgoing::SendQuestion;
 use super::secret::{SignQuestion, VerifyOptions, VerifyQuestion};
 use super::signed_url::UrlQuestion;
@@ -33,6 +34,8 @@ pub(super) enum Purpose {
     Write,
     /// As `Write`, once it has verified its sender.
     Hook(Arc<HookCall>),
+    /// As `Write`, for each of these records in turn.
+    Migration(Arc<CallRecords>),
     /// It only reads and sends.
     Mail,
     /// It has no transaction, and starts requests and calls.
@@ -63,6 +66,8 @@ enum Question<'a> {
     Now,
     Token,
     Seed,
+    /// Whether a migration may go on to the next record of its argument.
+    Next,
     Log {
         level: LogLevel,
         text: String,
@@ -172,6 +177,8 @@ impl Tx {
         let throw = |message: &str| Err(Refusal::Throw(message.to_owned()));
         match (question, &self.purpose) {
             (Question::User, _) => Ok(self.identity.clone()),
+            (Question::Next, Purpose::Migration(records)) => Ok(records.advance().to_string()),
+            (Question::Next, _) => throw("only a migration has a next record"),
             (Question::Log { level, text }, _) => {
                 if let Some(text) = meter.count_line(self.catalog.logic.locate_frames(text)) {
                     self.log.0.write(&self.log.1, LogLine { level, text, ..self.line.clone() });
