@@ -51,4 +51,5 @@ pub use release::{Finding, Release, ReleaseChecker, SavedOperation, Severity, ap
 pub use rules::without_commas;
 pub use source_documents::{AppReport, AppSource, SourceChecker, passes_user_id_as_text};
 
+pub(crate) use release::{implies, mentions};
 pub(crate) use tree::Plan;

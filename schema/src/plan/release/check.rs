@@ -93,6 +93,9 @@ fn compare_results(
         let Some(saved) = operation.results.get(&path) else { continue };
         findings.extend(release.types.result_change(saved, later, schema).map(|change| match change {
             ResultChange::Incompatible => may_fail(format!("The result {path} changes from {saved} to {later}.")),
+            ResultChange::ReplacedValue(value) => {
+                may_fail(format!("The result {path} can now have another value in place of {value}."))
+            }
             ResultChange::NewValues(values) => {
                 let message = format!("The result {path} can now also be {}.", values.join(" or "));
                 Finding { severity: Severity::Note, message }

@@ -57,11 +57,11 @@ impl Constraints {
                 |check: &&Check| saved.iter().flat_map(|it| &it.checks).any(|old| implies(old, &check.predicate));
             let tighter = Vec::from_iter(owner.checks.iter().filter(|check| !is_known(check)));
 
-            for Field { name, required, .. } in owner.fields {
+            for written @ Field { name, required, .. } in owner.fields {
                 let is_among = |fields: &BTreeSet<(&str, &str)>| {
                     fields.iter().any(|(input, field)| field == name && owner.inputs.iter().any(|own| own == input))
                 };
-                for check in tighter.iter().filter(|check| mentions(&check.predicate, name) && is_among(&writes.all)) {
+                for check in tighter.iter().filter(|check| is_among(&writes.all) && owner.constrains(check, written)) {
                     changes.push(format!(
                         "It writes {}.{name}, which must now match {}.",
                         owner.name,
@@ -74,6 +74,19 @@ impl Constraints {
             }
         }
         changes
+    }
+}
+
+impl Owner<'_> {
+    /// Whether a check tests a field, or one that is computed from it.
+    fn constrains(&self, check: &Check, written: &Field) -> bool {
+        self.fields.iter().filter(|field| mentions(&check.predicate, &field.name)).any(|field| {
+            let mut sources = vec![field.id];
+            if let Some(computed) = &field.computed {
+                computed.expression.fields(&mut sources);
+            }
+            sources.contains(&written.id)
+        })
     }
 }
 
@@ -139,7 +152,7 @@ fn owners(whole: &Catalog) -> Vec<Owner<'_>> {
 
 /// Whether every value that matches `old` matches `new`. It sees only conditions that were dropped, and bounds and lists
 /// that were widened.
-fn implies(old: &Input, new: &Input) -> bool {
+pub(crate) fn implies(old: &Input, new: &Input) -> bool {
     let (Input::Object(old), Input::Object(new)) = (old, new) else { return false };
     // It is no condition, but changes the meaning of those beside it.
     if old.iter().chain(new).any(|(name, _)| name == "ignoreCase") {
@@ -173,7 +186,8 @@ fn number(input: &Input) -> Option<f64> {
     }
 }
 
-fn mentions(predicate: &Input, field: &str) -> bool {
+/// Whether a predicate has a condition on the field.
+pub(crate) fn mentions(predicate: &Input, field: &str) -> bool {
     match predicate {
         Input::Object(members) => members.iter().any(|(name, inner)| {
             name == field || (matches!(name.as_str(), "and" | "or" | "not") && mentions(inner, field))

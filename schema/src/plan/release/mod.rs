@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use types::Types;
 
 pub use check::{Finding, ReleaseChecker, Severity};
+pub(crate) use constraints::{implies, mentions};
 
 /// What `vivarium schema check --save` writes.
 #[derive(Serialize, Deserialize)]

@@ -41,6 +41,8 @@ pub(super) enum ResultChange {
     Incompatible,
     /// Its enum has these additional values.
     NewValues(Vec<String>),
+    /// Its enum has lost this value and gained another, as in a rename.
+    ReplacedValue(String),
 }
 
 impl Types {
@@ -86,7 +88,9 @@ impl Types {
             (Some(known), Some(enumeration)) => {
                 let values = enumeration.values.keys().map(ToString::to_string);
                 let added = Vec::from_iter(values.filter(|value| !known.contains(value)));
-                (!added.is_empty()).then_some(ResultChange::NewValues(added))
+                let lost = known.iter().find(|value| !enumeration.values.contains_key(value.as_str()));
+                (!added.is_empty())
+                    .then(|| lost.cloned().map_or(ResultChange::NewValues(added), ResultChange::ReplacedValue))
             }
             // The fields of an object have their own paths.
             (None, None) if saved == later || schema.get_scalar(later).is_none() => None,

@@ -99,7 +99,13 @@ fn a_valid_operation_may_fail_for_its_results_its_variables_and_its_callers() {
         ("size: Size", "size: [Size!]", "1 MAY_FAIL"),
         ("{ S M }", "{ S M L }", "1 NOTE"),
         ("{ S M }", "{ S }", "2 MAY_FAIL"),
+        ("{ S M }", r#"{ S L @rename(from: "M") }"#, "1 MAY_FAIL, 2 MAY_FAIL"),
         ("note: String", "", "2 MAY_FAIL"),
+        (
+            "note: String",
+            r#"note: String isLow: Boolean @computed(expr: "stock < 9") @check(expr: { eq: true })"#,
+            "2 MAY_FAIL, 3 MAY_FAIL",
+        ),
         ("note: String", "note: String color: String @check(expr: { ne: \"red\" })", ""),
         ("lte: 100", "lte: 99", "2 MAY_FAIL, 3 MAY_FAIL"),
         ("gte: 0, lte: 100", "lte: 200", ""),
