@@ -18,8 +18,8 @@ const INTERMEDIATE: &str = "# This is the intermediate schema of an unfinished d
 pub struct Declaration {
     /// A field's type without any `!`; otherwise empty.
     pub field_type: String,
-    /// Whether it has `@computed`.
-    pub is_computed: bool,
+    /// Its `@computed` directive, printed anew.
+    pub computed: Option<String>,
     /// The coordinate that its `@rename` names.
     pub source: Option<String>,
 }
@@ -95,8 +95,8 @@ pub fn declarations(sdl: &str) -> BTreeMap<String, Declaration> {
     let mut found = BTreeMap::new();
     let mut add = |prefix: &str, name: &str, field_type: String, directives: &DirectiveList| {
         let source = renamed_from(directives).map(|from| format!("{prefix}{from}"));
-        let is_computed = directives.has("computed");
-        found.insert(format!("{prefix}{name}"), Declaration { field_type, is_computed, source });
+        let computed = directives.get("computed").map(|directive| directive.serialize().no_indent().to_string());
+        found.insert(format!("{prefix}{name}"), Declaration { field_type, computed, source });
     };
 
     for definition in merged(sdl).map(|parsed| parsed.definitions).unwrap_or_default() {

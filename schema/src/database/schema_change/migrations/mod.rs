@@ -20,6 +20,7 @@
 //! - After a crash the functions stay active, and the next command continues at the stored position.
 
 mod history;
+mod mismatch;
 mod plan;
 mod route;
 mod run;
@@ -72,6 +73,25 @@ impl Database {
                 names.retain(|name| catalog.is_pending(name));
             }
             Ok(names)
+        })
+    }
+
+    /// The migrations on which this database and a project disagree, as breaking changes. `folder` needs no code.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn migration_issues<'f>(
+        &'f self,
+        head: &'f str,
+        folder: &'f [MigrationSource],
+    ) -> BoxFuture<'f, Result<Vec<Change>, Error>> {
+        Box::pin(async move {
+            let current = applied(self.node(), self.id()).await?;
+            if current.migrations.done.is_empty() {
+                return Ok(Vec::new());
+            }
+            // No consent overcomes the other problems, so they are no part of a plan.
+            Ok(History::compare(&current, head, folder).map(|history| history.issues).unwrap_or_default())
         })
     }
 }

@@ -60,10 +60,7 @@ impl Plan {
             gated: history.issues,
         };
         if let Some((name, reason)) = downtime.filter(|_| !command.options.accepts_lossless) {
-            let description = format!(
-                "Takes the database offline until all migrations have run, because it {reason}. To stay online, deploy \
-                 that change by itself first."
-            );
+            let description = format!("Takes the database offline until all migrations have run, because it {reason}.");
             plan.gated.push(Change::new(name.clone(), Safety::Breaking, description.clone()));
             plan.changes.push(Change::new(name, Safety::Breaking, description));
         }
@@ -190,6 +187,7 @@ impl StepPlan {
         }
 
         shown.extend(newly_required(additions, previous, next));
+        shown.extend(removed_again(additions, previous, next));
         Ok(StepPlan { shown, added, lossy })
     }
 }
@@ -225,6 +223,29 @@ fn newly_required(additions: &Additions, previous: &Catalog, next: &Catalog) -> 
         is_new.then(|| Change::new(kept.coordinate(new), Safety::Breaking, description))
     };
     additions.fields.iter().filter_map(|key| field_of(previous, *key)).filter_map(required).collect()
+}
+
+/// The added types and fields that `next` does not keep. They need no consent, but a forgotten `@rename` must be visible.
+fn removed_again(additions: &Additions, previous: &Catalog, next: &Catalog) -> Vec<Change> {
+    let mut coordinates = Vec::new();
+    for object in Object::all(previous) {
+        let is_added = additions.objects.contains(&object.owner);
+        let Some(kept) = Object::of(next, object.owner) else {
+            coordinates.extend(is_added.then(|| object.name.to_owned()));
+            continue;
+        };
+
+        for field in object.fields {
+            let is_kept = object.successor(field, kept).is_some()
+                || next.conversions.iter().any(|conversion| conversion.reads(object.owner, field.id));
+            if !is_kept && (is_added || additions.fields.contains(&(object.owner, field.id))) {
+                coordinates.push(object.coordinate(field));
+            }
+        }
+    }
+
+    let description = "Removes it again, with the data that migrations have written to it.";
+    coordinates.into_iter().map(|coordinate| Change::new(coordinate, Safety::Safe, description.to_owned())).collect()
 }
 
 fn is_breaking(change: &Change) -> bool {

@@ -2,9 +2,10 @@
 //!
 //! A waypoint is an old snapshot, whose rules may have been revoked since, so it is never served as it stands. *Online*,
 //! the database keeps its own text and gains what the waypoint adds. If a waypoint renames or converts something that
-//! the database has, the database goes *offline*, and takes each waypoint whole.
+//! the database has, or `mismatch` finds another reason, the database goes *offline*, and takes each waypoint whole.
 
 use super::MigrationSource;
+use super::mismatch::{OnlineRun, deploy_first};
 use super::step::Step;
 use crate::catalog::{Catalog, Field, FieldKind, Module};
 use crate::database::schema_change::{Error, transition};
@@ -32,7 +33,7 @@ pub(super) struct Route {
     /// One for each waypoint.
     pub(super) stops: Vec<Catalog>,
     pub(super) is_offline: bool,
-    /// If the database is still online and must not stay so: the migration that causes it, and the reason.
+    /// If the database is still online and must not stay so: the migration that causes it, and the reason with its remedy.
     pub(super) downtime: Option<(String, String)>,
 }
 
@@ -74,7 +75,14 @@ impl<'s> Waypoint<'s> {
     }
 
     /// The error is the reason why there is none, which continues "it".
-    fn online_stop(&self, previous: &Catalog) -> Result<Catalog, String> {
+    fn online_stop(&self, previous: &Catalog, head: &Catalog) -> Result<Catalog, String> {
+        let stop = self.widened_stop(previous).map_err(|reason| deploy_first(&reason))?;
+        let Some(module) = &self.module else { return Ok(stop) };
+        let mismatch = OnlineRun::new(&stop, &self.catalog, head, &module.text).mismatch(&self.exports);
+        mismatch.map_or(Ok(stop), Err)
+    }
+
+    fn widened_stop(&self, previous: &Catalog) -> Result<Catalog, String> {
         let unfit = |errors: Vec<SchemaError>| {
             format!("cannot be added to the served schema ({})", errors[0].message.trim_end_matches('.'))
         };
@@ -104,6 +112,8 @@ impl Route {
     pub(super) fn find(current: &Catalog, waypoints: &[Waypoint<'_>], head: &str) -> Result<Route, Error> {
         let texts = waypoints.iter().map(|each| each.catalog.sdl.as_str()).chain([head]);
         let declared = Vec::from_iter(texts.map(waypoint::declarations));
+        // The plan reports the errors of the head.
+        let head = sdl::declare_stored(head).unwrap_or_default();
 
         let mut route = Route { stops: Vec::new(), is_offline: current.migrations.is_offline(), downtime: None };
         while let Some(each) = waypoints.get(route.stops.len()) {
@@ -122,7 +132,7 @@ impl Route {
                 route.stops.push(stop.map_err(|errors| does_not_follow(name, &errors))?);
                 continue;
             }
-            match each.online_stop(&previous) {
+            match each.online_stop(&previous, &head) {
                 Ok(stop) => route.stops.push(stop),
                 Err(reason) => {
                     route = Route { stops: Vec::new(), is_offline: true, downtime: Some((name.clone(), reason)) }
@@ -175,7 +185,7 @@ fn reshaped(previous: &Catalog, next: &Catalog) -> Option<String> {
 /// Refuses a waypoint that would bring the source of an applied rename back, empty. A later schema's `@rename` would
 /// then replace the real data with it.
 fn check_renames(name: &str, database: &Declarations, own: &Declarations, later: &[Declarations]) -> Result<(), Error> {
-    let has_plain = |declared: &Declarations, at: &str| declared.get(at).is_some_and(|it| !it.is_computed);
+    let has_plain = |declared: &Declarations, at: &str| declared.get(at).is_some_and(|it| it.computed.is_none());
     for (target, declaration) in later.iter().flatten() {
         let Some(source) = &declaration.source else { continue };
         if has_plain(own, source)
@@ -195,9 +205,9 @@ fn check_renames(name: &str, database: &Declarations, own: &Declarations, later:
 /// Refuses a waypoint that would remove or convert something on which the database and the head agree.
 fn check_agreed(name: &str, database: &Declarations, own: &Declarations, later: &[Declarations]) -> Result<(), Error> {
     let head = later.last().expect("the head follows every waypoint");
-    let is_like = |other: &Declaration, it: &Declaration| !other.is_computed && other.field_type == it.field_type;
+    let is_like = |other: &Declaration, it: &Declaration| other.computed.is_none() && other.field_type == it.field_type;
     let mut lines = String::new();
-    for (coordinate, declaration) in database.iter().filter(|(_, each)| !each.is_computed) {
+    for (coordinate, declaration) in database.iter().filter(|(_, each)| each.computed.is_none()) {
         let is_agreed = head.get(coordinate).is_some_and(|it| is_like(it, declaration));
         let is_kept = own.get(coordinate).is_some_and(|it| is_like(it, declaration));
         // A later schema fills the name again, from something that the waypoint has.

@@ -132,7 +132,8 @@ impl<'r> Run<'r> {
 
         let step = Step { from: catalog.migrations, done: stage.done.clone(), run: Some(run) };
         let options = self.options(&stage.exempt, Exemption::All);
-        self.version = self.command.apply(&stage.text, &ModuleChange::Keep, &step, options).await?.version;
+        let applied = self.command.apply(&stage.text, &ModuleChange::Keep, &step, options).await;
+        self.version = applied.map_err(|error| in_waypoint(&stage.name, error))?.version;
         Ok(())
     }
 
@@ -227,6 +228,15 @@ impl<'r> Run<'r> {
         let edited: vivarium_consensus::Result<bool> = edited.await;
         if edited? { Ok(()) } else { Err(Stop::Superseded) }
     }
+}
+
+/// A waypoint has all that `vivarium dev` had applied, which may be constraints that only its migration makes true.
+fn in_waypoint(name: &str, error: Error) -> Error {
+    let Error::Refused(reason) = error else { return error };
+    Error::Refused(format!(
+        "{reason}\nThis was migrations/{name}/schema.graphql, which applies before its code runs. If it has a ! or a \
+         constraint that only migrated records satisfy, remove that from the file."
+    ))
 }
 
 fn exports(stage: &Stage) -> Vec<Export> {

@@ -3,6 +3,8 @@
 mod failures;
 mod history;
 mod interrupted;
+mod mismatch;
+mod records;
 mod routes;
 
 use crate::auth::fixture::{Host, ask, mutate, run};

@@ -49,7 +49,7 @@ fn an_online_run_shows_users_nothing_of_its_waypoint() {
             + &format!("type Note {{ text: String }} enum Mood {{ GOOD }} type Room @collection {RULES} {{ id: ID! }}");
         let code = r#"export const Booking = async ({ id, key }, tx) => {
           if (key === 1) throw new Error("stuck");
-          await tx.admin(`mutation ($id: ID!) { updateBooking(by: { id: $id }, data: { kind: LONG }) { __typename } }`, { id });
+          await tx.admin(`mutation ($id: ID!) { updateBooking(by: { id: $id }, data: { label: "new" }) { __typename } }`, { id });
         };"#;
         let mut commit = Commit::at(3);
         commit.migrations[2] = migration(NAMES[2], &waypoint, code);
@@ -57,8 +57,7 @@ fn an_online_run_shows_users_nothing_of_its_waypoint() {
 
         assert!(api().await == before, "the API of users has changed");
         assert_has(&main.api().await.unwrap().0, "secret");
-        let query = "{ bookings(where: { key: { eq: 0 } }) { nodes { kind } } }";
-        assert_eq!(values(&ask_as(main, &role("user"), query).await), "LONG");
+        assert_eq!(values(&ask(main, "{ booking(by: { key: 0 }) { label } }").await), "new");
         let early = as_user(main, "updateBooking(by: { key: 1 }, data: { kind: LONG })").await;
         assert_eq!(early["errors"][0]["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED");
         user_writes(main, r#"createSchedule(data: { timeZone: "CET", user: { connect: { name: "ann" } } })"#).await;
