@@ -6,6 +6,7 @@ use super::collections::{Collection, Index};
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
 use super::error::{refused, unexpected};
+use super::migrations::MigrationInput;
 use super::module::{Module, ModuleInput};
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
 use super::page::page;
@@ -54,10 +55,18 @@ impl CoreQuery {
         #[graphql(desc = "The module of its functions. Without it the applied one stays.")] functions: Option<
             ModuleInput,
         >,
+        #[graphql(desc = "All data migrations of the project, to compare with those that have run.")]
+        migrations: Option<Vec<MigrationInput>>,
     ) -> async_graphql::Result<DiffSchemaResult> {
+        let database = database_of(context)?;
         let functions = functions.map(|module| module.admit(context)).transpose()?;
-        match database_of(context)?.diff_schema(&sdl, functions.as_ref()).await {
+        let migrations = migrations.into_iter().flatten().map(|migration| migration.admit(context));
+        let migrations = migrations.collect::<async_graphql::Result<Vec<_>>>()?;
+
+        match database.diff_schema(&sdl, functions.as_ref()).await {
             Ok(mut changes) => {
+                let issues = database.migration_issues(&sdl, &migrations).await;
+                changes.extend(issues.map_err(|error| unexpected(&error))?);
                 SetupWarnings::extend(context, &sdl, functions, &mut changes).await?;
                 let changes = changes.into_iter().map(Change::from).collect();
                 Ok(DiffSchemaResult::Diff(SchemaDiff { changes }))

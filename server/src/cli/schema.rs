@@ -368,13 +368,13 @@ impl Files {
             .admin_field("query ($names: [String!]!) { pendingMigrations(names: $names) }", &json!({ "names": names }))
     }
 
-    /// [`APPLY`] with these files. A server of an earlier release does not take migrations, so it names them only if
-    /// there are any.
-    fn apply_request(&self, client: &Client, variables: Value) -> Result<(String, Value), CliError> {
+    /// [`APPLY`] or [`DIFF`] with these files. A server of an earlier release does not take migrations, so it names them
+    /// only if there are any.
+    fn request(&self, client: &Client, operation: &str, variables: Value) -> Result<(String, Value), CliError> {
         let mut variables = self.add_to(client, variables)?;
         let sources = self.migrations.sources(&self.pending(client)?)?;
         if sources.is_empty() {
-            return Ok((APPLY.to_owned(), variables));
+            return Ok((operation.to_owned(), variables));
         }
 
         let input = |MigrationSource { name, digest, sdl, module }| {
@@ -382,17 +382,18 @@ impl Files {
             json!({ "name": name, "digest": digest, "sdl": sdl, "module": module })
         };
         variables["migrations"] = sources.into_iter().map(input).collect();
-        let operation = APPLY.replace("($sdl:", "($migrations: [MigrationInput!], $sdl:");
-        Ok((operation.replace("applySchema(", "applySchema(migrations: $migrations, "), variables))
+        let operation = operation.replace("($sdl:", "($migrations: [MigrationInput!], $sdl:");
+        Ok((operation.replace("Schema(sdl:", "Schema(migrations: $migrations, sdl:"), variables))
     }
 
-    /// The plan of a schema with migrations is that of a dry run.
+    /// The plan of a schema with pending migrations is that of a dry run.
     fn plan(&self, client: &Client) -> Result<ChangeResult, CliError> {
         if self.pending(client)?.is_empty() {
-            return Ok(client.admin::<DiffResponse>(DIFF, &self.add_to(client, json!({}))?)?.result);
+            let (operation, variables) = self.request(client, DIFF, json!({}))?;
+            return Ok(client.admin::<DiffResponse>(&operation, &variables)?.result);
         }
         let options = json!({ "dryRun": true, "force": false, "accept": [] });
-        let (operation, variables) = self.apply_request(client, options)?;
+        let (operation, variables) = self.request(client, APPLY, options)?;
         Ok(client.admin::<ApplyResponse>(&operation, &variables)?.result)
     }
 }
@@ -441,7 +442,7 @@ impl Apply {
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
-        let (operation, variables) = files.apply_request(client, variables)?;
+        let (operation, variables) = files.request(client, APPLY, variables)?;
         // A node that is not upgraded yet does not have this field, and only a forced change needs it.
         let operation = if self.force { operation.replace("backfilled", "backfilled lostValues") } else { operation };
         let ask = move |client: &Client| client.change::<ApplyResponse>(&operation, &variables, LOST_RESPONSE_ADVICE);

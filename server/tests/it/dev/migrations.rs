@@ -93,6 +93,14 @@ fn apply_shows_the_plan_and_a_test_can_start_before_a_migration() {
     assert!(schema(4, &["apply"]).contains("--accept Note.size"));
     schema(0, &["apply", "--accept", "Note.size"]);
     assert_eq!(sizes(&server), json!([{ "size": 4 }]));
+
+    // A deploy takes its consent from this plan, also when no migration is pending.
+    assert!(schema(0, &["diff"]).contains("No differences."));
+    save_code(&project, &SIZES.replace("'bad'", "'worse'"));
+    assert!(schema(0, &["diff"]).contains("BREAKING  0001-sizes  Its code has changed"));
+    std::fs::remove_dir_all(project.dir.path("vivarium/migrations")).unwrap();
+    project.save("schema.graphql", BEFORE);
+    assert!(schema(0, &["diff"]).contains("It has run on this database, but this schema does not have it."));
 }
 
 #[test]
