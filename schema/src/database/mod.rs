@@ -65,7 +65,7 @@ pub use functions::{Exception, WitnessedCall, WitnessedRead, observe_exceptions,
 pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};
 pub use jobs::{
     Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, MAIL_LANE, MailDelivery,
-    MailOutcome, Pause, Reply, paused_queue_of,
+    MailOutcome, Pause, RejectionScope, Reply, paused_queue_of,
 };
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};

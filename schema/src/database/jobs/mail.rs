@@ -7,7 +7,7 @@
 use super::attempt::{Fate, now};
 use super::control::Control;
 use super::pace::Pace;
-use super::reply::Reply;
+use super::reply::{RejectionScope, Reply};
 use super::retries::Retries;
 use super::row::{self, Job, Place, Work};
 use crate::auth::{MailOrder, Sending};
@@ -156,7 +156,7 @@ impl Database {
             MailOutcome::Skipped => return self.remove_job(&place).await,
             // Users mistype their addresses, which no admin can fix.
             MailOutcome::Refused(reply)
-                if reply.is_smtp && !reply.is_about_service && matches!(reply.status, 550..=553) =>
+                if reply.is_smtp && reply.scope == RejectionScope::Request && matches!(reply.status, 550..=553) =>
             {
                 let reason = format!("the mail server rejected it with status {}", reply.status);
                 tracing::warn!(database = self.inner.name, reason, "an email was not sent");

@@ -54,7 +54,7 @@ pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
 pub use mail::{MAIL_LANE, MailDelivery, MailOutcome};
 pub(super) use outlook::{QueueSummary, next_due, next_due_despite};
-pub use reply::Reply;
+pub use reply::{RejectionScope, Reply};
 pub(super) use retries::Retries;
 pub use row::JobState;
 pub(super) use row::Work;

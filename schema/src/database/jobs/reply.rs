@@ -19,8 +19,8 @@ pub struct Reply {
     pub status: u16,
     /// Whether it is from a mail server, for which 4xx means "try later".
     pub is_smtp: bool,
-    /// Whether a mail server's refusal is about the account or the connection, and not about this email.
-    pub is_about_service: bool,
+    /// What a mail server's rejection is about.
+    pub scope: RejectionScope,
     /// With names in lower case.
     pub headers: Vec<(String, String)>,
     /// Empty for a 2xx unless it was wanted. The sender may stop reading one byte past the destination's limit.
@@ -29,10 +29,28 @@ pub struct Reply {
     pub memory: Option<BodyClaim>,
 }
 
+/// What a mail server's rejection is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RejectionScope {
+    /// This request, so its status decides whether it is retried.
+    Request,
+    /// The account or the connection. The request is retried, and its lane slows down.
+    Service,
+    /// Either of them. The request is retried, but must not delay others, because a user may have chosen its recipient.
+    Unknown,
+}
+
 impl Reply {
     /// An answer without headers.
     pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Reply {
-        Reply { status, is_smtp: false, is_about_service: false, headers: Vec::new(), body: body.into(), memory: None }
+        Reply {
+            status,
+            is_smtp: false,
+            scope: RejectionScope::Request,
+            headers: Vec::new(),
+            body: body.into(),
+            memory: None,
+        }
     }
 
     /// The answer of a mail server.
@@ -53,7 +71,7 @@ impl Reply {
     /// Whether it asks for fewer requests.
     pub(super) fn is_pushback(&self, now_micros: u64) -> bool {
         match self.status {
-            _ if self.is_smtp => self.is_about_service,
+            _ if self.is_smtp => self.scope == RejectionScope::Service,
             429 => true,
             503 => self.retry_after(now_micros).is_some_and(|pause| pause <= ASKED_PAUSE_MAX),
             _ => false,

@@ -5,7 +5,7 @@
 use super::attempt::{BACKOFF_MICROS_MIN, backoff_micros};
 use super::lineage::Lineage;
 use super::pace::jitter;
-use super::reply::Reply;
+use super::reply::{RejectionScope, Reply};
 use super::row::{Job, Work};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -70,7 +70,9 @@ impl Retries {
         let pause = reply.retry_after(now_micros).filter(|_| !mutant("retry-after-is-ignored"));
         self.pause_micros = pause.map(|pause| pause.as_micros() as i64);
         self.is_pushed_back = reply.is_pushback(now_micros);
-        is_running || reply.is_temporary() || (self.is_pushed_back && self.doubt(SERVICE_REFUSALS_MAX))
+        is_running
+            || reply.is_temporary()
+            || (reply.scope != RejectionScope::Request && self.doubt(SERVICE_REFUSALS_MAX))
     }
 
     /// Whether a response with a final status is retried, because fewer than `max` have been. It is then counted.

@@ -5,7 +5,9 @@ use super::jobs::{HOUR, await_empty, await_error, jobs, next};
 use crate::auth::fixture::DAY;
 use serde_json::json;
 use std::time::Duration;
-use vivarium_schema::database::{DestinationLimits, JobAction, JobInfo, JobSelection, JobSet, JobState, Reply};
+use vivarium_schema::database::{
+    DestinationLimits, JobAction, JobInfo, JobSelection, JobSet, JobState, RejectionScope, Reply,
+};
 use vivarium_storage::runtime;
 
 /// Ends the next attempt. Returns its row, if it still waits. Its error must differ from that of the attempt before.
@@ -285,10 +287,26 @@ fn a_mail_servers_refusal_of_the_account_is_retried_but_not_for_ever() {
         let db = &host.main;
         result(db, "tx.send('out')").await;
         for nth in 1..=13 {
-            let reply = Reply { is_about_service: true, ..Reply::smtp(535, nth.to_string()) };
+            let scope = if nth % 2 == 0 { RejectionScope::Service } else { RejectionScope::Unknown };
+            let reply = Reply { scope, ..Reply::smtp(535, nth.to_string()) };
             assert_eq!(answer(db, Ok(reply)).await.is_some(), nth < 13, "{nth}");
             host.travel_to(nth * 3 * HOUR / 2);
         }
+    });
+}
+
+#[test]
+fn rejections_that_may_be_about_their_recipients_delay_no_other_request() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        // If each of them doubled a pause of the lane, that would exceed the timeout of `next`.
+        for _ in 0..6 {
+            result(db, "tx.send('out', { attempts: 1 })").await;
+            next(db).await.finish(Ok(Reply { scope: RejectionScope::Unknown, ..Reply::smtp(554, "Rejected") }));
+            await_empty(db).await;
+        }
+        assert_eq!(jobs(db, JobState::Failed).await.len(), 6);
     });
 }
 

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 use vivarium_schema::auth::{MailKind, MailOrder, Notice, Sending};
 use vivarium_schema::control::{Accounts, Announcing};
-use vivarium_schema::database::{MailDelivery, MailOutcome, Outgoing, Reply};
+use vivarium_schema::database::{MailDelivery, MailOutcome, Outgoing, RejectionScope, Reply};
 use vivarium_schema::{Code, Database, TransactionError};
 
 /// Notices of one kind to one recipient. A stranger can ask for some of them, and must not flood a mailbox.
@@ -245,7 +245,7 @@ impl Attempt<'_> {
 /// Whether the queue will retry after this outcome, so that no final one of another request may replace it.
 fn is_temporary(outcome: &MailOutcome) -> bool {
     match outcome {
-        MailOutcome::Refused(reply) => reply.is_temporary() || reply.is_about_service,
+        MailOutcome::Refused(reply) => reply.is_temporary() || reply.scope != RejectionScope::Request,
         MailOutcome::Failed(_) => true,
         MailOutcome::Sent | MailOutcome::Skipped | MailOutcome::Rejected(_) => false,
     }

@@ -206,8 +206,8 @@ impl Failure {
     fn at(step: Step, error: &Error) -> Failure {
         let text = error.source().map_or_else(|| error.to_string(), ToString::to_string);
         let Some(code) = error.status().map(u16::from) else { return Failure::NoAnswer(text) };
-        let is_about_service = refusal::is_about_service(step, code, &text);
-        Failure::Refused(Box::new(Reply { is_about_service, ..Reply::smtp(code, text) }))
+        let scope = refusal::scope(step, code, &text);
+        Failure::Refused(Box::new(Reply { scope, ..Reply::smtp(code, text) }))
     }
 
     fn into_outcome(self) -> Result<Reply, String> {
