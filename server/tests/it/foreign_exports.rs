@@ -94,6 +94,32 @@ fn amplify_keeps_one_to_one_shared_and_composite_relations() {
 }
 
 #[test]
+fn amplify_keeps_a_link_that_only_the_second_key_of_a_one_to_one_relation_has() {
+    let converting = |column: &str, index: &str| {
+        Move::converting(&format!(
+            r#"type Desk @model {{ id: ID! lampID: ID lamp: Lamp @hasOne(fields: ["lampID"]) }}
+               type Lamp @model {{ id: ID! {column}: ID {index} desk: Desk @belongsTo(fields: ["{column}"]) }}"#
+        ))
+    };
+    let files = |moved: &Move, column: &str| {
+        let desks = moved.lines("Desk.jsonl", &[json!({ "id": "d1" })]);
+        [desks, moved.lines("Lamp.jsonl", &[json!({ "id": "l1", column: "d1" })])]
+    };
+    let links = |moved: &Move| moved.read("{ lamps { nodes { desk { amplifyId } } } }");
+
+    let indexed = converting("deskID", r#"@index(name: "byDesk")"#);
+    let [desks, lamps] = files(&indexed, "deskID");
+    indexed.import(&[&desks, &lamps]);
+    assert_eq!(links(&indexed), "{lamps:{nodes:[{desk:{amplifyId:d1}}]}}");
+
+    let renamed = converting("deskKey", "");
+    let [desks, lamps] = files(&renamed, "deskKey");
+    assert!(renamed.refusal(&[&desks, &lamps]).contains("deskKey=desk"));
+    renamed.import(&[&desks, &lamps, "--columns", "deskKey=desk"]);
+    assert_eq!(links(&renamed), "{lamps:{nodes:[{desk:{amplifyId:d1}}]}}");
+}
+
+#[test]
 fn only_a_table_of_amplify_loses_the_type_tags_in_its_cells() {
     let moved = Move::converting(
         "type Post @model { id: ID! tags: [String] free: AWSJSON stops: [Stop] } type Stop { city: String days: Int }",

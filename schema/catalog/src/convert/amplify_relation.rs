@@ -23,6 +23,14 @@ struct Side {
     is_join: bool,
 }
 
+/// The keys that the sides name or imply.
+#[derive(Default)]
+struct Keys {
+    held: Vec<ForeignKey>,
+    /// The columns of a side whose relation has a key already.
+    second: Vec<(FieldAt, Vec<String>)>,
+}
+
 pub(super) fn apply(draft: &mut Draft<'_>) {
     let mut sides = BTreeMap::new();
     for at in draft.places() {
@@ -39,7 +47,7 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     });
 
     // A key that the side that holds it names comes before one that the other side implies.
-    let mut keys = Vec::new();
+    let mut keys = Keys::default();
     for (at, side) in sides.iter().filter(|(_, side)| !side.own_key.is_empty()) {
         add_key(draft, &mut keys, *at, &side.own_key);
     }
@@ -48,7 +56,11 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
             add_key(draft, &mut keys, holder, &columns);
         }
     }
-    foreign_key::declare(draft, keys);
+
+    for (at, columns) in &keys.second {
+        drop_second_key(draft, &keys.held, *at, columns);
+    }
+    foreign_key::declare(draft, keys.held);
 }
 
 fn side(draft: &mut Draft<'_>, at: FieldAt) -> Option<Side> {
@@ -133,11 +145,11 @@ fn implied_key(draft: &Draft<'_>, at: FieldAt, keyed: usize) -> Vec<String> {
 /// Adds the foreign key of the side `at`, and the columns that the schema only implies.
 ///
 /// Amplify stores a one-to-one relation in both tables. Here the first side holds it, and an import reads both columns.
-fn add_key(draft: &mut Draft<'_>, keys: &mut Vec<ForeignKey>, at: FieldAt, columns: &[String]) {
+fn add_key(draft: &mut Draft<'_>, keys: &mut Keys, at: FieldAt, columns: &[String]) {
     let Some(target) = draft.target(at) else { return };
     let inverse = draft.field(at).inverse;
-    if keys.iter().any(|key| key.at == at || Some(key.at) == inverse) {
-        return drop_second_key(draft, at, columns);
+    if keys.held.iter().any(|key| key.at == at || Some(key.at) == inverse) {
+        return keys.second.push((at, columns.to_vec()));
     }
 
     let is_required = draft.field(at).required;
@@ -149,21 +161,39 @@ fn add_key(draft: &mut Draft<'_>, keys: &mut Vec<ForeignKey>, at: FieldAt, colum
             owner.fields[place].required = is_required;
         }
     }
-    keys.extend(ForeignKey::new(draft, at, columns, &[]));
+    keys.held.extend(ForeignKey::new(draft, at, columns, &[]));
 }
 
-/// Leaves out a column such as `deskId` beside `desk`, so that an import fills the relation from it.
-fn drop_second_key(draft: &mut Draft<'_>, at: FieldAt, columns: &[String]) {
+/// Leaves out a column such as `deskId` beside `desk`, so that an import fills the relation from it, or else stops at it.
+fn drop_second_key(draft: &mut Draft<'_>, held: &[ForeignKey], at: FieldAt, columns: &[String]) {
+    let Some(column) = columns.first() else { return };
+    let Some(place) = draft.types[at.0].find(column).filter(|place| draft.target((at.0, *place)).is_none()) else {
+        return;
+    };
+    if held.iter().any(|key| key.at == at && key.has_column(at.0, column)) {
+        return;
+    }
+
     let name = draft.field(at).head.name.clone();
     let owner = &mut draft.types[at.0];
-    let Some(place) = columns.first().and_then(|first| owner.find(first)) else { return };
-
-    let is_indexed = owner.indexes.iter().any(|index| index.fields.contains(&columns[0]));
-    if columns.len() == 1 && columns[0].eq_ignore_ascii_case(&format!("{name}id")) && !is_indexed {
-        owner.fields[place].is_left_out = true;
-    } else {
+    let is_needed = owner.indexes.iter().any(|index| index.unique && index.fields.contains(column))
+        || held.iter().any(|key| key.has_column(at.0, column));
+    if columns.len() > 1 || is_needed {
         let columns = columns.join(", ");
         let text = format!("the other side holds this relation. Links that only {columns} has are not imported.");
+        return owner.fields[at.1].head.notes.task(&text);
+    }
+
+    owner.fields[place].is_left_out = true;
+    for index in &mut owner.indexes {
+        if let Some(position) = index.fields.iter().position(|field| field == column) {
+            index.fields.truncate(position);
+        }
+    }
+    owner.indexes.retain(|index| !index.fields.is_empty());
+
+    if !column.eq_ignore_ascii_case(&format!("{name}id")) {
+        let text = format!("this takes the place of {column}. Import with --columns \"{column}={name}\".");
         owner.fields[at.1].head.notes.task(&text);
     }
 }

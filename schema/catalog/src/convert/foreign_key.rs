@@ -76,6 +76,11 @@ impl ForeignKey {
         Some(ForeignKey { at, name, target, columns: columns.to_vec(), references: references.to_vec() })
     }
 
+    /// Whether a field of the type `owner` holds a part of it.
+    pub(super) fn has_column(&self, owner: usize, column: &String) -> bool {
+        self.at.0 == owner && self.columns.contains(column)
+    }
+
     fn is_valid(&self, draft: &Draft<'_>) -> bool {
         let is_value =
             |owner: usize, name: &String| named(&draft.types[owner], name).is_some_and(|it| can_be_key(draft, it));
