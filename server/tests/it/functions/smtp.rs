@@ -162,7 +162,7 @@ fn addresses_and_subjects_stay_text() {
         (mail(&json!({ "to": "Ada <ada@example.com>, Eve <eve@example.com>" })), "to must be one address"),
         (mail(&json!({ "to": "ada@example.com\r\nBcc: eve@example.com" })), "to must be one address"),
         (mail(&json!({ "from": "Shop <hello@example.com\r\nBcc: b>" })), "from must be one address"),
-        (mail(&json!({ "replyTo": "" })), "replyTo must be one address"),
+        (mail(&json!({ "replyTo": "help" })), "replyTo must be one address"),
         (mail(&json!({ "to": "zoë@example.com" })), "SMTPUTF8"),
         (mail(&json!({ "cc": "eve@example.com" })), "only html and replyTo"),
         (json!({ "json": mail(&json!({}))["json"], "headers": { "X-Tag": "a" } }), "no header"),
@@ -192,6 +192,9 @@ fn no_name_keeps_an_email_from_the_address_in_brackets() {
     call(&app, "fetch", &mail(&json!({ "to": "a..b@example.com", "replyTo": "zoë@example.com" })));
     let session = server.receive();
     assert!(session.contains("RCPT TO:<\"a..b\"@example.com>") && !session.contains("Reply-To"), "{session}");
+
+    assert_eq!(call(&app, "fetch", &mail(&json!({ "replyTo": "" }))), "250 2.0.0 queued as 7");
+    assert!(!server.receive().contains("Reply-To"));
 }
 
 #[test]

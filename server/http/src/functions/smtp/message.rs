@@ -66,8 +66,10 @@ pub(super) fn compose(call: &Call, body: &[u8], addresses: Addresses) -> Result<
         .from(from)
         .to(to)
         .raw_header(subject(fields.subject));
+
     // An email without it is better than none.
-    if let Some(reply_to) = fields.reply_to.map(|given| mailbox("replyTo", &given)).transpose()?.filter(is_supported) {
+    let reply_to = fields.reply_to.filter(|given| !given.trim().is_empty());
+    if let Some(reply_to) = reply_to.map(|given| mailbox("replyTo", &given)).transpose()?.filter(is_supported) {
         builder = builder.reply_to(reply_to);
     }
 
