@@ -7,7 +7,7 @@ use crate::access::{PUBLIC, USER};
 use crate::api::literal;
 use crate::auth::account::Account;
 use crate::auth::user::User;
-use crate::catalog::{AccessOperation, Collection, Field, Rule};
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind, Rule};
 use crate::database::Database;
 use crate::view::{BoundRule, View};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError, did_you_mean};
@@ -121,7 +121,9 @@ pub(super) fn unoffered(caller: &Authorization, collection: &Collection, operati
         _ => true,
     };
     if !is_declared {
-        return Some(format!("@collection(operations:) of {} omits {}", collection.name, operation.name()));
+        let link = offered.filter(|_| operation == AccessOperation::Update).and_then(|it| linking_field(caller, it));
+        let exception = link.map(|name| format!(", although a write to {name} can link it")).unwrap_or_default();
+        return Some(format!("@collection(operations:) of {} omits {}{exception}", collection.name, operation.name()));
     }
 
     if operation != AccessOperation::Update || offered?.fields.iter().any(Field::is_updated) {
@@ -129,6 +131,19 @@ pub(super) fn unoffered(caller: &Authorization, collection: &Collection, operati
     }
     let closed = collection.fields.iter().filter(|field| field.is_written()).map(|field| field.name.as_str());
     Some(format!("the caller may update no field (closed: {})", Vec::from_iter(closed).join(", ")))
+}
+
+/// A field of the caller's API that sets a reference of one of its collections from the other side.
+fn linking_field(caller: &Authorization, offered: &Collection) -> Option<String> {
+    offered.fields.iter().filter(|field| field.is_stored() && field.is_updated()).find_map(|field| {
+        let FieldKind::ToOne { target, inverse, .. } = field.kind else { return None };
+        let target = caller.api.catalog.collection(target)?;
+        let inverse = target.field(inverse?)?;
+
+        let is_written =
+            (target.operations.update && inverse.is_updated()) || (target.operations.create && inverse.is_created());
+        is_written.then(|| format!("{}.{}", target.name, inverse.name))
+    })
 }
 
 impl ListedRule {

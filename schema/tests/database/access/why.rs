@@ -157,6 +157,23 @@ fn an_upsert_counts_as_an_update() {
 }
 
 #[test]
+fn a_denied_update_names_the_field_that_can_still_link_the_record() {
+    let app = open();
+    app.apply(&format!(
+        r#"{SCHEMA} type Shelf @collection @access(to: [READ, UPDATE], role: "user") {{
+          id: ID! jars: [Jar!]! @relation(inverse: "shelf")
+        }}
+        type Jar @collection(operations: [GET, CREATE]) @access(to: [READ, UPDATE], role: "user") {{
+          id: ID! name: String! @unique shelf: Shelf @relation(inverse: "jars")
+        }}"#
+    ));
+    app.admin().write(r#"createJar(data: { name: "a" })"#);
+
+    let text = why(&app, "ann", &id_of(&app, "jar", "a"));
+    assert!(text.contains("omits UPDATE, although a write to Shelf.jars can link it"), "{text}");
+}
+
+#[test]
 fn only_an_admin_who_views_as_the_caller_gets_the_values() {
     let app = open();
     let plan = id_of(&app, "plan", "MARKER");
