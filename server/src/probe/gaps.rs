@@ -129,6 +129,8 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
             vec![text("for a role that no user's record can have", rule)]
         } else if !is_for_users {
             continue;
+        } else if needs_upsert(collection, rule) {
+            vec![text("that an upsert can use", rule)]
         } else if !has_held {
             vec![text("that never matched", rule)]
         } else {
@@ -142,6 +144,11 @@ fn note_rules(model: &Model<'_>, collection: &Collection, field: Option<&Field>,
             findings.untried(text, Some(format!("It is in line {line}.")));
         }
     }
+}
+
+/// The search makes no upsert, because an update has the same effect wherever the type offers one.
+fn needs_upsert(collection: &Collection, rule: &Rule) -> bool {
+    collection.operations.upsert && !collection.operations.update && rule.operations.contains(&AccessOperation::Update)
 }
 
 /// A rule as it is written, but without named conditions. A long one ends with a hash, so that each change of an untried rule

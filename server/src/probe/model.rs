@@ -14,6 +14,8 @@ use vivarium_storage::{CollectionId, FieldId};
 const ENUM_VALUES_MAX: usize = 6;
 /// Embedded values that are nested deeper have a required member of their own type.
 const DEPTH_MAX: usize = 16;
+/// The distances at which the neighbor of a constant is sought, in this order.
+const STEPS: [f64; 5] = [1.0, 0.1, 0.01, 0.001, 0.000_001];
 /// A record with this time does not expire.
 const FAR_FUTURE: &str = "2999-01-01T00:00:00Z";
 
@@ -128,7 +130,10 @@ impl<'c> Model<'c> {
         let mut values = match field.kind {
             FieldKind::Enum(_) => self.enum_values(field, &tests.constants),
             FieldKind::Scalar(Scalar::Boolean) => vec![json!(false), json!(true)],
-            FieldKind::Scalar(scalar) => tests.constants.iter().flat_map(|each| near(scalar, each, &domain)).collect(),
+            FieldKind::Scalar(scalar) => {
+                let bounds = self.bounds(collection, field);
+                tests.constants.iter().flat_map(|each| near(scalar, each, &bounds, &domain)).collect()
+            }
             _ => Vec::new(),
         };
         values.retain(|value| domain.accepts(value));
@@ -150,12 +155,20 @@ impl<'c> Model<'c> {
         choices
     }
 
-    /// The constants that rules compare a numeric field with. Empty for any other field.
-    pub fn numbers(&self, collection: &Collection, field: &Field) -> Vec<f64> {
-        let is_numeric =
-            matches!(field.kind, FieldKind::Scalar(Scalar::Int | Scalar::Float | Scalar::BigInt | Scalar::Decimal));
-        let tests = self.reads.tests(collection, field).filter(|_| is_numeric);
-        tests.into_iter().flat_map(|tests| &tests.constants).filter_map(|each| text_of(each)?.parse().ok()).collect()
+    /// The positions of the constants that rules compare an ordered field with. Empty for any other field.
+    pub fn bounds(&self, collection: &Collection, field: &'c Field) -> Vec<f64> {
+        let FieldKind::Scalar(scalar) = field.kind else { return Vec::new() };
+        let domain = self.domain(&collection.name, field);
+        let constants = self.constants(collection, field).iter();
+        constants.filter_map(|each| domain.position(&value_of(scalar, each, &domain)?)).collect()
+    }
+
+    /// Whether a choice is the value of a large enum that stands for all those that no rule names.
+    pub fn stands_for_unnamed(&self, collection: &Collection, field: &Field, value: &Json) -> bool {
+        let constants = self.constants(collection, field);
+        let is_reduced = !constants.is_empty() && self.closed_values(field).len() > ENUM_VALUES_MAX;
+        let name = value.get(0).unwrap_or(value).as_str();
+        is_reduced && name.is_some_and(|name| constants.iter().filter_map(text_of).all(|text| text != name))
     }
 
     /// All values of an enum or a Boolean. Empty for any other field.
@@ -218,7 +231,11 @@ impl<'c> Model<'c> {
         Some(if field.list.is_some() { json!([value]) } else { value })
     }
 
-    fn domain(&self, owner: &str, field: &'c Field) -> Domain<'c> {
+    fn constants(&self, collection: &Collection, field: &Field) -> &[Input] {
+        self.reads.tests(collection, field).map(|tests| tests.constants.as_slice()).unwrap_or_default()
+    }
+
+    pub fn domain(&self, owner: &str, field: &'c Field) -> Domain<'c> {
         let upload = self.catalog.upload_type.as_deref().filter(|_| field.is_file());
         Domain::new(self.catalog, owner, &field.name, Some(field), upload.unwrap_or_default())
     }
@@ -306,16 +323,35 @@ fn owned(catalog: &Catalog, reads: &RuleReads) -> BTreeSet<CollectionId> {
     owned
 }
 
-/// A constant with its neighbours.
-fn near(scalar: Scalar, constant: &Input, domain: &Domain<'_>) -> Vec<Json> {
-    let Some(text) = text_of(constant) else { return Vec::new() };
-    let numbers = text.parse::<f64>().into_iter().flat_map(|number| [number - 1.0, number, number + 1.0]);
+/// A constant with its neighbors. `bounds` has the positions of all constants.
+fn near(scalar: Scalar, constant: &Input, bounds: &[f64], domain: &Domain<'_>) -> Vec<Json> {
+    let is_time = matches!(scalar, Scalar::Date | Scalar::DateTime | Scalar::Duration);
+    let mut values = if is_time && text_of(constant).is_some() { domain.edges() } else { Vec::new() };
+    let Some(value) = value_of(scalar, constant, domain) else { return values };
+
+    let position = domain.position(&value);
+    let beside = |direction: f64| neighbor(position?, direction, bounds, domain);
+    values.extend([beside(-1.0), Some(value), beside(1.0)].into_iter().flatten());
+    values
+}
+
+/// A value on one side of a constant that the field accepts, and that lies before the next constant.
+fn neighbor(position: f64, direction: f64, bounds: &[f64], domain: &Domain<'_>) -> Option<Json> {
+    let distance = |other: f64| (other - position) * direction;
+    let room = bounds.iter().map(|bound| distance(*bound)).filter(|it| *it > 0.0).fold(f64::INFINITY, f64::min);
+    let fits = |value: &Json| domain.position(value).map(distance).is_some_and(|it| it > 0.0 && it < room);
+
+    // Without rounding, 1.1 - 1 has more digits than a Decimal may have.
+    let at_step = |step: f64| domain.value_at(format!("{:.6}", position + direction * step).parse().ok()?);
+    STEPS.into_iter().filter_map(at_step).find(|value| fits(value) && domain.accepts(value))
+}
+
+/// A constant as the value of a field.
+fn value_of(scalar: Scalar, constant: &Input, domain: &Domain<'_>) -> Option<Json> {
+    let text = text_of(constant)?;
     match scalar {
-        Scalar::Int | Scalar::Float => numbers.filter_map(|number| number.to_string().parse().ok()).collect(),
-        Scalar::BigInt | Scalar::Decimal => numbers.map(|number| number.to_string().into()).collect(),
-        Scalar::Date | Scalar::DateTime | Scalar::Duration => domain.edges().into_iter().chain([text.into()]).collect(),
-        _ if matches!(constant, Input::String(_)) => vec![text.into()],
-        _ => Vec::new(),
+        Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal => domain.value_at(text.parse().ok()?),
+        _ => matches!(constant, Input::String(_)).then_some(Json::String(text)),
     }
 }
 

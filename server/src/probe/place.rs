@@ -198,6 +198,13 @@ fn is_unique(collection: &Collection, field: &Field) -> bool {
     collection.keys().any(|key| matches!(key.elements.as_slice(), [only] if only.path == [field.id]))
 }
 
+/// Whether a field makes a user a party to the record. An optional one that no rule reads and no default sets does not,
+/// so adding it changes no line of another collection.
+fn names_party<'c>(model: &Model<'c>, collection: &Collection, field: &'c Field) -> bool {
+    let matters = field.required || field.defaults_to_caller() || model.is_read(collection, field);
+    matters && names_user(model, collection, field)
+}
+
 /// Whether a record belongs to the user in this field, because it always has one, and names no other.
 pub fn is_sole_owner<'c>(model: &Model<'c>, collection: &'c Collection, field: &Field) -> bool {
     let mut naming = collection.fields.iter().filter(|each| each.is_stored() && each.computed.is_none());
@@ -205,7 +212,7 @@ pub fn is_sole_owner<'c>(model: &Model<'c>, collection: &'c Collection, field: &
         && field.is_stored()
         && field.list.is_none()
         && !model.is_users(collection.id)
-        && !naming.any(|other| other.id != field.id && names_user(model, collection, other))
+        && !naming.any(|other| other.id != field.id && names_party(model, collection, other))
 }
 
 /// A collection, and those below it that name no user.
@@ -214,7 +221,7 @@ pub fn with_children<'c>(model: &Model<'c>, collection: &'c Collection) -> Vec<&
     while let Some(child) = model.collections.iter().copied().find(|child| {
         let is_known = |id: CollectionId| all.iter().any(|each| each.id == id);
         let is_below = child.fields.iter().any(|field| field.required && referred(field).is_some_and(is_known));
-        let has_user = child.fields.iter().any(|field| field.is_stored() && names_user(model, child, field));
+        let has_user = child.fields.iter().any(|field| field.is_stored() && names_party(model, child, field));
         is_below && !has_user && !is_known(child.id) && !model.is_users(child.id)
     }) {
         all.push(child);

@@ -3,11 +3,11 @@
 
 use super::alternatives::Alternatives;
 use super::findings::Findings;
+use super::labels::Labels;
 use super::model::{Choice, Model, referred};
 use super::place::Place;
-use super::ranges;
 use super::scene::Scene;
-use super::write::{Data, Given, Standing, Write, value_text};
+use super::write::{Data, Given, Standing, Write};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::access::RuleReads;
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
@@ -31,8 +31,7 @@ pub struct Axis<'c> {
 enum Varied<'c> {
     /// Whether the record exists. With the second choice, it does not.
     Existence,
-    /// A field, its choices, and the numbers that rules compare it with.
-    Value(&'c Field, Vec<Choice>, Vec<f64>),
+    Value(&'c Field, Vec<Choice>, Labels),
     /// The fields that its checks tie together.
     Alternative(Alternatives<'c>),
 }
@@ -190,23 +189,13 @@ impl Axis<'_> {
         }
         let collection = &self.collection.name;
         let owner = if self.standing == Standing::Anns { collection.clone() } else { format!("their {collection}") };
-        let (field, choices, numbers) = match &self.varied {
-            Varied::Existence => return chosen.contains(&1).then(|| format!("Ann has no {collection}")),
-            Varied::Alternative(tied) => return Some(tied.condition(&owner, chosen)),
-            Varied::Value(field, choices, numbers) => (field, choices, numbers),
-        };
-        if let Some(ranges) = ranges::describe(choices, chosen, numbers) {
-            return Some(format!("{owner}.{} is {ranges}", field.name));
+        match &self.varied {
+            Varied::Existence => chosen.contains(&1).then(|| format!("Ann has no {collection}")),
+            Varied::Alternative(tied) => Some(tied.condition(&owner, chosen)),
+            Varied::Value(field, _, labels) => {
+                Some(format!("{owner}.{} is {}", field.name, labels.describe(chosen, "not")))
+            }
         }
-
-        let text = |at: usize| match &choices[at] {
-            Choice::Is(value) => Some(value_text(field, value)),
-            Choice::Other => None,
-        };
-        let has_other = chosen.iter().any(|at| text(*at).is_none());
-        let listed = (0..choices.len()).filter(|at| chosen.contains(at) != has_other);
-        let values = Vec::from_iter(BTreeSet::from_iter(listed.filter_map(text))).join(" or ");
-        Some(format!("{owner}.{} {} {values}", field.name, if has_other { "is not" } else { "is" }))
     }
 
     fn count(&self) -> usize {
@@ -265,7 +254,7 @@ fn axes<'c>(worlds: &Scene<'c>, joined: &BTreeSet<CollectionId>) -> Vec<Axis<'c>
             // His roles are places.
             let is_varied = |each: &&Standing| **each != Standing::Bobs || !model.is_role(collection, field);
             for &standing in standings.iter().filter(|each| choices.len() > 1 && is_varied(each)) {
-                let varied = Varied::Value(field, choices.clone(), model.numbers(collection, field));
+                let varied = Varied::Value(field, choices.clone(), Labels::of(model, collection, field));
                 axes.push(Axis { standing, collection, varied });
             }
         }

@@ -1,9 +1,10 @@
 //! The words of the lines. They are what `access.txt` holds, so a change of them makes every project accept its lines again.
 
-use super::model::{Choice, Model};
+use super::labels::Labels;
+use super::model::Model;
 use super::rights::{Detail, Right, guarded};
 use super::scene::Scene;
-use super::write::{Given, Record, Standing, Verb, Write, value_text};
+use super::write::{Given, Record, Standing, Verb, Write};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{AccessOperation, Collection, Field, FieldKind};
@@ -118,10 +119,10 @@ fn target<'c>(model: &Model<'c>, right: Right<'c>, rights: &BTreeSet<Right<'c>>)
     let own = Right { detail: Detail::Whole, ..right };
     let (written, unwritten) = values(model, own, rights);
     if rights.contains(&own) {
-        let exceptions = Vec::from_iter((!unwritten.is_empty()).then(|| format!("to {}", unwritten.join(" or "))));
+        let exceptions = Vec::from_iter(unwritten.map(|values| format!("to {values}")));
         return with_exceptions(format!("{name}.{field}"), exceptions);
     }
-    Some(format!("{name}.{field} to {}", written.join(" or ")))
+    Some(format!("{name}.{field} to {}", written.unwrap_or_default()))
 }
 
 /// The fields and the values that `rights` lack although they have a whole record, in the order of their names.
@@ -136,35 +137,30 @@ fn exceptions<'c>(model: &Model<'c>, whole: Right<'c>, rights: &BTreeSet<Right<'
 
     for field in &collection.fields {
         let (_, unwritten) = values(model, of_field(field), rights);
-        if !unwritten.is_empty() && !exceptions.contains(&field.name) {
-            exceptions.push(format!("{} to {}", field.name, unwritten.join(" or ")));
+        if let Some(unwritten) = unwritten.filter(|_| !exceptions.contains(&field.name)) {
+            exceptions.push(format!("{} to {unwritten}", field.name));
         }
     }
     exceptions.sort();
     exceptions
 }
 
-/// The values that an owner can write to the field of a right, and those that were tried in vain.
-fn values<'c>(model: &Model<'c>, right: Right<'c>, rights: &BTreeSet<Right<'c>>) -> (Vec<String>, Vec<String>) {
+/// The words for the values that an owner can write to the field of a right, and for those that were tried in vain.
+fn values<'c>(model: &Model<'c>, right: Right<'c>, rights: &BTreeSet<Right<'c>>) -> (Option<String>, Option<String>) {
     if !right.is_own || right.operation != AccessOperation::Update {
-        return (Vec::new(), Vec::new());
+        return (None, None);
     }
-    let mut transitions = model.transitions(model.collection(right.collection)).into_iter();
+    let collection = model.collection(right.collection);
+    let mut transitions = model.transitions(collection).into_iter();
     let Some((field, choices)) = transitions.find(|(field, _)| right.field == Some(field.name.as_str())) else {
-        return (Vec::new(), Vec::new());
+        return (None, None);
     };
 
-    let mut written = BTreeSet::new();
-    let mut unwritten = BTreeSet::new();
-    for (at, choice) in choices.iter().enumerate() {
-        let list =
-            if rights.contains(&Right { detail: Detail::Value(at), ..right }) { &mut written } else { &mut unwritten };
-        list.insert(match choice {
-            Choice::Is(value) => value_text(field, value),
-            Choice::Other => "another value".to_owned(),
-        });
-    }
-    (Vec::from_iter(written), Vec::from_iter(unwritten))
+    let is_written = |at: &usize| rights.contains(&Right { detail: Detail::Value(*at), ..right });
+    let (written, unwritten): (BTreeSet<usize>, BTreeSet<usize>) = (0..choices.len()).partition(is_written);
+    let labels = Labels::of(model, collection, field);
+    let words = |chosen: &BTreeSet<usize>| (!chosen.is_empty()).then(|| labels.describe(chosen, "anything but"));
+    (words(&written), words(&unwritten))
 }
 
 /// "a, b and c"

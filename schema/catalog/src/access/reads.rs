@@ -8,6 +8,8 @@ use vivarium_storage::{CollectionId, FieldId};
 
 /// Operators whose operand is no value of the field.
 const INDIRECT: [&str; 5] = ["length", "matches", "near", "regex", "within"];
+/// Operators that hold for their operand, and for other texts that contain it.
+const SUBSTRING: [&str; 3] = ["contains", "endsWith", "startsWith"];
 
 /// What the rules of some collections read.
 #[derive(Debug, Default)]
@@ -78,7 +80,10 @@ impl FieldTests {
                         "ignoreCase" => {}
                         "isNull" | "isEmpty" => self.tests_absence = true,
                         operator if INDIRECT.contains(&operator) => self.is_indirect = true,
-                        _ => self.add_operands(operand),
+                        operator => {
+                            self.is_indirect |= SUBSTRING.contains(&operator);
+                            self.add_operands(operand);
+                        }
                     }
                 }
             }

@@ -11,6 +11,7 @@ use vivarium_storage::{Document, DocumentBuilder, FieldId, Value, ValueRef};
 /// The first of January 2026, in days since 1970. Dates and times count from it.
 const FIRST_DAY: i64 = 20_454;
 const DAY_MICROS: i64 = 86_400_000_000;
+const SECOND_MICROS: f64 = 1e6;
 /// The longest text that is made up to satisfy a check of its length.
 const LENGTH_MAX: usize = 10_000;
 
@@ -159,6 +160,32 @@ impl<'c> Domain<'c> {
         };
         edges.retain(|edge| self.accepts(edge));
         edges
+    }
+
+    /// The place of a value in an ordered type: a number itself, a date in days, and a time or a duration in seconds.
+    pub fn position(&self, json: &Json) -> Option<f64> {
+        if matches!(self.scalar, Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal) {
+            return json.as_f64().or_else(|| json.as_str()?.parse().ok());
+        }
+        match self.coerce(json)? {
+            Value::Date(days) => Some(f64::from(days)),
+            Value::DateTime(micros) | Value::Duration(micros) => Some(micros as f64 / SECOND_MICROS),
+            _ => None,
+        }
+    }
+
+    /// The value at a [`Domain::position`], which the field may reject. `None` if the type has no such places.
+    pub fn value_at(&self, position: f64) -> Option<Json> {
+        let micros = (position * SECOND_MICROS).round() as i64;
+        let typed = |value: Value| Some(to_json(self.scalar, &value));
+        match self.scalar {
+            Scalar::Int | Scalar::Float => position.to_string().parse().ok(),
+            Scalar::BigInt | Scalar::Decimal => Some(position.to_string().into()),
+            Scalar::Date => typed(Value::Date(position as i32)),
+            Scalar::DateTime => typed(Value::DateTime(micros)),
+            Scalar::Duration => typed(Value::Duration(micros)),
+            _ => None,
+        }
     }
 
     /// Whether the field takes a value. Conditions on other fields are unknown, so they count as met.

@@ -46,14 +46,23 @@ fn a_new_line_fails_until_it_is_accepted_and_one_that_is_gone_is_mentioned() {
 }
 
 #[test]
-fn a_numeric_condition_names_its_ranges() {
+fn a_condition_names_its_ranges_and_no_sample() {
     let cases = [
         ("Int!", "{ n: { lt: 1000 } }", "less than 1000"),
         ("Float!", "{ n: { gt: 4.5, lte: 20 } }", "greater than 4.5 but at most 20"),
         ("Int", "{ or: [{ n: { eq: 1 } }, { n: { gte: 9 } }, { n: { isNull: true } }] }", "1 or at least 9 or null"),
         ("Int!", "{ n: { ne: 500 } }", "not 500"),
+        ("Float!", "{ n: { gt: 0, lte: 1 } }", "greater than 0 but at most 1"),
+        ("Float!", "{ or: [{ n: { lte: 0 } }, { n: { gte: 1 } }] }", "at most 0 or at least 1"),
+        ("Float! @check(expr: { gte: 0, lte: 1 })", "{ n: { gte: 0.8 } }", "at least 0.8"),
+        ("Float! @check(expr: { gte: 0, lte: 1 })", "{ n: { lt: 0.8 } }", "less than 0.8"),
+        ("Decimal!", r#"{ n: { lt: "9.99" } }"#, "less than 9.99"),
+        ("Date!", r#"{ n: { lt: "2025-01-01" } }"#, "less than 2025-01-01"),
+        ("DateTime!", r#"{ n: { gte: "2025-01-01T00:00:00Z" } }"#, "at least 2025-01-01T00:00:00Z"),
+        ("Stage!", "{ n: { ne: CART } }", "not CART"),
+        ("Stage!", "{ n: { eq: DELIVERED } }", "DELIVERED"),
     ];
-    let mut sdl = USERS.to_owned();
+    let mut sdl = format!("{USERS} enum Stage {{ CART PLACED PAID PACKED SHIPPED DELIVERED REFUNDED }} ");
     for (at, (scalar, filter, _)) in cases.iter().enumerate() {
         sdl += &format!(
             r#"type T{at} @collection @access(to: [READ], role: "user", where: {filter}) {{ id: ID! n: {scalar} }} "#
@@ -77,7 +86,8 @@ fn with_the_applied_schema_the_checks_accept_a_change_that_only_closes_access() 
     cli(&dir, "schema check").fail(4, "No caller can use CREATE of Post");
     cli(&dir, "access probe").fail(2, "No caller can use CREATE of Post");
     with_applied("schema check").succeed();
-    with_applied("access probe --accept").succeed();
+    cli(&dir, "access probe --accept").succeed();
+    with_applied("access probe").succeed();
 
     dir.write("vivarium/schema.graphql", &closed.replace("author: User!", "author: User! title: String"));
     with_applied("schema check").fail(4, "No caller can use CREATE of Post");

@@ -39,6 +39,18 @@ fn an_owner_writes_a_value_or_a_field_that_is_for_somebody_else() {
 }
 
 #[test]
+fn the_values_that_an_owner_cannot_write_are_named_as_a_whole() {
+    let types = EXPENSES.replace("cents: Int!", "cents: Int! kind: String!");
+    for (check, exception) in [
+        ("cents: { lt: 1000 }", "(except cents to at least 1000, "),
+        (r#"kind: { in: ["a", "b"] }"#, r#", kind to anything but "a" or "b", "#),
+    ] {
+        let lines = lines(&report(&format!("{USERS}{}", types.replace("status: { ne: APPROVED }", check))));
+        assert!(lines.iter().any(|line| line.starts_with(UPDATE) && line.contains(exception)), "{lines:?}");
+    }
+}
+
+#[test]
 fn a_right_outlives_a_membership_or_needs_both() {
     let types = r#"
         type Team @collection { id: ID! members: [User!]! }
@@ -55,6 +67,21 @@ fn a_right_outlives_a_membership_or_needs_both() {
         new_lines(types, ", isLocked: { eq: false }", ""),
         ["own A user in Team.members who is also in Post.author has DELETE of their Post."]
     );
+}
+
+#[test]
+fn a_new_field_changes_no_line_of_another_collection() {
+    let types = r#"
+        type Project @collection @access(to: [READ], role: "user") { id: ID! name: String owner: User! }
+        type Task @collection
+          @access(to: [READ], role: "user")
+          @access(to: [CREATE, UPDATE, DELETE], where: { project: { owner: { _is: "me" } } }) {
+          id: ID! title: String project: Project!
+        }"#;
+    for field in ["reviewer: User", "reviewer: User @readOnly", "reviewer: User @hidden"] {
+        let lines = new_lines(types, "name: String", field);
+        assert!(lines.iter().all(|line| !line.contains("Task")), "{lines:?}");
+    }
 }
 
 #[test]

@@ -51,6 +51,31 @@ fn a_rule_that_is_not_tried_must_be_accepted_again() {
 }
 
 #[test]
+fn a_rule_that_only_an_upsert_can_use_is_untried() {
+    let types = r#"
+        type Page @collection(operations: [GET, CREATE, UPSERT])
+          @access(to: [CREATE, READ], role: "user")
+          @access(to: [UPDATE], where: { owner: { _is: "me" } }) {
+          id: ID!
+          slug: String! @unique
+          owner: User!
+        }"#;
+    let lines = new_lines(types, r#"where: { owner: { _is: "me" } }"#, r#"role: "user""#);
+    let line = r#"untried Page has a rule that an upsert can use: (to: [UPDATE], role: ["user"])."#;
+    assert!(lines.iter().any(|each| each == line), "{lines:?}");
+}
+
+#[test]
+fn a_value_becomes_a_prefix() {
+    let types = r#"
+        type Page @collection @access(to: [READ], role: "user", where: { path: { eq: "/" } }) { id: ID! path: String! }"#;
+    assert_eq!(
+        new_lines(types, "{ eq", "{ startsWith"),
+        ["untried A rule tests a pattern, a size or a part of Page.path, which was not varied."]
+    );
+}
+
+#[test]
 fn a_check_of_two_references_without_a_where_lets_a_stranger_take_a_record() {
     let types = r#"
         type Folder @collection @access(to: [READ], where: { owner: { _is: "me" } }) { id: ID! owner: User! }
