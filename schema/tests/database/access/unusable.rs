@@ -90,6 +90,19 @@ fn a_change_that_only_closes_access_is_accepted_and_the_next_one_must_fix_it() {
 }
 
 #[test]
+fn replacing_the_rules_of_a_field_with_read_only_only_closes_access() {
+    let card = |field: &str| {
+        format!(r#"type Card @collection @access(to: [READ, UPDATE], role: "user") {{ id: ID! pin: Int {field} }}"#)
+    };
+    let accepts = |before: &str| {
+        let previous = sdl::declare(&card(before), None).unwrap();
+        sdl::declare(&card("@readOnly"), Some(&previous)).is_ok()
+    };
+    assert!(accepts("@access(to: [READ, UPDATE])"));
+    assert!(!accepts("@access(to: [UPDATE])"));
+}
+
+#[test]
 fn a_grant_of_an_operation_that_the_type_lacks_is_valid_and_marked() {
     let text = r#"
         type Log @collection(operations: [GET, UPSERT]) @access(to: [READ, CREATE, UPDATE, DELETE], role: "user") {

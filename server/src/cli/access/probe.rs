@@ -114,9 +114,11 @@ impl Probe {
         let settings = config::functions_in(&folder.join(project::CONFIG)).unwrap_or_default();
         let endpoints = stand_ins::endpoints(settings, &module.module());
 
+        // Closing access changes findings too, and their author may not have the server's schema at hand.
+        let applied = if self.accept { sdl::declare_stored(&sdl).ok() } else { self.applied.read()? };
         let is_accepted =
             |applied| sdl::declare_with_errors(&sdl, Some(&applied)).is_ok_and(|(_, errors)| errors.is_empty());
-        let exemption = if self.applied.read()?.is_some_and(is_accepted) { Exemption::All } else { Exemption::None };
+        let exemption = if applied.is_some_and(is_accepted) { Exemption::All } else { Exemption::None };
         Ok(Sources { schema, sdl, exemption, module, seed, endpoints })
     }
 }

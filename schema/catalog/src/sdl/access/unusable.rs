@@ -4,7 +4,7 @@
 //! grants that lose their effect.
 
 use crate::access::{ADMIN, Obstacle, Roles, RuleOperation};
-use crate::catalog::{Catalog, Collection, Rule};
+use crate::catalog::{AccessOperation, Catalog, Collection, Rule};
 use crate::sdl::report::Report;
 use crate::sdl::shape::Shapes;
 
@@ -55,7 +55,8 @@ pub(in crate::sdl) fn opens_nothing(previous: &Catalog, next: &Catalog) -> bool 
         adds_no_operation(&known.rules, &collection.rules)
             && collection.all_fields().all(|field| match known.any_field_named(&field.name) {
                 Some(old) if old.rules.is_empty() => true,
-                Some(old) => !field.rules.is_empty() && adds_no_operation(&old.rules, &field.rules),
+                Some(old) if field.rules.is_empty() => field.read_only && grants(&old.rules, AccessOperation::Read),
+                Some(old) => adds_no_operation(&old.rules, &field.rules),
                 None => false,
             })
     };
@@ -64,5 +65,9 @@ pub(in crate::sdl) fn opens_nothing(previous: &Catalog, next: &Catalog) -> bool 
 
 fn adds_no_operation(before: &[Rule], after: &[Rule]) -> bool {
     let mut operations = after.iter().filter(|rule| rule.roles != [ADMIN]).flat_map(|rule| &rule.operations);
-    operations.all(|operation| before.iter().any(|rule| rule.operations.contains(operation)))
+    operations.all(|operation| grants(before, *operation))
+}
+
+fn grants(rules: &[Rule], operation: AccessOperation) -> bool {
+    rules.iter().any(|rule| rule.operations.contains(&operation))
 }
