@@ -55,7 +55,7 @@ def measure(run: Run) -> None:
     many.start()
     with connect(many) as connection:
         exchange(connection, body("{ orders { totalCount } }"), f"/db/tenant-{count - 1}/graphql")
-    run.limit("seconds from a start to the answer of the last database", time.monotonic() - began, 2)
+    run.limit("seconds from a start to the response of the last database", time.monotonic() - began, 2)
     many.wait_until_idle()
     run.notes.append(f"It is idle {time.monotonic() - began:.1f} s after a start.")
     limit("after a start", *_idle_percents(run, run.size.rounds, many))

@@ -13,7 +13,7 @@ from .load import milliseconds, summary
 from .run import NEW, Run, Unit
 from .wire import Batch, http
 
-PLAIN = "in clear"
+PLAIN = "in plaintext"
 COLLECTIONS = {PLAIN: "Plain", NEW: "Secret"}
 FIELDS = "id: ID! ssn: String! @unique {0} notes: String {0} name: String ward: Int @index"
 SCHEMA = f"""type Plain @collection {{ {FIELDS.format("")} }}

@@ -42,7 +42,7 @@ def measure(run: Run) -> None:
         # The liveness route reads the same request and runs nothing, so no query can have a better ratio.
         sides = loads("q1", CONNECTIONS)
         sides |= {side: replace(sides[side], path="/health/live") for side in nodes}
-        run.report("a fixed answer, beside the peer's q1", Unit.CPU_US, run.measure(sides), {PEER: None})
+        run.report("a static response, beside the peer's q1", Unit.CPU_US, run.measure(sides), {PEER: None})
         run.report("a lone read: q1", Unit.LATENCY_MS, run.measure(loads("q1", 1)), {PEER: None, OLD: 1})
 
 

@@ -124,7 +124,7 @@ def _writers(run: Run) -> None:
                 evaluations = chat.measure(chat.write_unread_field).evaluations
                 run.limit("evaluations after a write of a field that nobody reads", evaluations, 0)
                 run.notes.append(f"A write of a field that nobody reads causes {evaluations:,.0f} evaluations.")
-    run.add(Row(f"a post until its answer, with {users:,} watchers", Unit.CPU_MS, answered, ALONE, 1 / 3))
+    run.add(Row(f"a post until its response, with {users:,} watchers", Unit.CPU_MS, answered, ALONE, 1 / 3))
 
 
 def _cpu_ms_until_answer(chat: Chat) -> float:
