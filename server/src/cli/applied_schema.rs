@@ -8,7 +8,8 @@ use vivarium_schema::Catalog;
 
 #[derive(Args)]
 pub struct AppliedSchema {
-    /// The schema that the server has now. A change that only closes access then passes, as does what it already breaks
+    /// A file with the server's current schema. With this option, a change that only removes access passes the check,
+    /// and operations that the current schema already breaks are ignored
     #[arg(long, env = "VIVARIUM_APPLIED_SCHEMA", value_name = "FILE")]
     applied: Option<PathBuf>,
 }

@@ -39,7 +39,8 @@ pub enum Database {
     Drop(Selection),
     /// Restore a dropped database
     Undrop {
-        /// Restore it even if its master key is lost; no node is then ready until its encrypted collections are removed
+        /// Restore the database even if its master key is lost. No node is then ready until you remove the database's
+        /// encrypted collections
         #[arg(long)]
         without_key: bool,
         #[command(flatten)]

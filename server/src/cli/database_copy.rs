@@ -24,13 +24,14 @@ pub struct CopyArgs {
     /// Copy this database, with its quotas unless others are given
     #[arg(long, value_name = "SOURCE")]
     from: Option<String>,
-    /// Copy its schema and records as of this time (2026-12-01T09:00:00Z) or commit version
+    /// Copy the source's schema and records as of this time (2026-12-01T09:00:00Z) or commit version
     #[arg(long, value_name = "TIME", requires = "from", value_parser = recovery_point::parse)]
     at: Option<Target>,
-    /// Copy only its schema and its functions
+    /// Copy only the source's schema and functions
     #[arg(long, requires = "from")]
     schema_only: bool,
-    /// Also close a copy of only the schema until `vivarium database open`; a copy with data is always closed
+    /// With --schema-only: close the copy to anonymous and signed-in users until you run `vivarium database open`. A
+    /// copy with data always starts closed
     #[arg(long, requires = "from")]
     closed: bool,
     /// Return as soon as the copy has started

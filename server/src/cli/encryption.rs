@@ -21,7 +21,7 @@ const LOST_RESPONSE_ADVICE: &str = "Run `vivarium encryption status` to see whet
 /// Inspect and rotate the keys of encrypted fields.
 #[derive(Subcommand)]
 pub enum Encryption {
-    /// Show what is encrypted, which master keys it needs, and which nodes have them; exit with 1 if one is missing
+    /// Show what is encrypted, which master keys it needs, and which nodes have them; exit with 1 if a key is missing
     Status {
         #[command(flatten)]
         server: ServerArgs,
@@ -29,7 +29,7 @@ pub enum Encryption {
         #[arg(long)]
         json: bool,
     },
-    /// Move a database to the first master key, and create a new data key
+    /// Switch a database to the first configured master key, and create a new data key
     Rotate {
         #[command(flatten)]
         server: ServerArgs,

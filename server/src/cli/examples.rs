@@ -132,11 +132,11 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ]),
     ("operation", [
         ("List the operations that are running on the local server", "operation list"),
-        ("List those of all databases, with their whole texts", "operation list --cluster --json"),
+        ("List the operations of all databases, with their full text", "operation list --cluster --json"),
     ]),
     ("session", [
         ("List the SQL sessions of the local server", "session list"),
-        ("List those of all databases, as JSON", "session list --cluster --json"),
+        ("List the sessions of all databases, as JSON", "session list --cluster --json"),
     ]),
     ("status", [
         ("Show the status of the local server", "status"),

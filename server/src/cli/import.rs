@@ -40,8 +40,8 @@ pub struct Import {
     /// Write rejected lines to FILE.rejects.jsonl and continue
     #[arg(long)]
     keep_going: bool,
-    /// Identify the files by this label instead of their path; with a new label, lines without a unique key are
-    /// imported again
+    /// Identify the files by this label instead of their path. If you change the label, lines without a unique key
+    /// are imported again
     #[arg(long, default_value = "", hide_default_value = true)]
     label: String,
     /// Print a JSON summary, one line per file

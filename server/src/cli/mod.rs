@@ -83,7 +83,10 @@ Exit codes:
   5  data directory locked, corrupt or not Vivarium's
   6  address unavailable
   7  the node stopped by itself
-  8  a local file cannot be read or written";
+  8  a local file cannot be read or written
+  9  `backup --data`: the data directory is corrupt, or is not of this release
+ 10  `restore --erasures-from`: that backup is older than the restored one, or has other databases
+130  a second signal terminated the server immediately";
 
 #[derive(Subcommand)]
 enum Command {
@@ -93,7 +96,7 @@ enum Command {
     Demo(demo::Demo),
     /// Create a new app, add Vivarium to an existing app, or update an app's client library
     Init(init::Init),
-    /// Develop an app: serve the directory vivarium/, and run the app's own command beside it
+    /// Develop an app: start a server for the directory vivarium/, and run the app's own command with it
     Dev(dev::Dev),
     /// Read and search the manual of this version
     Docs(docs::Docs),

@@ -19,7 +19,7 @@ pub enum Operation {
     List {
         #[command(flatten)]
         server: ServerArgs,
-        /// List those of all databases; needs a cluster admin
+        /// List the operations of all databases; needs a cluster admin
         #[arg(long)]
         cluster: bool,
         /// Print JSON

@@ -27,7 +27,7 @@ pub(super) struct ErasureArgs {
     /// Leave out the records that this newer backup lists as erased [default with --at: the same continuous backup]
     #[arg(long, value_name = "NEWER", conflicts_with = "names")]
     erasures_from: Option<PathBuf>,
-    /// With --at: also bring back the records that were erased later
+    /// With --at: restore even the records that were erased after that time
     #[arg(long, requires = "at", conflicts_with_all = ["names", "erasures_from"])]
     without_erasures: bool,
     /// The last commit of a backup whose erasures are all honoured, once it is read.

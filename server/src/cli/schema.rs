@@ -25,7 +25,7 @@ pub enum Schema {
     Print(Print),
     /// Show what applying a schema file would change
     Diff(Diff),
-    /// Apply a schema file, after the pending data migrations beside it
+    /// Run the pending data migrations beside a schema file, and then apply the file
     Apply(Apply),
     /// Create a data migration for the edit in vivarium/schema.graphql
     Migration(super::schema_migration::NewMigration),

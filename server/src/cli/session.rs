@@ -13,11 +13,11 @@ const END: &str = "mutation ($id: String!) { endSqlSession(id: $id) }";
 /// List and end the SQL sessions of a node.
 #[derive(Subcommand)]
 pub enum Session {
-    /// List the sessions, those that hold the most memory first
+    /// List the sessions, sorted by memory use with the largest first
     List {
         #[command(flatten)]
         server: ServerArgs,
-        /// List those of all databases; needs a cluster admin
+        /// List the sessions of all databases; needs a cluster admin
         #[arg(long)]
         cluster: bool,
         /// Print JSON

@@ -21,7 +21,7 @@ const OPERATIONS: &str =
 pub struct Init {
     /// The files of the schema [default: the server's schema, which is then printed too]
     pub files: Vec<PathBuf>,
-    /// The URL of a node. Each node has its own statistics, so repeat it for a cluster
+    /// The URL of a node. Each node has its own statistics, so repeat the option for each node of a cluster
     #[arg(long, value_name = "URL", required = true)]
     from: Vec<String>,
     #[command(flatten)]

@@ -18,7 +18,7 @@ const PRINTED_MAX: usize = 5;
 /// Bring back a dropped collection or field; without a name, list those that can come back.
 #[derive(Args)]
 pub struct Undrop {
-    /// Collections and fields, as they were called: Tag, Post.title
+    /// The collections and fields to restore, by the names that they had when dropped, such as Tag or Post.title
     #[arg(value_name = "NAME")]
     names: Vec<String>,
     /// The schema version that dropped them, if a name was dropped more than once

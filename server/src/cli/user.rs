@@ -69,7 +69,7 @@ pub struct Selection {
 pub struct SignOut {
     #[command(flatten)]
     user: Selection,
-    /// USER is a JWT subject, which needs no record in the database
+    /// Treat USER as a JWT subject, even if it has no record in the database
     #[arg(long)]
     subject: bool,
 }

@@ -92,7 +92,7 @@ pub struct ServeFlags {
     /// The log format [default: text]
     #[arg(long, env = "VIVARIUM_LOG", value_name = "FORMAT", help_heading = "Logging")]
     pub log: Option<LogFormat>,
-    /// Log levels, such as "info,vivarium_consensus=debug" [default: info]
+    /// Log levels, such as "info,vivarium_consensus=debug" [default: info,fjall=warn,lsm_tree=warn,poem=warn]
     #[arg(long, env = "VIVARIUM_LOG_FILTER", value_name = "FILTER", help_heading = "Logging")]
     pub log_filter: Option<String>,
     /// Stop when standard input closes, so that the server does not outlive its parent process

@@ -32,12 +32,13 @@ pub struct Access {
 enum Command {
     /// Explain why a user or a role may or may not read, update and delete a record
     ///
-    /// It prints each rule with its line, and the condition that fails with the record's values.
+    /// The command prints each rule with its line number. If a condition fails, it prints that condition and the
+    /// record's values.
     Why(why::Why),
     /// Find out which of another user's records a user can read, gain access to or write; needs no server
     ///
-    /// It builds records for two users in a temporary database, and tries the writes of one against those of the other.
-    /// It prints each finding that access.txt does not accept, and then exits with 1.
+    /// The command creates records for two users in a temporary database. One user then tries to access the other's.
+    /// If there are findings that access.txt does not list, the command prints them and exits with 1.
     Probe(probe::Probe),
 }
 

@@ -50,8 +50,8 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
-    /// Add a dated file to the directory --out, verify it, and delete all but this many of the newest; with --follow,
-    /// keep this many generations
+    /// Add a dated file to the directory --out, verify it, and keep only this many of the newest files. With
+    /// --follow, keep this many generations
     #[arg(long, value_name = "COUNT", requires = "out", value_parser = series::count)]
     keep: Option<usize>,
     /// Back up continuously to the directory --out; resumes a backup that is already there

@@ -33,7 +33,7 @@ pub enum Cluster {
     Status(status::Status),
     /// Show where the shards are, or set their number of replicas
     Shards(shards::Shards),
-    /// Show the regions, their round trips and which losses the cluster survives, or choose where the leader is
+    /// Show the regions, their round-trip times and which outages the cluster survives, or choose the leader's region
     Regions(regions::Regions),
     /// Remove a node from the cluster permanently
     Remove(remove::Remove),

@@ -11,8 +11,8 @@ use vivarium_http::config::{ServeFlags, Settings};
 /// with a corrupt log.
 #[derive(Args)]
 pub struct Recover {
-    /// A surviving node's data directory; its server must be stopped. Repeat it for each survivor: the first continues,
-    /// with the shards and writes of all
+    /// A surviving node's data directory; its server must be stopped. Repeat the option for each surviving node. The
+    /// first directory becomes the only voter, and receives the shards and writes of the others
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR", required = true)]
     data: Vec<PathBuf>,
     /// Perform the recovery; without this option, only report what it would do

@@ -9,7 +9,7 @@ use serde_json::json;
 /// Show the regions, their round trips and which losses the cluster survives, or choose where the leader is.
 #[derive(Args)]
 pub struct Regions {
-    /// Keep the leader in the first of these regions that is available; `none` leaves it where it is
+    /// Keep the leader in the first of these regions that is available; `none` removes the preference
     #[arg(long, value_name = "REGION,...", value_delimiter = ',')]
     prefer: Vec<String>,
     #[command(flatten)]

@@ -55,8 +55,9 @@ const RECORDS: &[(&str, &str)] = &[
 #[command(
     mut_arg("data", |data| data.help("The data directory; created if missing [default: ./vivarium-demo, with --nodes \
                                       ./vivarium-demo-cluster]")),
-    mut_arg("log_filter", |filter| filter.help("Log levels, such as \"info,vivarium_consensus=debug\" [default: info, \
-                                                without the steps of a start and a stop]")),
+    mut_arg("log_filter", |filter| filter.help("Log levels, such as \"info,vivarium_consensus=debug\" [default: as for \
+                                                `serve`, but without routine messages of startup, shutdown, consensus \
+                                                and the audit log]")),
     mut_arg("schema", |schema| schema.hide(true)),
     mut_arg("accept", |accept| accept.hide(true)),
     mut_args(place_in_help)

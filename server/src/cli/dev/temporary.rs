@@ -30,11 +30,11 @@ const LOCK_FILE: &str = "temporary-server.lock";
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Tests")]
 pub struct TemporaryArgs {
-    /// Serve a seeded database from a temporary directory on a free port, until standard input closes. It prints one
-    /// line of JSON with its URL and its admin key. testDatabase() of the TypeScript client starts it
+    /// Serve a seeded database from a temporary directory on a free port, until standard input closes. The server
+    /// prints one line of JSON with its URL and admin key. testDatabase() of the TypeScript client uses this option
     #[arg(long, conflicts_with_all = ["reset", "accept", "types_as", "command"])]
     pub temporary: bool,
-    /// The schema, with the seed beside it [default: vivarium/schema.graphql]
+    /// The schema file; the seed data is read from the same directory [default: vivarium/schema.graphql]
     #[arg(long, value_name = "FILE", requires = "temporary")]
     schema: Option<PathBuf>,
     /// The module [default: functions.js or functions.ts beside the schema]

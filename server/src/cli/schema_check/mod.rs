@@ -24,7 +24,7 @@ use vivarium_schema::{Catalog, api, counted, sdl};
 
 #[derive(Args)]
 pub struct Check {
-    /// The files and directories of the app that are searched for calls of graphql()
+    /// The files and directories in which to search for the app's calls of graphql()
     #[arg(value_name = "PATH", default_value = ".")]
     paths: Vec<PathBuf>,
     /// Save the app's operations in this file, for a later --against
@@ -35,7 +35,7 @@ pub struct Check {
     against: Vec<PathBuf>,
     #[command(flatten)]
     applied: AppliedSchema,
-    /// Do only the work of --save and --against, and print the findings as JSON instead of failing
+    /// Skip all checks other than --save and --against, and print the findings as JSON instead of failing
     #[arg(long)]
     json: bool,
 }

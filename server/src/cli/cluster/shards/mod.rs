@@ -44,7 +44,7 @@ pub struct Shards {
     /// Wait until all moves are complete; with --check, until the check passes
     #[arg(long)]
     wait: bool,
-    /// Exit with 1 unless the next node may be stopped: all nodes respond and vote, and every shard has its replicas
+    /// Exit with 1 unless it is safe to stop a node: all nodes respond and vote, and every shard has its replicas
     #[arg(long)]
     check: bool,
     /// Stop waiting for the check after this time, such as 90s or 2h
