@@ -30,20 +30,20 @@ pub struct Jobs {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Show whether jobs are running, and how many are waiting or have failed permanently (the default command)
+    /// Show whether jobs are running, and how many are waiting or were given up (the default command)
     Status(Report),
     /// List the waiting jobs and deliveries, by due time
     List {
         #[command(flatten)]
         report: Report,
-        /// List the jobs and deliveries that have failed permanently instead
+        /// List the jobs and deliveries that were given up instead
         #[arg(long)]
         failed: bool,
         /// The maximum number of jobs
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=500))]
         limit: u16,
     },
-    /// Run jobs now, even if they have failed permanently
+    /// Run jobs now, even if they were given up
     #[command(group(ArgGroup::new("which").args(["all", "waiting"])))]
     Retry {
         /// All failed jobs that are waiting for a retry, but not jobs that are only scheduled for later
@@ -89,7 +89,7 @@ struct Selection {
     /// The ids that `list` shows
     #[arg(value_name = "ID", required_unless_present = "which", conflicts_with = "which")]
     ids: Vec<String>,
-    /// All jobs that have failed permanently
+    /// All jobs that were given up
     #[arg(long)]
     all: bool,
     /// Only the jobs of this export, or the requests to this destination

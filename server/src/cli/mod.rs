@@ -75,18 +75,18 @@ For a summary of a command, run `vivarium COMMAND -h`. With --help, it lists eve
 For the manual, run `vivarium docs`, or `vivarium docs search WORDS`.
 
 Exit codes:
-  0  success
-  1  corruption or differences found
-  2  invalid usage or configuration
-  3  server unreachable
-  4  rejected by the server
-  5  data directory locked, corrupt or not Vivarium's
-  6  address unavailable
-  7  the node stopped by itself
-  8  a local file cannot be read or written
-  9  `backup --data`: the data directory is corrupt, or is not of this release
- 10  `restore --erasures-from`: that backup is older than the restored one, or has other databases
-130  a second signal terminated the server immediately";
+  0    success
+  1    corruption or differences found
+  2    invalid usage or configuration
+  3    server unreachable
+  4    rejected by the server
+  5    data directory locked, corrupt or not Vivarium's
+  6    address unavailable
+  7    the node stopped by itself
+  8    a local file cannot be read or written
+  9    `backup --data`: the data directory is corrupt, or is not of this release
+  10   `restore --erasures-from`: that backup is older than the restored one, or has other databases
+  130  a second signal terminated the server immediately";
 
 #[derive(Subcommand)]
 enum Command {
