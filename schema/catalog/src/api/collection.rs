@@ -22,11 +22,10 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
         Member::new("first", "Int").described(format!(
             "The size of the page. Default: {PAGE_DEFAULT} with `pageInfo` or a ranking, and otherwise all."
         )),
-        Member::new("after", "String").described("Begins behind this cursor: a page's `endCursor`."),
-        Member::new("last", "Int")
-            .described("Returns this many records from the end of the list. Use it instead of `first`."),
-        Member::new("before", "String").described("Returns the records before this cursor."),
-        Member::new("offset", "Int").described("Passes so many records first."),
+        Member::new("after", "String").described("Starts after this cursor: a page's `endCursor`."),
+        Member::new("last", "Int").described("The page size, from the end. Replaces `first`."),
+        Member::new("before", "String").described("Ends before this cursor."),
+        Member::new("offset", "Int").described("Skips this many records."),
     ]
 }
 

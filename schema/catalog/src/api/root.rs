@@ -85,7 +85,7 @@ fn mutations(collection: &Collection) -> Vec<Member> {
     };
     let chosen = || Member::new("where", format!("{}!", collection.where_type())).described("Which records.");
     let at_most = || {
-        let described = "Rejects the whole mutation if more records match.";
+        let described = "Fails if more records match.";
         Member::new("maxAffected", "Int!").or(AFFECTED_DEFAULT.to_string()).described(described)
     };
     let mut members = Vec::new();
