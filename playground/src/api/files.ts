@@ -186,6 +186,10 @@ const lettersOf = (name: string) =>
 /** The column in which the page says why rows were rejected, where it writes them into a file. */
 export const REASON = 'Rejected because';
 
+/** The first rows of a file, as its import would read them. */
+export const readRows = (upload: Upload, rows: number, signal: AbortSignal): Promise<Preview> =>
+  send('/admin/import/read', upload, { first: String(rows) }, signal);
+
 /** More than a table has: reading ends also when the server asks for a column again and again. */
 const COLUMNS_MAX = 500;
 
@@ -204,7 +208,7 @@ export async function previewFile(
     [...(upload.renamed ?? [])].find(([proposed]) => lettersOf(proposed) === lettersOf(title))?.[1];
   const optionFor = (title: string) => `${title}=${fieldFor(title) ?? ''}`;
   for (;;) {
-    const preview = await send<Preview>('/admin/import/read', { ...upload, options }, { first: String(rows) }, signal);
+    const preview = await readRows({ ...upload, options }, rows, signal);
     const columns = options.columns ?? [];
     const fresh = unknownIn(preview).filter(title => !columns.includes(optionFor(title)));
     if (fresh.length === 0 || columns.length > COLUMNS_MAX) return { preview, options, unknown };

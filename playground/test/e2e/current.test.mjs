@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { downloadOf, holdResponse, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { downloadOf, holdResponse, intercept, open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const SCHEMA = `
 type Ticket @collection @history @access(to: [READ], role: "user") {
@@ -112,6 +112,58 @@ describe('current', () => {
     await commit();
     assert.equal(await stateOf(1), 'open');
     await page.locator('.liveness').click();
+  });
+
+  const setField = async (number, value) => {
+    await page.getByLabel(`Select row ${number}`, { exact: true }).check();
+    await button('Set a field…').click();
+    await page.getByLabel('Field', { exact: true }).selectOption('state');
+    await page.getByLabel('Value', { exact: true }).fill(value);
+    await button('Add to pending changes').click();
+  };
+
+  test('a bulk edit to the stored value takes a pending change back, and says so', async () => {
+    await cell(2, 3).click();
+    await paste('closed');
+    assert.equal(await paste('open'), 'Reverted the pending changes of 1 record.');
+
+    await paste('closed');
+    await setField(2, 'open');
+    await page.locator('.pending').waitFor({ state: 'detached' });
+
+    await button('Delete…').click();
+    await button('Delete on next commit').click();
+    await setField(2, 'new');
+    await page.getByRole('dialog').getByText('This record is to be deleted').waitFor();
+    await button('Cancel').click();
+    await button('Discard all').click();
+    await button('Clear the selection').click();
+  });
+
+  test('a bulk edit writes the value at which a pending change began, if someone has replaced it', async () => {
+    const setBack = () => setField(3, 'open').then(() => button('Clear the selection').click());
+    for (const edit of [() => paste('open'), setBack]) {
+      await cell(3, 3).click();
+      await paste('mine');
+      await update(3, '{ state: "theirs" }');
+      await page.getByText('Someone else changed this record').waitFor();
+      await edit();
+      await commit();
+      assert.equal(await stateOf(3), 'open');
+    }
+  });
+
+  test('a grid that resumes is not taken for current before its first result', async () => {
+    await page.locator('.liveness').click();
+    await update(4, '{ state: "closed" }');
+    const released = Promise.withResolvers();
+    await intercept(page, '/graphql', /subscription/, route => released.promise.then(() => route.fallback()));
+    await page.locator('.liveness').click();
+    await cell(4, 3).click();
+    const told = await paste('open').finally(released.resolve);
+    assert.equal(told, 'Pending: 1 changed record.');
+    await commit();
+    assert.equal(await stateOf(4), 'open');
   });
 
   test('another spelling of a decimal is no change, and a time that the clocks skip is no value', async () => {

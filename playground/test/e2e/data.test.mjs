@@ -272,6 +272,8 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Commit/ }).waitFor({ state: 'detached' });
     await page.getByRole('link', { name: 'Query' }).click();
     await page.getByRole('button', { name: /^Run mutation/ }).click();
+    await page.getByText('its new records may be saved already').waitFor();
+    await page.getByRole('button', { name: /^Run mutation/ }).click();
     await page.locator('.status .ok').waitFor();
     assert.equal(await count(), 2);
     await leave(watched);

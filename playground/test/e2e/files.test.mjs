@@ -33,6 +33,7 @@ type Formula @collection {
   data: JSON @default(value: 1)
 }
 type Tally @collection { id: ID! count: Int! }
+type Lead @collection { id: ID! email: String @unique name: String! }
 type Word @collection { id: ID! text: String! }
 type Fee @collection { id: ID! amount: Int! note: String paid: Boolean @default(value: true) }
 type Tag @collection { id: ID! slug: String! @unique people: [Person!]! @relation(inverse: "friends") }
@@ -124,6 +125,29 @@ describe('files', () => {
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText('Committed 1 change.').waitFor();
     await page.getByRole('gridcell', { name: '{"n":12345678901234567890,"m":1.10}' }).waitFor();
+    await handOver(watched);
+  });
+
+  test('a renamed copy is recognised if only its last row has no key, and again after a correction', async () => {
+    const watched = await takeOver(server, '#/data/Lead');
+    const { page } = watched;
+    const keyed = Array.from({ length: 10 }, (_, at) => `lead${at}@example.com,Lead\n`).join('');
+    const text = `email,name\n${keyed},Caller\n`;
+    await page.getByRole('button', { name: 'Import', exact: true }).click();
+    await choose(page, 'leads.csv', text);
+    await submit(page);
+    await page.getByText('11 new records').waitFor();
+
+    await choose(page, 'leads (1).csv', text);
+    await page.getByRole('button', { name: 'It is a copy of leads.csv' }).click();
+    await submit(page);
+    await page.getByText('0 new records · 11 already there').waitFor();
+
+    await choose(page, 'leads (1).csv', `${text},Visitor\n`);
+    await submit(page);
+    await page.getByText('1 new record · 11 already there').waitFor();
+    assert.equal((await server.data('{ leads { totalCount } }')).leads.totalCount, 12);
+    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
     await handOver(watched);
   });
 

@@ -220,6 +220,83 @@ describe('interruptions', () => {
     assert.deepEqual([await countOf('Replayed'), await replayed.count()], [2, 0]);
   });
 
+  async function addPending(text) {
+    await page.evaluate(() => location.assign('#/data/Note'));
+    await button('New').click();
+    await page.getByLabel('text String!').fill(text);
+    await button('Add to pending changes').click();
+  }
+
+  async function showMutation(text) {
+    await addPending(text);
+    await button('Show mutation').click();
+    await shows(page, 'Variables', text);
+  }
+
+  async function commitPending() {
+    await page.evaluate(() => location.assign('#/data/Note'));
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await page.locator('.pending').waitFor({ state: 'detached' });
+  }
+
+  test('a formatted mutation whose response is lost is recognised by the commit of its changes', async () => {
+    await showMutation('formatted');
+    const shown = await textOf(page, 'Operation');
+    await button('Format').click();
+    assert.notEqual(await textOf(page, 'Operation'), shown);
+    await loseResponse(page, '/graphql', /mutation Edit/);
+    await runButton().click();
+    await page.getByText('may or may not have been made').waitFor();
+    await commitPending();
+    assert.equal(await countOf('formatted'), 1);
+  });
+
+  test('a shown mutation warns before it creates a record that was committed with other changes', async () => {
+    await showMutation('shown');
+    await addPending('added later');
+    await commitPending();
+    await page.evaluate(() => location.assign('#/query'));
+    for (const proceed of [() => page.reload(), () => runButton().click()]) {
+      await runButton().click();
+      await page.getByText('its new records may be saved already').waitFor();
+      assert.equal(await countOf('shown'), 1);
+      await proceed();
+    }
+    await shows(page, 'Result', 'version');
+    assert.equal(await countOf('shown'), 2);
+  });
+
+  test("a response that is replayed for the user's own idempotency key is not shown as a new write", async () => {
+    const replayed = page.getByText('an earlier run with the same idempotency key');
+    await openCreate('Keyed');
+    await write(
+      page,
+      'Operation',
+      'mutation @idempotent(key: "own") { createNote(data: { text: "Keyed" }) { note { text } } }',
+    );
+    await runButton().click();
+    await shows(page, 'Result', 'Keyed');
+    assert.equal(await replayed.count(), 0);
+    await runButton().click();
+    await replayed.waitFor();
+    assert.equal(await countOf('Keyed'), 1);
+  });
+
+  test('a quota that is set back after a lost response is saved', async () => {
+    const quota = page.getByLabel('SQL sessions');
+    await page.evaluate(() => location.assign('#/databases'));
+    await button('Quotas of main').click();
+    await quota.fill('5');
+    await loseResponse(page, '/admin/graphql', /mutation/);
+    await dialogButton('Save quotas').click();
+    await page.getByText('may or may not have been made').waitFor();
+    await quota.fill('');
+    await dialogButton('Save quotas').click();
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    const { databases } = await server.admin('{ databases { name quotas { sessions } } }');
+    assert.equal(databases.find(one => one.name === 'main').quotas.sessions, null);
+  });
+
   test('the JSON error of a gateway does not pass for a commit, and the doubt is shown after a reload', async () => {
     const timeOut = route => route.fulfill({ status: 504, json: { message: 'Endpoint request timed out' } });
     const pending = page.getByRole('region', { name: 'Pending changes' });

@@ -40,7 +40,7 @@ function shown() {
   return { query, variables: JSON.stringify(variables, null, 2), operationName: 'Edit' };
 }
 
-const runShown = (operation: Operation, ids: string[] = []) => sendShown(operation, ids, () => execute(operation));
+const runShown = (operation: Operation, ids: string[] = []) => sendShown(operation, ids, execute);
 
 beforeEach(() => {
   drop();
@@ -119,21 +119,21 @@ test('a shown mutation ends its changes, also with another layout, and another o
 });
 
 test('a shown mutation does not run while it differs from its pending changes', async () => {
-  put(create('new-1'));
+  put(create('new-differing'));
   const operation = shown();
   answer({ data: {} });
   const edited = { ...operation, variables: operation.variables.replace('Ada', 'Grace') };
   await expect(runShown(edited)).rejects.toThrow('Not run');
   const unkeyed = { ...operation, query: operation.query.replace(/@idempotent\(.*?\)/, '') };
-  await expect(runShown(unkeyed, ['new-1'])).rejects.toThrow('Not run');
-  put(create('new-1', 'Grace'));
+  await expect(runShown(unkeyed, ['new-differing'])).rejects.toThrow('Not run');
+  put(create('new-differing', 'Grace'));
   await expect(runShown(operation)).rejects.toThrow('Not run');
   expect(asked).toEqual([]);
 
-  await runShown({ ...unkeyed, query: unkeyed.query.replace('{', '@preview {') }, ['new-1']);
-  expect(edits.value).toEqual([create('new-1', 'Grace')]);
+  await runShown({ ...unkeyed, query: unkeyed.query.replace('{', '@preview {') }, ['new-differing']);
+  expect(edits.value).toEqual([create('new-differing', 'Grace')]);
   drop();
-  await runShown(edited, ['new-1']);
+  await runShown(edited, ['new-differing']);
   expect(asked.length).toBe(2);
 });
 

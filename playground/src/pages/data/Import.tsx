@@ -29,7 +29,7 @@ import { Ask } from './import/Ask';
 import { Columns } from './import/Columns';
 import { AskOrigin, OriginChoice } from './import/Origins';
 import { Outcome, saveRejected, tellImported } from './import/Outcome';
-import { earlierOrigins, hasKeylessRows, hasRecords, rememberOrigin } from './import/origin';
+import { earlierOrigins, hasRecords, mayHaveKeylessRows, originOf, rememberOrigin } from './import/origin';
 import { Rows } from './import/Rows';
 import { columnName, someOf } from './question';
 import './import/import.css';
@@ -58,6 +58,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
   const [unknown, setUnknown] = useState<readonly string[]>([]);
   const [consents = NO_CONSENTS, setConsents] = useStateOf<Consents>(file);
   const [chosenOrigin, setOrigin] = useStateOf<Origin>(file);
+  const [isKeyless, setKeyless] = useState(false);
   /** Existing records may have come from the same rows, and no key would show that. */
   const [mayDuplicate, setMayDuplicate] = useState(false);
   const [done, setDone] = useState<Imported>();
@@ -66,9 +67,8 @@ export function Import({ collection, given, onClose, onDone }: Props) {
   const reading = useRef<AbortController | undefined>(undefined);
 
   const earlier = earlierOrigins(collection.name);
-  const isKeyless = preview !== undefined && hasKeylessRows(collection.name, preview);
-  const knownOrigin = chosenOrigin ?? earlier.find(one => one.name === file?.name);
-  const isOriginOpen = isKeyless && mayDuplicate && !knownOrigin;
+  const knownOrigin = chosenOrigin ?? (file && originOf(collection.name, file.name));
+  const isOriginOpen = preview !== undefined && mayDuplicate && !knownOrigin;
 
   // The server cannot stop an import.
   const start = (chosen: File, read: ReadOptions, agreed = consents) =>
@@ -76,7 +76,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
       name: chosen.name,
       work() {
         const origin = knownOrigin ?? { name: chosen.name };
-        rememberOrigin(collection.name, origin);
+        rememberOrigin(collection.name, origin, chosen.name);
         return importFile({ collection: collection.name, file: chosen, options: read, origin }, agreed)
           .catch(error => {
             throw new Error(`${reasonOf(error)} ${PARTLY_IMPORTED}`);
@@ -100,8 +100,10 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     try {
       const upload = { collection: collection.name, file: chosen, options: read, renamed: given?.renamed };
       const found = await previewFile(upload, ROWS_SHOWN, mine.signal);
-      const isRisky = hasKeylessRows(collection.name, found.preview) && (await hasRecords(collection.name));
+      const lacksKeys = await mayHaveKeylessRows({ ...upload, options: found.options }, found.preview, mine.signal);
+      const isRisky = lacksKeys && (await hasRecords(collection.name));
       mine.signal.throwIfAborted();
+      setKeyless(lacksKeys);
       setMayDuplicate(isRisky);
       setPreview(found.preview);
       setOptions(found.options);

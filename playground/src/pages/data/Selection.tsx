@@ -13,8 +13,8 @@ import { count, countedRecords } from '../../words';
 import { copy, recordsIn, type Sheet } from './actions';
 import { found } from './browse';
 import { currentRows } from './current';
-import { editOf } from './draft';
-import { type Cell, EDITS_MAX, isNothing, putAll } from './edits';
+import { overwriteOf, TO_BE_DELETED } from './draft';
+import { type Cell, EDITS_MAX, isNothing, isPending, putAll } from './edits';
 import { areLinked } from './Finder';
 import { RelationField } from './RelationField';
 import { cellOf, EMPTY, fixed, isNullable, withCell } from './typing';
@@ -103,10 +103,15 @@ function SetDialog({
     const value = cell.value;
     const current = await currentRows(collection, rows);
     if (lifetime.aborted) return;
-    const list = current.flatMap(row => editOf(collection, row) ?? []).map(edit => withCell(edit, input, value));
+
+    const begun = current.flatMap(row => overwriteOf(collection, row, [input]) ?? []);
+    if (begun.length === 0) return setFault(TO_BE_DELETED);
+    const list = begun.map(edit => withCell(edit, input, value));
+    // The stored value takes back a pending one.
+    const isUnchanged = list.every(isNothing) && !current.some(isPending);
     const why =
       list.find(edit => edit.faults?.[input.name])?.faults?.[input.name] ??
-      (list.every(isNothing) ? 'All of them have this value already.' : putAll(list));
+      (isUnchanged ? 'All of them have this value already.' : putAll(list));
     if (why) setFault(why);
     else onClose();
   };

@@ -13,7 +13,7 @@ import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
 import { areCurrent, areInSight, currentRows } from './current';
-import { close, editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
+import { close, editOf, inputOf, openCell, overwriteOf, TO_BE_DELETED } from './draft';
 import { EDITS_MAX, put, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
 import { isCsv, pasted, tellPasted } from './paste';
@@ -146,7 +146,7 @@ export function clear(sheet: Sheet, area: Area): void {
 function setNull({ collection, rows, fields }: Sheet): void {
   const list: Typed[] = [];
   for (const row of rows) {
-    const begun = editOf(collection, row);
+    const begun = overwriteOf(collection, row, fields);
     if (!begun) return toast(TO_BE_DELETED);
     let next = begun;
     for (const { name } of fields) {

@@ -21,7 +21,7 @@ export interface Conflict {
 /** The records as a refused commit found them. */
 const reread = signal<ReadonlyMap<string, Row | null>>(new Map());
 
-const isNewer = (row: Row, version: string): boolean => BigInt(row._meta.version) > BigInt(version);
+export const isNewer = (row: Row, version: string): boolean => BigInt(row._meta.version) > BigInt(version);
 
 const touches = (edit: OfRecord, name: string): boolean =>
   edit.kind === 'delete' || name in edit.data || name in (edit.faults ?? {});

@@ -6,7 +6,7 @@ import type { Row } from '../../ui/Grid';
 import { chunksOf } from '../past/rows';
 import { again, found, readByIds, sight, trouble } from './browse';
 import { editsById } from './edits';
-import { isPaused, liveness } from './live';
+import { liveness } from './live';
 import { PAGE_MAX } from './read';
 
 /** Whether the user sees these rows as the page has them. Those of the past cannot change. */
@@ -17,7 +17,7 @@ export function areInSight(rows: readonly Row[]): boolean {
 
 /** Whether a change can be made from these rows: a value that only seems to be stored already would be skipped. */
 export function areCurrent(rows: readonly Row[]): boolean {
-  const isFollowing = !isPaused.value && !trouble.value && !['stopped', 'reconnecting'].includes(liveness.value.state);
+  const isFollowing = !trouble.value && ['live', 'polling'].includes(liveness.value.state);
   return areInSight(rows) && (isFollowing || found.value.moment !== undefined);
 }
 

@@ -6,7 +6,7 @@ import type { Collection, Input } from '../../collection';
 import { parseJson } from '../../json';
 import { asOf, READ_ONLY } from '../../state/past';
 import type { Row } from '../../ui/Grid';
-import { followed } from './conflicts';
+import { followed, isNewer } from './conflicts';
 import { type Cell, editsById, endStep, obstacleTo, put } from './edits';
 import { resolve, targetOf, withLink } from './linking';
 import { cellIn, cellOf, fixed, type Typed, untouched, withCell } from './typing';
@@ -36,6 +36,17 @@ export function editOf(collection: Collection, row: Row): Typed | undefined {
   // The schema may have changed since the change was begun.
   const own = pending && pending.collection !== collection ? { ...pending, collection } : pending;
   return own ? followed(own, row) : untouched(collection, row);
+}
+
+/**
+ * The change that a bulk edit of these fields continues. It replaces their present values, which may differ from those
+ * at which the pending change began.
+ */
+export function overwriteOf(collection: Collection, row: Row, fields: readonly { name: string }[]): Typed | undefined {
+  const edit = editOf(collection, row);
+  if (edit?.kind !== 'update' || !isNewer(row, edit.version)) return edit;
+  const present = Object.fromEntries(fields.map(({ name }) => [name, row[name]]));
+  return { ...edit, before: { ...edit.before, ...present } };
 }
 
 /** What a cell of this change is written by, or why it cannot be written, as a sentence. */

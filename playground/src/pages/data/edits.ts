@@ -326,6 +326,10 @@ export const textOf = (variables: Record<string, unknown>): string => JSON.strin
 /** The edits that were given this key. */
 export const editsOfKey = (key: string): readonly Edit[] | undefined => keys.get(key);
 
+/** Whether this page has made a mutation for a new record, and has not created that record. */
+export const isUnwritten = (id: string): boolean =>
+  !created.has(id) && [...keys.values()].some(list => list.some(edit => edit.id === id));
+
 /** The mutation of these edits has succeeded, so they are not pending any more. */
 export function settle(list: readonly Edit[]): void {
   for (const { kind, id } of list) if (kind === 'create') created.add(id);

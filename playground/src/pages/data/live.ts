@@ -49,7 +49,12 @@ export function followRows(): () => void {
   document.addEventListener('visibilitychange', onVisibility);
   const stop = effect(() => {
     const source = settled.value;
-    if (!source || source.moment || asOf.value || isPaused.value || !isVisible.value) return;
+    if (isPaused.value || !isVisible.value) {
+      // The rows are not current again until the next result has arrived.
+      liveness.value = { state: 'connecting' };
+      return;
+    }
+    if (!source || source.moment || asOf.value) return;
     const [start, end] = [from.value, to.value, outgrown.value, returned.value];
     const controller = new AbortController();
     // A write moves all scores, and so the rows of a ranked list would slip past the cursors of a range.

@@ -10,8 +10,8 @@ import type { Row } from '../../ui/Grid';
 import { count, counted, recordsOf } from '../../words';
 import { readByIds } from './browse';
 import { type Table, textOfCell } from './clipboard';
-import { editOf, inputOf, TO_BE_DELETED } from './draft';
-import { type Cell, EDITS_MAX, isNothing } from './edits';
+import { inputOf, overwriteOf, TO_BE_DELETED } from './draft';
+import { type Cell, EDITS_MAX, editsById, isNothing } from './edits';
 import { idsByKey, resolve } from './linking';
 import { cellIn, cellOf, EMPTY, isNullable, type Typed, withCell, without } from './typing';
 
@@ -34,6 +34,8 @@ export interface Pasted {
   edits: Typed[];
   /** Columns that cannot be written. */
   skipped: string[];
+  /** How many records get their stored values back, in place of pending ones. */
+  reverted: number;
 }
 
 /** Each takes a few reads. */
@@ -119,7 +121,7 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
     if (!row && cells.every(text => text === null)) continue;
     if (!row && !collection.writes.create) throw new Error(`The API does not allow creating ${recordsOf(collection)}.`);
     const begun: Typed | undefined = row
-      ? editOf(collection, row)
+      ? overwriteOf(collection, row, fields.slice(0, cells.length))
       : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
     if (!begun) throw new Error(TO_BE_DELETED);
     let edit = begun;
@@ -144,7 +146,8 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
         if (input.required && !edit.faults?.[input.name]) edit = withCell(edit, input, cellIn(edit, input));
     edits.push(edit);
   }
-  return { edits, skipped: [...skipped] };
+  const reverted = edits.filter(edit => isNothing(edit) && editsById.value.has(edit.id)).length;
+  return { edits, skipped: [...skipped], reverted };
 }
 
 /** LibreOffice puts a space on the clipboard where a cell has a line break. */
@@ -209,7 +212,7 @@ function linker(collection: Collection) {
 }
 
 /** What a paste did, in a sentence or three. */
-export function tellPasted({ edits, skipped }: Pasted): string {
+export function tellPasted({ edits, skipped, reverted }: Pasted): string {
   const created = edits.filter(edit => edit.kind === 'create').length;
   const changed = edits.filter(edit => edit.kind === 'update' && !isNothing(edit)).length;
   const invalid = edits.reduce((sum, edit) => sum + Object.keys(edit.faults ?? {}).length, 0);
@@ -218,7 +221,9 @@ export function tellPasted({ edits, skipped }: Pasted): string {
     created > 0 && counted(created, 'new record'),
   ].filter(Boolean);
   return [
-    parts.length > 0 ? `Pending: ${parts.join(' and ')}.` : 'Nothing changed.',
+    parts.length > 0 && `Pending: ${parts.join(' and ')}.`,
+    reverted > 0 && `Reverted the pending changes of ${counted(reverted, 'record')}.`,
+    parts.length + reverted === 0 && 'Nothing changed.',
     invalid > 0 && `Correct ${counted(invalid, 'invalid value')} before you commit.`,
     skipped.length > 0 && `Skipped ${skipped.join(', ')}, which cannot be written here.`,
   ]

@@ -1,7 +1,8 @@
 //! The mutation that Query shows for pending changes. Its user can edit either of them before running it.
 //!
 //! Invariant: while those changes are pending, it runs only as their commit would. No change is written twice, and none
-//! stops being pending without having been written.
+//! stops being pending without having been written. Its tab outlives them and is shared with other windows, so it warns
+//! before it may create their records again.
 
 import { getOperationAST, type OperationDefinitionNode, parse, print } from 'graphql';
 import { isConclusive, type Operation, type Reply } from '../../api/http';
@@ -9,13 +10,28 @@ import { parseJson } from '../../json';
 import { look, schema } from '../../state/server';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
-import { editsById, editsOfKey, isCommitting, isUnknown, mutationOf, nextTransaction, settle } from './edits';
+import {
+  editsById,
+  editsOfKey,
+  isCommitting,
+  isUnknown,
+  isUnwritten,
+  mutationOf,
+  nextTransaction,
+  settle,
+  textOf,
+} from './edits';
 import { takeUp } from './unsaved';
 
 const LOADING = 'Not run: the schema could not be loaded, so the pending changes cannot be checked.';
 const COMMITTING = 'Not run: these changes are being committed in Data.';
 const DIFFERENT =
   'Not run: this mutation differs from its pending changes, so they could be written twice. In Data, discard them to run this mutation, or show the mutation again.';
+const MAY_REPEAT =
+  'Not run: its new records may be saved already, or pending in another window. Check the data. The next run sends the mutation anyway.';
+
+/** The new records that the user has been warned about. */
+const warned = new Set<string>();
 
 function definitionOf({ query, operationName }: Operation): OperationDefinitionNode | undefined {
   try {
@@ -27,7 +43,7 @@ function definitionOf({ query, operationName }: Operation): OperationDefinitionN
 }
 
 /** The operation without its layout, and without the other operations of its text. */
-function textOf(operation: Operation): string {
+function printed(operation: Operation): string {
   const definition = definitionOf(operation);
   return definition ? print(definition) : '';
 }
@@ -35,19 +51,23 @@ function textOf(operation: Operation): string {
 function isNextCommit(operation: Operation): boolean {
   const { query, variables } = mutationOf(nextTransaction());
   return (
-    textOf(operation) === textOf({ query }) &&
+    printed(operation) === printed({ query }) &&
     JSON.stringify(parseJson(operation.variables?.trim() || '{}')) === JSON.stringify(variables)
   );
 }
 
 /** A copy of the text in another tab has no `shownIds`, and is recognised by its key. */
-function writesPending(operation: Operation, shownIds: readonly string[]): boolean {
-  const definition = definitionOf(operation);
-  if (!definition || definition.directives?.some(one => one.name.value === 'preview')) return false;
-
+function writesPending(definition: OperationDefinitionNode, shownIds: readonly string[]): boolean {
   const key = /@idempotent\(key: "(\w+)"\)/.exec(print(definition))?.[1] ?? '';
   const keyedIds = editsOfKey(key)?.map(edit => edit.id) ?? [];
   return [...shownIds, ...keyedIds].some(id => editsById.value.has(id));
+}
+
+/** Fails once if a record may be created twice. Updates and deletes need no warning: they require the record's version. */
+function warnOfRepeat(shownIds: readonly string[]): void {
+  const doubtful = shownIds.filter(id => id.startsWith('new-') && !warned.has(id) && !isUnwritten(id));
+  for (const id of doubtful) warned.add(id);
+  if (doubtful.length > 0) throw new Error(MAY_REPEAT);
 }
 
 /**
@@ -57,21 +77,28 @@ function writesPending(operation: Operation, shownIds: readonly string[]): boole
 export async function sendShown(
   operation: Operation,
   shownIds: readonly string[],
-  send: () => Promise<Reply>,
+  send: (operation: Operation) => Promise<Reply>,
 ): Promise<Reply> {
   // After a reload, the changes are still in the browser's storage.
   if (!schema.value) await look();
   if (schema.value) takeUp();
   else if (shownIds.length > 0) throw new Error(LOADING);
 
-  if (!writesPending(operation, shownIds)) return send();
+  const definition = definitionOf(operation);
+  if (!definition || definition.directives?.some(one => one.name.value === 'preview')) return send(operation);
+  if (!writesPending(definition, shownIds)) {
+    if (definition.name?.value === 'Edit') warnOfRepeat(shownIds);
+    return send(operation);
+  }
   if (isCommitting.value) throw new Error(COMMITTING);
   if (!isNextCommit(operation)) throw new Error(DIFFERENT);
 
   const list = nextTransaction();
   const wasUnknown = isUnknown.value;
   isUnknown.value = true;
-  const reply = await send();
+  // The server recognises a retry only by its exact text, so the tab's layout must not be sent.
+  const { query, variables } = mutationOf(list);
+  const reply = await send({ query, operationName: 'Edit', variables: textOf(variables) });
 
   // They may have been committed or discarded in Data meanwhile.
   if (nextTransaction() !== list) return reply;

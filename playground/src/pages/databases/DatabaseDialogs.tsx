@@ -41,9 +41,11 @@ export function CreateDialog({ onClose }: Pick<Props, 'onClose'>) {
 export function QuotasDialog({ database, onClose }: Props) {
   const { name, quotas } = database;
   const [faults, setFaults] = useState<Partial<Record<QuotaName, string>>>({});
+  // After a lost response, these may differ from what the dialog began with.
+  const [sent] = useState(() => new Set<QuotaName>());
   const save = async (values: FormValues) => {
     const found: typeof faults = {};
-    const touched = QUOTAS.filter(quota => values(quota.name) !== quotaInput(quota.name, quotas[quota.name]));
+    const touched = QUOTAS.filter(({ name }) => sent.has(name) || values(name) !== quotaInput(name, quotas[name]));
     const changes = touched.flatMap(quota => {
       try {
         return [[quota.name, parseQuota(quota.name, values(quota.name))]];
@@ -55,6 +57,7 @@ export function QuotasDialog({ database, onClose }: Props) {
     setFaults(found);
     if (changes.length < touched.length) throw new Error('Nothing was changed: correct the marked fields.');
     await requireSame(database);
+    for (const quota of touched) sent.add(quota.name);
     if (changes.length > 0) await setQuotas(name, Object.fromEntries(changes));
   };
   return (

@@ -133,9 +133,9 @@ function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
           {outcome.problem}
         </p>
       )}
-      {outcome?.isReplayed && (
+      {outcome?.replay && (
         <p class="note warn-note" role="status">
-          This is the response to the earlier attempt, which had succeeded. This run wrote nothing; the next one will.
+          {outcome.replay}
         </p>
       )}
       <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />

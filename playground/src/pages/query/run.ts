@@ -27,8 +27,8 @@ export interface Outcome {
   problem?: string;
   /** The problem is a mutation that was cancelled or got no response, and may have run. */
   isInDoubt?: boolean;
-  /** The reply is that of an earlier attempt, which the server has stored under its idempotency key. */
-  isReplayed?: boolean;
+  /** Says that the reply is that of an earlier run, which the server has stored under its idempotency key. */
+  replay?: string;
   plan?: Plan;
   /** A subscription, which keeps running while other tabs are used. */
   feed?: Feed;
@@ -131,18 +131,26 @@ function keyFor(tab: Tab, meant: Meant): string {
   return key;
 }
 
-/** Sends an operation. A retry whose commit is no newer than the state before it has written nothing itself. */
-async function sendOrReplay(
-  tab: Tab,
-  meant: Meant,
-  signal: AbortSignal,
-): Promise<{ reply: Reply; isReplayed?: boolean }> {
-  const isRetry = unanswered.get(tab.id)?.text === textOf(tab, meant);
+const REPLAYED_RETRY =
+  'This is the response to the earlier attempt, which had succeeded. This run wrote nothing; the next one will.';
+const REPLAYED_KEY = 'This is the response to an earlier run with the same idempotency key. This run wrote nothing.';
+
+/** What to say if the server replays its response. Undefined if the run gets a new key. */
+function replayOf(tab: Tab, meant: Meant): string | undefined {
+  if (meant.kind !== 'mutation') return undefined;
+  const hasOwnKey = tab.query.includes('@idempotent') || 'idempotency-key' in parseHeaders(headersOf(tab.id)).headers;
+  if (hasOwnKey) return REPLAYED_KEY;
+  return unanswered.get(tab.id)?.text === textOf(tab, meant) ? REPLAYED_RETRY : undefined;
+}
+
+/** Sends an operation. A mutation whose commit is no newer than the state before it has written nothing itself. */
+async function sendOrReplay(tab: Tab, meant: Meant, signal: AbortSignal): Promise<{ reply: Reply; replay?: string }> {
+  const replay = replayOf(tab, meant);
   // If this fails, the mutation reports why.
-  const before = isRetry ? await serverState().catch(() => undefined) : undefined;
+  const before = replay ? await serverState().catch(() => undefined) : undefined;
   const reply = await send(tab, meant, { signal });
-  if (!before || !reply.version || reply.body.errors) return { reply };
-  return { reply, isReplayed: BigInt(reply.version) <= BigInt(before.version) };
+  if (!before || !reply.version || reply.body.errors || reply.body.extensions?.preview) return { reply };
+  return BigInt(reply.version) <= BigInt(before.version) ? { reply, replay } : { reply };
 }
 
 /** Runs the operation under the cursor. */
@@ -155,8 +163,8 @@ export async function run(cursor: number): Promise<void> {
   if (meant.kind === 'subscription') return startFeed(tab, meant);
   const moment = asOf.value;
   await alone(tab, meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
-    const { reply, isReplayed } = await sendOrReplay(tab, meant, signal);
-    if (tab.isSecret) return { reply, isReplayed, moment };
+    const { reply, replay } = await sendOrReplay(tab, meant, signal);
+    if (tab.isSecret) return { reply, replay, moment };
     const fault = reply.body.errors?.[0];
     await record({
       name: meant.name ?? titleOf(tab.query),
@@ -166,7 +174,7 @@ export async function run(cursor: number): Promise<void> {
       ok: fault === undefined,
       fault: fault?.extensions?.code ?? fault?.message,
     });
-    return { reply, isReplayed, moment };
+    return { reply, replay, moment };
   });
 }
 
@@ -194,14 +202,14 @@ async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[
   if (meant.kind !== 'mutation' || options.explain === 'plan')
     return executeAsOf({ ...operation, headers }, moment, options);
 
-  const write = async () => {
+  const write = async (sent: Operation) => {
     // A stored response has no plan, so a mutation that is measured gets no key.
     const keyed = options.explain ? headers : { 'idempotency-key': keyFor(tab, meant), ...headers };
-    const reply = await executeAsOf({ ...operation, headers: keyed }, moment, options);
+    const reply = await executeAsOf({ ...sent, headers: keyed }, moment, options);
     if (isConclusive(reply.body)) unanswered.delete(tab.id);
     return reply;
   };
-  if (!tab.shownIds && !tab.query.includes('@idempotent')) return write();
+  if (!tab.shownIds && !tab.query.includes('@idempotent')) return write(operation);
 
   const { sendShown } = await import('../data/shown-mutation');
   return sendShown(operation, tab.shownIds ?? [], write);
@@ -225,6 +233,6 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
     // An estimate runs nothing, so what was answered before still stands, and so does a doubt.
     if (!measured && before?.isInDoubt) return { ...before, plan };
     if (measured || plan.faults) return { reply, moment, plan };
-    return { reply: before?.reply, isReplayed: before?.isReplayed, moment: before?.moment, plan };
+    return { reply: before?.reply, replay: before?.replay, moment: before?.moment, plan };
   });
 }

@@ -22,8 +22,8 @@ export function AskOrigin({ name, earlier, onChoose }: Props & { name: string })
   return (
     <p class="note warn-note">
       <span class="whole" role="alert">
-        These rows have no unique key, so earlier imports are recognised only by their file's name. A renamed copy of an
-        imported file adds its records a second time. If this is one, {offered.length > 0 && 'select its original or '}
+        Rows without a unique key are recognised only by their file's name. A renamed copy of an imported file adds its
+        records a second time. If this is one, {offered.length > 0 && 'select its original or '}
         give it its old name.
       </span>
       {offered.map(origin => (
