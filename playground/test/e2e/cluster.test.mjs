@@ -156,7 +156,7 @@ describe('a cluster', () => {
     );
     await cluster.servers[2].stop('SIGKILL');
     const monitor = await signIn(first, createKey.token, { scheme: 'light', width: 360 });
-    await finding(monitor.page, /32 shards.* lack replicas/);
+    await finding(monitor.page, /32 shards.* are missing replicas/);
     await monitor.page.getByText('Read only').waitFor();
     await page.getByRole('banner').getByText('connected · 1 node down').waitFor();
     assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
