@@ -221,10 +221,15 @@ test('a migration is deployed under an open page, after a backup', async () => {
   );
   assert.deepEqual(tasks.nodes, [{ letters: 5 }, { letters: 6 }]);
   assert.match(await machine.run('ls /var/lib/vivarium-deploy/before-migration'), /\.backup$/);
-  await page.getByLabel('First').check();
-  await shows(page, ['Second', 'First']);
-  await page.getByLabel('First').uncheck();
-  await shows(page, ['Second', 'First']);
+
+  // The box changes only once the page has stored the mutation.
+  for (const checked of [true, false]) {
+    await page.getByRole('checkbox', { name: 'First' }).press('Space');
+    await page.getByRole('checkbox', { name: 'First', checked }).waitFor();
+    await shows(page, ['Second', 'First']);
+    const done = JSON.parse(await admin(`query '{ tasks(where: { done: { eq: true } }) { totalCount } }'`));
+    assert.equal(done.tasks.totalCount, Number(checked));
+  }
 });
 
 test('a breaking change needs --accept, and stops an upgrade too, which begins with a backup', async () => {
