@@ -63,6 +63,13 @@ export class StrangeAnswer extends Error {
   }
 }
 
+/** A request was not sent: a browser reads a chosen file only while it is unchanged. */
+export class UnreadableFile extends Error {
+  constructor(name: string) {
+    super(`${name} has changed or moved since you chose it. Choose it again.`);
+  }
+}
+
 /** The server answered with an error status and its own message. */
 export class Refusal extends Error {
   constructor(

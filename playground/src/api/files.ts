@@ -161,7 +161,7 @@ export async function inferSchema(file: File, options: ReadOptions, collection?:
   const response = await requestOk(`/admin/import/infer?${query}`, {
     method: 'POST',
     headers: { 'content-type': 'application/octet-stream' },
-    body: isPartial ? file.slice(0, INFERRED_BYTES_MAX) : file,
+    body: isPartial ? new File([file.slice(0, INFERRED_BYTES_MAX)], file.name) : file,
   });
   return received(response.json());
 }

@@ -1,7 +1,7 @@
 //! The only caller of `fetch` for a database's routes: it adds the database's prefix and the credential.
 
 import { headersFor, urlOf, type ViewAs } from './connection';
-import { type GraphQLFault, isCancelled, Refusal, StrangeAnswer, unanswered } from './errors';
+import { type GraphQLFault, isCancelled, Refusal, StrangeAnswer, UnreadableFile, unanswered } from './errors';
 
 export type Warn = (text: string) => void;
 
@@ -24,9 +24,21 @@ export function whenUnauthenticated(listener: () => void): void {
   onUnauthenticated = listener;
 }
 
+/** `fetch` fails for an unreadable file just as it does for a lost response. */
+async function requireReadable(file: File): Promise<void> {
+  try {
+    await file.slice(0, 1).arrayBuffer();
+  } catch {
+    throw new UnreadableFile(file.name);
+  }
+}
+
 /** Returns the response, whatever its status. */
 export async function request(route: string, options: Options = {}): Promise<Response> {
   const { headers = {}, view, anonymous, database, warn, ...init } = options;
+  for (const part of init.body instanceof FormData ? init.body.values() : [init.body])
+    if (part instanceof File) await requireReadable(part);
+
   // Without it, the server takes the page for an app, which runs under the rules.
   const own = { ...headers, 'vivarium-playground': '1' };
   const response = await received(

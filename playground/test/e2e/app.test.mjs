@@ -63,6 +63,11 @@ for (const { scheme, width } of LOOKS) {
       await button('Now', tour).click();
       await shows(page, 'Result', '"stock": 30');
       await inspect('tour-past');
+      await button('Before the sale', tour).click();
+      await shows(page, 'Result', '"stock": 31');
+      // A new page knows no version before that sale.
+      await page.reload();
+      assert.ok(await button('Before the sale', tour).isDisabled());
       await button('Next →', tour).click();
       await shows(page, 'Result', 'Boston fern');
       await inspect('tour-search');

@@ -32,6 +32,7 @@ cat > input
 [ $1 = init ] && exec echo 'query Generated { sales { totalCount } }'
 trap 'touch ended; exit' TERM
 grep -q Wrong input && exec cat wrong
+grep -q Passing input && exec cat passed
 cat begin
 grep -q Endless input && while kill -0 $PPID; do sleep 0.05; done
 cat failure
@@ -44,6 +45,11 @@ const EVENTS = {
   begin: [
     { event: 'start', from: 1, seeds: 3, steps: ['Buy'], invariants: [], generated: false },
     { event: 'seed', seed: 2, verdict: 'pass', checker: null, virtual_ms: 30_000 },
+  ],
+  passed: [
+    { event: 'start', from: 1, seeds: 1, steps: ['Buy'], invariants: ['AddsUp', 'InStock'], generated: false },
+    { event: 'seed', seed: 1, verdict: 'pass', checker: null, virtual_ms: 30_000 },
+    { event: 'end', exit: 0 },
   ],
   failure: [
     { event: 'seed', seed: 1, verdict: 'fail', checker: 'invariant', virtual_ms: 30_000 },
@@ -146,6 +152,17 @@ describe('simulation', () => {
     await page.frameLocator('iframe').getByText('closed,closed,closed').waitFor();
     const policy = (await fetch(`${server.url}/playground/report.html`)).headers.get('content-security-policy');
     assert.match(policy, /^sandbox allow-scripts; default-src 'none';/);
+  });
+
+  test('an invariant whose violation is allowed is not said to have held', async () => {
+    await page.getByLabel('Allow').fill('invariant:AddsUp');
+    await run('query Passing { sales { totalCount } }');
+    await verdict(page, '1 seed passed');
+    await page.getByLabel('Allow').fill('');
+    assert.equal(
+      await page.getByText('held after every commit').textContent(),
+      'InStock held after every commit. These findings were allowed, and may have occurred: invariant:AddsUp.',
+    );
   });
 
   test('a run that has migrated to the draft is marked once the draft has changed', async () => {

@@ -1,7 +1,8 @@
 //! Fields of the type `File` on the Data page, in a real browser against the real server.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { open, Server, shot } from './stage.mjs';
@@ -70,6 +71,64 @@ describe('uploads', () => {
     }
     assert.equal(await page.locator('.file img').count(), 0);
     assert.equal(await page.evaluate(() => localStorage.ran), undefined);
+    await watched.clean();
+  });
+
+  /** Writes a file, and returns it with the function that saves it again, as an editor would. */
+  function editable(name, text) {
+    const path = join(server.folder, name);
+    writeFileSync(path, text);
+    utimesSync(path, 1e9, 1e9);
+    return { path, edit: more => writeFileSync(path, text + more) };
+  }
+
+  test('a file that has changed since it was chosen is not taken for a lost response', async () => {
+    const watched = await open(await browser(), server, { hash: '#/data/Plant' });
+    const { page } = watched;
+    const pending = page.getByRole('region', { name: 'Pending changes' });
+    const changed = 'notes.txt has changed or moved since you chose it.';
+    const { path, edit } = editable('notes.txt', 'Water');
+    const choose = async () => {
+      const [chooser] = await Promise.all([page.waitForEvent('filechooser'), page.getByText('Choose…').click()]);
+      await chooser.setFiles(path);
+    };
+    await page.locator('.records tbody .lead button').last().click();
+    await choose();
+    await pending.getByText('Preview: 1 record').waitFor();
+    edit(' weekly');
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await pending.getByText(changed).waitFor();
+
+    await page.getByRole('button', { name: 'Show mutation' }).click();
+    await page.getByRole('button', { name: /^Run mutation/ }).click();
+    await page.locator('.note').getByText(changed).waitFor();
+    await page.evaluate(() => location.assign('#/data/Plant'));
+    await page.locator('.records tbody .lead button').last().click();
+    assert.equal(await pending.getByText('may be saved already').count(), 0);
+
+    await choose();
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await pending.waitFor({ state: 'hidden' });
+    assert.equal((await server.data('{ plants { nodes { photo { size } } } }')).plants.nodes[0].photo.size, 12);
+    await watched.clean();
+  });
+
+  test('an import of a file that has changed since its preview asks for the file again', async () => {
+    const watched = await open(await browser(), server, { hash: '#/data/Plant' });
+    const { page } = watched;
+    const dialog = page.getByRole('dialog');
+    const { path, edit } = editable('plants.csv', 'name\nMoss\n');
+    await page.getByRole('button', { name: 'Import', exact: true }).click();
+    await dialog.locator('input[type=file]').setInputFiles(path);
+    await dialog.getByRole('button', { name: 'It is not a renamed copy' }).click();
+    edit('Ivy\n');
+    await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+    await dialog.getByText(/^plants\.csv has changed or moved since you chose it\. Choose it again\.$/).waitFor();
+
+    await dialog.locator('input[type=file]').setInputFiles(path);
+    await dialog.getByText('Ivy').waitFor();
+    await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+    await dialog.getByText('2 new records').waitFor();
     await watched.clean();
   });
 });

@@ -14,6 +14,7 @@ import { countedRecords, recordsOf } from '../../words';
 import { usePreview } from '../preview/usePreview';
 import { Writes } from '../preview/Writes';
 import { type Edit, edits, putAll, transactionsOf, trialOf } from './edits';
+import { orHidden } from './missing';
 import { someOf } from './question';
 import { filterBack } from './read';
 import { inversesOf, ruleOf } from './rules';
@@ -138,7 +139,7 @@ async function obstaclesOf(collection: Collection, rows: readonly Row[]): Promis
   const ids: string[] = rows.map(row => row.id);
   const data = await ask(`query ($ids: [ID!]!) { records: ${list} { nodes { ${counts} } } }`, { ids });
   const records: Row[] = data.records.nodes;
-  if (records.length === 0) throw new Error('Already deleted.');
+  if (records.length === 0) throw new Error(`Already deleted${orHidden(rows.length === 1 ? 'it' : 'them')}.`);
   const inverses = inversesOf(sdl);
   const obstacles = restricting.map(field => {
     const target = collections.value.find(one => one.name === field.type);

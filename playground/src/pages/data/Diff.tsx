@@ -8,6 +8,7 @@ import { toast } from '../../ui/Toast';
 import { type Conflict, keepMine, keepTheirs } from './conflicts';
 import { type Edit, put, type Refusal, strandedOf } from './edits';
 import { type Linked, linksOf, nameOfKey } from './linking';
+import { orHidden } from './missing';
 import { without } from './typing';
 
 /** The record's form shows the rest. */
@@ -135,7 +136,7 @@ export function Conflicting({ conflict }: { conflict: Conflict }) {
   return (
     <p class="conflict" role="status">
       <span>
-        <b class="warn">⚠ Someone else {conflict.now ? 'changed' : 'deleted'} this record.</b>{' '}
+        <b class="warn">⚠ Someone else {conflict.now ? 'changed this record' : `deleted this record${orHidden()}`}.</b>{' '}
         <FieldDiff differences={conflict.differences} />
       </span>
       <Choice all={[conflict]} />

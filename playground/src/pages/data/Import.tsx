@@ -2,7 +2,7 @@
 //! came of it. The server reads the file, and skips the rows that it has imported before.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { isCancelled, messageOf, reasonOf } from '../../api/errors';
+import { isCancelled, messageOf, reasonOf, UnreadableFile } from '../../api/errors';
 import {
   type Consents,
   FILE_BYTES_MAX,
@@ -79,7 +79,7 @@ export function Import({ collection, given, onClose, onDone }: Props) {
         rememberOrigin(collection.name, origin, chosen.name);
         return importFile({ collection: collection.name, file: chosen, options: read, origin }, agreed)
           .catch(error => {
-            throw new Error(`${reasonOf(error)} ${PARTLY_IMPORTED}`);
+            throw error instanceof UnreadableFile ? error : new Error(`${reasonOf(error)} ${PARTLY_IMPORTED}`);
           })
           .finally(refreshCounts);
       },

@@ -18,6 +18,7 @@ import { EraseDialog } from './Erase';
 import type { Edit } from './edits';
 import { Form } from './Form';
 import type { RestoreTarget } from './history';
+import { orHidden } from './missing';
 import { RestoreDialog } from './Restore';
 import { filterBack, namingOf } from './read';
 import { Versions } from './Versions';
@@ -31,7 +32,7 @@ export interface Chosen {
   edit?: Edit & { kind: 'create' };
   /** The moment of time travel at which it was opened. */
   moment?: string;
-  /** It was deleted while it was open. */
+  /** It was deleted, or hidden by the rules, while it was open. */
   isGone?: boolean;
 }
 
@@ -90,7 +91,7 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
       </div>
       {chosen.isGone && !asOf.value && view !== 'Versions' && (
         <p class="note warn-note" role="status">
-          This record no longer exists.
+          This record no longer exists{orHidden()}.
         </p>
       )}
       <div class="grow scroll pad" role="region" aria-label="Record" tabIndex={0}>

@@ -29,6 +29,7 @@ import {
   prolongationOf,
 } from './expiry';
 import { ExpiredVersion, type RestoreTarget, restore, restoreMutationOf, StalePreview } from './history';
+import { orHidden } from './missing';
 import { type ComparedField, loadPresent, oldFieldsOf, previewedFieldsOf } from './restore-preview';
 import { restoreRulesOf, type Ttl } from './rules';
 
@@ -108,7 +109,7 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
     >
       <p>
         {present?.current === null
-          ? 'The record was deleted. This creates it again'
+          ? `The record was deleted${orHidden()}. This creates it again`
           : 'This writes a new version of the record'}
         , as it was at {timeText(version)}.
       </p>

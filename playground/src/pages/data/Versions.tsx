@@ -11,6 +11,7 @@ import { useLoaded } from '../../ui/useLoaded';
 import { ChangeKind } from '../live/ChangeLog';
 import { found } from './browse';
 import { loadCurrentVersion, loadVersions, type RestoreTarget, VERSIONS_PAGE } from './history';
+import { orHidden } from './missing';
 
 /** Polled, because a browser has few connections for subscriptions, and a caller may lack `SUBSCRIBE`. */
 const POLL_INTERVAL_MS = 2_000;
@@ -58,7 +59,7 @@ function History(props: Props & { history: ChangeList }) {
     <>
       {current === null && (
         <div class="version warn" role="status">
-          This record no longer exists.
+          This record no longer exists{orHidden()}.
         </div>
       )}
       <List {...props} current={current} />
@@ -83,6 +84,8 @@ function List(props: Props & { history: ChangeList; current: string | null; befo
   if (!versions) return <p class="muted">Loading</p>;
   const page = versions.slice(0, VERSIONS_PAGE);
   const oldest = page.at(-1);
+  // The rules hide the versions with their record.
+  if (!oldest && current === null) return null;
   if (!oldest) return <p class="muted">This record has not changed within the retained history.</p>;
   const actions = (record: Row, version: string, isCurrent: boolean) => (
     <div class="related">

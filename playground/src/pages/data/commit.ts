@@ -13,6 +13,7 @@ import { conflicts, forgetReread, merge } from './conflicts';
 import { awaitLookups, close, editOf } from './draft';
 import { checkEdits, commit, type Edit, edits, editsById, IN_DOUBT, isUnknown, putAll, refused } from './edits';
 import { areLinked } from './Finder';
+import { orHidden } from './missing';
 import { approve } from './PendingPreview';
 import { cellIn, type Typed, untouched, withCell } from './typing';
 
@@ -102,7 +103,9 @@ async function reverse(list: readonly Update[]): Promise<void> {
     }
     toast(
       putAll(back) ??
-        (back.length > 0 ? 'The old values are pending. Commit to restore them.' : 'The records are gone.'),
+        (back.length > 0
+          ? 'The old values are pending. Commit to restore them.'
+          : `The records are gone${orHidden('them')}.`),
     );
   } catch (error) {
     toast(messageOf(error));

@@ -7,6 +7,7 @@ import { chunksOf } from '../past/rows';
 import { again, found, readByIds, sight, trouble } from './browse';
 import { editsById } from './edits';
 import { liveness } from './live';
+import { orHidden } from './missing';
 import { PAGE_MAX } from './read';
 
 /** Whether the user sees these rows as the page has them. Those of the past cannot change. */
@@ -34,7 +35,9 @@ export async function currentRows(collection: Collection, rows: readonly Row[]):
 
   if (now.size < ids.length) {
     void again();
-    throw new Error('Someone else has deleted some of these records. Check the rows, and try again.');
+    throw new Error(
+      `Someone else has deleted some of these records${orHidden('them')}. Check the rows, and try again.`,
+    );
   }
   return rows.map(row => now.get(row.id) ?? row);
 }

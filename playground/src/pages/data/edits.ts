@@ -2,7 +2,7 @@
 //! all of it happens or none; what exceeds the server's limits becomes several, and the user is told so first.
 
 import { computed, signal } from '@preact/signals';
-import { type GraphQLFault, reasonOf } from '../../api/errors';
+import { type GraphQLFault, reasonOf, UnreadableFile } from '../../api/errors';
 import { execute, isConclusive, type Operation } from '../../api/http';
 import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import { chosenOf } from '../../api/uploads';
@@ -436,7 +436,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
       refusals = [];
     }
   } catch (error) {
-    isUnknown.value = true;
+    if (!(error instanceof UnreadableFile)) isUnknown.value = true;
     refusals = [{ message: reasonOf(error) }];
   }
   refused.value = refusals;

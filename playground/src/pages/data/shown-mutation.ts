@@ -5,6 +5,7 @@
 //! before it may create their records again.
 
 import { getOperationAST, type OperationDefinitionNode, parse, print } from 'graphql';
+import { UnreadableFile } from '../../api/errors';
 import { isConclusive, type Operation, type Reply } from '../../api/http';
 import { parseJson } from '../../json';
 import { look, schema } from '../../state/server';
@@ -98,7 +99,10 @@ export async function sendShown(
   isUnknown.value = true;
   // The server recognises a retry only by its exact text, so the tab's layout must not be sent.
   const { query, variables } = mutationOf(list);
-  const reply = await send({ query, operationName: 'Edit', variables: textOf(variables) });
+  const reply = await send({ query, operationName: 'Edit', variables: textOf(variables) }).catch(error => {
+    if (error instanceof UnreadableFile) isUnknown.value = wasUnknown;
+    throw error;
+  });
 
   // They may have been committed or discarded in Data meanwhile.
   if (nextTransaction() !== list) return reply;

@@ -3,6 +3,7 @@
 import { type Collection, fieldNamed } from '../../collection';
 import { differencesOf, labelsOf } from '../../ui/FieldDiff';
 import type { Mark, Row } from '../../ui/Grid';
+import { orHidden } from '../data/missing';
 
 /** What the rows are compared with: the present, or the state before the chosen commit. */
 export type Baseline = 'now' | 'before';
@@ -27,7 +28,9 @@ export function compareRow(
   const cells = new Map<string, Mark>();
   if (!other)
     return {
-      mark: isNow ? { kind: 'deleted', title: 'Deleted since' } : { kind: 'added', title: 'Created by this commit' },
+      mark: isNow
+        ? { kind: 'deleted', title: `Deleted since${orHidden()}` }
+        : { kind: 'added', title: 'Created by this commit' },
       cells,
     };
   for (const difference of differencesOf(row, other, name => fieldNamed(collection, name))) {

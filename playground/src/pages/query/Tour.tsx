@@ -1,6 +1,7 @@
 //! The tour of the demo: each step opens an example and runs it. It writes only when a button that shows the write is
 //! pressed.
 
+import { signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { loadSession } from '../../api/auth';
 import { homeOf, MAIN, scoped, switchView, viewAs } from '../../api/connection';
@@ -34,6 +35,9 @@ const PAST_MS_MAX = 10 * 60_000;
 
 /** The version that "The past" reads, and when it was taken. */
 let before: { version: string; at: number } | undefined;
+
+/** The version before a sale of this page. `before` is renewed, and so may be later than every sale. */
+const beforeSale = signal<string | undefined>(undefined);
 
 async function versionBefore(): Promise<string> {
   if (!before || Date.now() - before.at > PAST_MS_MAX) {
@@ -159,10 +163,17 @@ function Actions({ step, run, show }: { step: Step; run(): Promise<void>; show(v
   if (step.id === 'view') return <Views />;
   if (step.id !== 'past') return null;
   const isNow = activeTab()?.variables === variablesAt(null);
+  const earlier = beforeSale.value && variablesAt(beforeSale.value);
   return (
     <>
       <Sale onSold={() => isNow && show(variablesAt(null))} />
-      <button type="button" class="plain" aria-pressed={!isNow} onClick={() => show()}>
+      <button
+        type="button"
+        class="plain"
+        disabled={!earlier}
+        aria-pressed={activeTab()?.variables === earlier}
+        onClick={() => show(earlier)}
+      >
         Before the sale
       </button>
       <button type="button" class="plain" aria-pressed={isNow} onClick={() => show(variablesAt(null))}>
@@ -214,8 +225,9 @@ async function addUsers(run: () => Promise<void>): Promise<void> {
 
 function Sale({ onSold }: { onSold?(): void }) {
   const sell = async () => {
-    await versionBefore();
+    const version = await versionBefore();
     const { updateProduct } = await ask(`mutation { ${SALE} { product { stock } } }`);
+    beforeSale.value = version;
     toast(`Sold one ZZ plant: ${updateProduct.product.stock} are left.`);
     onSold?.();
   };

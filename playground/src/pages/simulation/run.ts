@@ -79,11 +79,20 @@ export function summaryOf(run: Run): Summary {
   if (run.errors.length > 0) return { tone: 'bad', title: 'The workload cannot run' };
   if (run.coverage?.gaps.length) return { tone: 'bad', title: 'The seeds did not exercise the whole workload' };
   if (end.exit !== 0) return { tone: 'bad', title: `The simulator ended with exit code ${end.exit}` };
+  return { tone: 'ok', title: `${counted(passedOf(run), 'seed')} passed`, detail: provenBy(run) };
+}
+
+/** What a run that has passed shows. A seed passes despite an allowed finding, and does not report it. */
+function provenBy({ start, request: { allow } }: Run): string {
   const invariants = start?.invariants ?? [];
-  const detail = invariants.length
-    ? `${invariants.join(', ')} held after every commit.`
-    : 'There is no @invariant, so only the built-in checkers ran.';
-  return { tone: 'ok', title: `${counted(passedOf(run), 'seed')} passed`, detail };
+  const held = invariants.filter(name => !allow.some(finding => finding.endsWith(`:${name}`)));
+  return [
+    invariants.length === 0 && 'There is no @invariant, so only the built-in checkers ran.',
+    held.length > 0 && `${held.join(', ')} held after every commit.`,
+    allow.length > 0 && `These findings were allowed, and may have occurred: ${allow.join(', ')}.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
 export function progressOf(run: Run, { seeds }: Start): string {
