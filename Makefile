@@ -226,4 +226,4 @@ dist: ## The fastest binary, target/dist/vivarium: built twice, with a profile o
 	deploy/dist.sh
 
 packages: dist build-sim ## The .deb, the archive and the tarballs for npm, in target/packages
-	deploy/package.sh target/dist/vivarium target/packages "$${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"
+	deploy/package.sh $(or $(CARGO_TARGET_DIR),target)/dist/vivarium target/packages "$${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"
