@@ -90,7 +90,8 @@ LONG = test(/(^|::)long_[^:]*$$/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
 # it keeps the features of --workspace and builds nothing more.
 SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
-VIVARIUM_BINARY ?= $(or $(CARGO_TARGET_DIR),target)/debug/vivarium
+TARGET_DIR = $(or $(CARGO_TARGET_DIR),target)
+VIVARIUM_BINARY ?= $(TARGET_DIR)/debug/vivarium
 
 nextest:
 	@./.ci/install nextest 0.9.143
@@ -179,7 +180,7 @@ $(call release,%):
 
 tpch: ## TPC-H's queries beside PostgreSQL: equal results, CPU time, and growth
 	cargo build --release --locked
-	PYTHONPATH=server/benches python3 -B -m suite $(or $(CARGO_TARGET_DIR),target)/release/vivarium --parts tpch
+	PYTHONPATH=server/benches python3 -B -m suite $(TARGET_DIR)/release/vivarium --parts tpch
 
 budgets: ## In a new clone: the times of the README's commands, of make quick, from an edit to its test, and of a release build
 	@./.ci/budgets
@@ -188,7 +189,7 @@ budgets: ## In a new clone: the times of the README's commands, of make quick, f
 
 bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page. SMOKE=1 only tries it
 	$(if $(BINARY),,cargo build --release --locked)
-	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/vivarium)" \
+	@server/benches/run.sh "$(or $(BINARY),$(TARGET_DIR)/release/vivarium)" \
 		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
 		$(if $(SEARCH_DATA),--search-data "$(SEARCH_DATA)") $(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
 
@@ -200,7 +201,7 @@ instructions: binary ## Count the instructions of six requests, and fail if they
 
 hot-functions: ## Write server/hot_functions.txt, the functions of short requests, which the linker places together
 	cargo build --release --locked
-	PYTHONPATH=server/benches python3 -B -m suite.hot_functions $(or $(CARGO_TARGET_DIR),target)/release/vivarium
+	PYTHONPATH=server/benches python3 -B -m suite.hot_functions $(TARGET_DIR)/release/vivarium
 
 bench-micro: ## What keys, documents, engines, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
@@ -220,10 +221,10 @@ deb: ## The .deb and the archive of a plain release build, in target/packages. N
 	@for tool in dpkg-shlibdeps strip xz python3; do command -v $$tool > /dev/null || \
 		{ echo "$$tool is missing. This needs Debian or Ubuntu, with the packages build-essential and python3." >&2; exit 1; }; done
 	cargo build --release --locked
-	deploy/package.sh $(or $(CARGO_TARGET_DIR),target)/release/vivarium target/packages
+	deploy/package.sh $(TARGET_DIR)/release/vivarium target/packages
 
 dist: ## The fastest binary, target/dist/vivarium: built twice, with a profile of a load in between
 	deploy/dist.sh
 
 packages: dist build-sim ## The .deb, the archive and the tarballs for npm, in target/packages
-	deploy/package.sh $(or $(CARGO_TARGET_DIR),target)/dist/vivarium target/packages "$${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"
+	deploy/package.sh $(TARGET_DIR)/dist/vivarium target/packages "$${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"
