@@ -125,8 +125,6 @@ pub enum Profile {
     /// Data migrations run while a client writes, and nodes crash or are cut off.
     Migrations,
     /// A generated schema has any features on the same collections, and changes under load.
-    #[serde(alias = "drawn")]
-    #[value(alias = "drawn")]
     Generated,
     /// Nodes in regions with delays of up to 300 ms between them; whole regions are lost, beside other faults.
     Regions,
